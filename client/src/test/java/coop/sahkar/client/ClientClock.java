@@ -86,7 +86,7 @@ public final class ClientClock implements AutoCloseable {
         return task;
     }
 
-    /** The same for a call that must fail. */
+    /** Like {@link #start}, for a call that must fail. */
     public static Future<InferenceException> failing(ThrowingCallable call) {
         return start(() -> catchThrowableOfType(InferenceException.class, call));
     }

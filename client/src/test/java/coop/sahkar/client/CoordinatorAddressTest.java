@@ -19,21 +19,21 @@ class CoordinatorAddressTest {
         "[::1]:7311, [::1]:7311",
         "' pool.example:1 ', pool.example:1"
     })
-    void reads(String text, String address) {
+    void parsesValidAddresses(String text, String address) {
         assertThat(CoordinatorAddress.parse(text)).hasToString(address);
     }
 
     @ParameterizedTest
     @ValueSource(
             strings = {"", "a b", "host:0", "host:99999", "ftp://host", "http://host/path", ":1"})
-    void refusesInASentence(String text) {
+    void rejectsInvalidAddressesWithAHint(String text) {
         assertThatThrownBy(() -> CoordinatorAddress.parse(text))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining("write host:port");
     }
 
     @Test
-    void saysHowAConnectionIsEncrypted() {
+    void httpsUrlErrorExplainsHowToUseTls() {
         assertThatThrownBy(() -> CoordinatorAddress.parse("https://pool.example"))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining("write host:port")

@@ -20,7 +20,7 @@ class ExampleTest {
 
     @Test
     void theExampleRuns() throws Exception {
-        try (FakePool pool = FakePool.saying("A computer", " that lends", " a hand.")) {
+        try (FakePool pool = FakePool.streaming("A computer", " that lends", " a hand.")) {
             assertThat(example(pool.address())).isEqualTo("A computer that lends a hand. 3 tokens");
         }
     }
@@ -50,8 +50,8 @@ class ExampleTest {
 
     @Test
     void theExampleWithSeveralProvidersRuns() throws Exception {
-        try (FakeService away = new FakeService(FakeService.refusing(503, "{}"));
-                FakePool pool = FakePool.saying("From the pool.")) {
+        try (FakeService away = new FakeService(FakeService.failingWith(503, "{}"));
+                FakePool pool = FakePool.streaming("From the pool.")) {
             assertThat(severalProviders(away.url(), pool.address()))
                     .isEqualTo("From the pool. [answered by pool after 3 others]");
         }
@@ -87,8 +87,8 @@ class ExampleTest {
                         x.stream()
                                 .send(
                                         "data: {\"choices\":[{\"delta\":{\"tool_calls\":[{\"id\":\"1\",\"function\":{\"name\":\"clock\"}}]}}]}\n\n")
-                                .endFor("tool_calls");
-        try (FakeService service = new FakeService(calls, FakeService.saying("It is five."));
+                                .finish("tool_calls");
+        try (FakeService service = new FakeService(calls, FakeService.streaming("It is five."));
                 InferenceClient client =
                         InferenceClient.builder()
                                 .providers(
@@ -97,22 +97,22 @@ class ExampleTest {
                                                 .build())
                                 .build()) {
             assertThat(tools(client)).isEqualTo("It is five.");
-            assertThat(service.asked.get(1).body()).contains("\"content\":\"17:00\"");
+            assertThat(service.requests.get(1).body()).contains("\"content\":\"17:00\"");
         }
     }
 
     private static String tools(InferenceClient client) {
         // @start region="tools"
         List<Tool> tools = List.of(new Tool("clock", "Tells the time.", "{\"type\":\"object\"}"));
-        List<ChatMessage> said = new ArrayList<>();
-        said.add(ChatMessage.user("What time is it?"));
-        Completion answer = client.complete(InferenceRequest.chat("m", said).with(tools));
+        List<ChatMessage> messages = new ArrayList<>();
+        messages.add(ChatMessage.user("What time is it?"));
+        Completion answer = client.complete(InferenceRequest.chat("m", messages).with(tools));
         while (answer.finishReason() == Completion.FinishReason.TOOL_CALLS) {
-            said.add(ChatMessage.assistant(answer.text(), answer.toolCalls()));
+            messages.add(ChatMessage.assistant(answer.text(), answer.toolCalls()));
             for (ToolCall call : answer.toolCalls()) {
-                said.add(ChatMessage.tool(call.id(), "17:00"));
+                messages.add(ChatMessage.tool(call.id(), "17:00"));
             }
-            answer = client.complete(InferenceRequest.chat("m", said).with(tools));
+            answer = client.complete(InferenceRequest.chat("m", messages).with(tools));
         }
         return answer.text();
         // @end
@@ -120,7 +120,7 @@ class ExampleTest {
 
     @Test
     void theExampleOfAServiceRuns() throws Exception {
-        try (FakeService service = new FakeService(FakeService.saying("Yes."))) {
+        try (FakeService service = new FakeService(FakeService.streaming("Yes."))) {
             try (InferenceClient client =
                     InferenceClient.builder().providers(service(service.url(), "key")).build()) {
                 assertThat(client.complete(InferenceRequest.ask("", "Are you there?")).text())

@@ -33,13 +33,13 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BiConsumer;
 
-/** A coordinator that answers as a test says. */
+/** A fake coordinator that responds according to a script. */
 final class FakePool implements AutoCloseable {
-    /** What a test does with a call. */
+    /** Handles one Generate call. */
     interface Script
             extends BiConsumer<GenerateRequest, ServerCallStreamObserver<GenerationEvent>> {}
 
-    final List<GenerateRequest> asked = new CopyOnWriteArrayList<>();
+    final List<GenerateRequest> requests = new CopyOnWriteArrayList<>();
     final AtomicInteger cancelled = new AtomicInteger();
     private final Server server;
 
@@ -53,17 +53,17 @@ final class FakePool implements AutoCloseable {
                         .start();
     }
 
-    /** A pool that says these words, one delta each. */
-    static FakePool saying(String... words) throws IOException {
-        return saying(finished(words.length), words);
+    /** A pool that streams these pieces of text, one delta each. */
+    static FakePool streaming(String... pieces) throws IOException {
+        return streaming(finished(pieces.length), pieces);
     }
 
-    /** The same with another end. */
-    static FakePool saying(GenerationEvent end, String... words) throws IOException {
+    /** A pool that streams these pieces of text, followed by the given final event. */
+    static FakePool streaming(GenerationEvent end, String... pieces) throws IOException {
         return new FakePool((request, out) -> {
             out.onNext(started());
-            for (int i = 0; i < words.length; i++) {
-                out.onNext(delta(4 + i, words[i]));
+            for (int i = 0; i < pieces.length; i++) {
+                out.onNext(delta(4 + i, pieces[i]));
             }
             out.onNext(end);
             out.onCompleted();
@@ -119,8 +119,8 @@ final class FakePool implements AutoCloseable {
         return GenerationEvent.newBuilder().setFinished(finished).build();
     }
 
-    /** The model ended its answer. */
-    static GenerationEvent finishedByItself(int tokens) {
+    /** A final event with finish reason STOP. */
+    static GenerationEvent finishedWithStop(int tokens) {
         Finished finished =
                 finished(tokens).getFinished().toBuilder()
                         .setReason(FinishReason.FINISH_REASON_STOP)
@@ -155,13 +155,13 @@ final class FakePool implements AutoCloseable {
 
         @Override
         public void generate(GenerateRequest request, StreamObserver<GenerationEvent> out) {
-            asked.add(request);
+            requests.add(request);
             var stream = (ServerCallStreamObserver<GenerationEvent>) out;
             stream.setOnCancelHandler(cancelled::incrementAndGet);
             script.accept(request, stream);
         }
 
-        /** A token for each character of a prompt. */
+        /** Counts one token per character of the prompt. */
         @Override
         public void countTokens(GenerateRequest request, StreamObserver<CountTokensReply> out) {
             out.onNext(

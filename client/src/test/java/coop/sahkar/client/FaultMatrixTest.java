@@ -33,46 +33,46 @@ import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /**
- * What goes wrong at a first provider of each kind, and what the caller sees who has a second one:
- * Anthropic's API and the pool here, OpenAI's in {@code FaultTest}. Never a token twice.
+ * Injects faults into the first of two providers and checks what the caller sees; no token may be
+ * delivered twice. Covers the Anthropic and pool providers; {@code FaultTest} covers OpenAI.
  */
 class FaultMatrixTest {
-    private static final InferenceRequest QUESTION = InferenceRequest.ask("m", "Who are you?");
-    private static final Duration SILENCE = Duration.ofMillis(400);
+    private static final InferenceRequest REQUEST = InferenceRequest.ask("m", "Who are you?");
+    private static final Duration STALL_TIMEOUT = Duration.ofMillis(400);
 
     private static final Duration BACKOFF = Duration.ofMillis(20);
     private static final Policy QUICK =
             Policy.FALLBACK.retries(1).backoff(BACKOFF).waitAtMost(Duration.ofSeconds(5));
 
-    /** Timeouts that the clock's factor stretches to {@link #SILENCE}. */
+    /** Timeouts that the clock's factor stretches to {@link #STALL_TIMEOUT}. */
     private static final Patience TIMEOUTS =
             new Patience(
                     Patience.DEFAULT.connect(),
-                    SILENCE.dividedBy(TestDefaults.TIMEOUT_FACTOR),
-                    SILENCE.dividedBy(TestDefaults.TIMEOUT_FACTOR));
+                    STALL_TIMEOUT.dividedBy(TestDefaults.TIMEOUT_FACTOR),
+                    STALL_TIMEOUT.dividedBy(TestDefaults.TIMEOUT_FACTOR));
 
     private final ClientClock clock = new ClientClock(TestDefaults.TIMEOUT_FACTOR);
 
     /**
-     * A first provider, and what belongs to it.
+     * The first provider and the fake service behind it.
      *
-     * @param stallsAfter after how many events it falls silent; empty if it fails at once
+     * @param stallsAfter the number of events after which it stalls; empty if it fails immediately
      */
-    record First(Provider provider, Closeable service, OptionalInt stallsAfter)
+    record FaultyProvider(Provider provider, Closeable service, OptionalInt stallsAfter)
             implements Closeable {
-        First(Provider provider, Closeable service) {
+        FaultyProvider(Provider provider, Closeable service) {
             this(provider, service, OptionalInt.empty());
         }
 
-        void passSilence(ClientClock clock) {
+        void expireStall(ClientClock clock) {
             stallsAfter.ifPresent(events -> {
                 clock.awaitBlocked(events);
-                clock.expire(SILENCE);
+                clock.expire(STALL_TIMEOUT);
             });
         }
 
-        Duration silence() {
-            return stallsAfter.isPresent() ? SILENCE : Duration.ZERO;
+        Duration stallTime() {
+            return stallsAfter.isPresent() ? STALL_TIMEOUT : Duration.ZERO;
         }
 
         @Override
@@ -81,9 +81,8 @@ class FaultMatrixTest {
         }
     }
 
-    /** Makes one. */
-    interface Maker {
-        First make(Time time) throws IOException;
+    interface ProviderFactory {
+        FaultyProvider create(Time time) throws IOException;
     }
 
     @AfterEach
@@ -91,14 +90,15 @@ class FaultMatrixTest {
         clock.close();
     }
 
-    private static Maker anthropic(FakeService.Script script) {
+    private static ProviderFactory anthropic(FakeService.Script script) {
         return anthropic(script, OptionalInt.empty());
     }
 
-    private static Maker anthropic(FakeService.Script script, OptionalInt stallsAfter) {
+    private static ProviderFactory anthropic(FakeService.Script script, OptionalInt stallsAfter) {
         return time -> {
             FakeService service = new FakeService(script);
-            return new First(anthropicAt(service.url(), time), service::close, stallsAfter);
+            return new FaultyProvider(
+                    anthropicAt(service.url(), time), service::close, stallsAfter);
         };
     }
 
@@ -111,10 +111,10 @@ class FaultMatrixTest {
                 .build();
     }
 
-    private static Maker pool(FakePool.Script script) {
+    private static ProviderFactory pool(FakePool.Script script) {
         return time -> {
             FakePool pool = new FakePool(script);
-            return new First(poolAt(pool.address(), time), pool::close);
+            return new FaultyProvider(poolAt(pool.address(), time), pool::close);
         };
     }
 
@@ -122,25 +122,25 @@ class FaultMatrixTest {
         return FakePool.provider(address, time).offering(Offer.of("m"));
     }
 
-    private static Maker refused(BiFunction<String, Time, Provider> provider) {
+    private static ProviderFactory refused(BiFunction<String, Time, Provider> provider) {
         return time -> {
             ReservedPort closed = new ReservedPort();
-            return new First(provider.apply(closed.url(), time), closed);
+            return new FaultyProvider(provider.apply(closed.url(), time), closed);
         };
     }
 
-    private static String begun(String... texts) {
-        StringBuilder said =
+    private static String anthropicStreamStart(String... texts) {
+        StringBuilder events =
                 new StringBuilder(
                         "event: message_start\ndata: {\"type\":\"message_start\",\"message\":"
                                 + "{\"id\":\"m1\",\"model\":\"m\",\"usage\":{\"input_tokens\":3}}}\n\n");
         for (String text : texts) {
-            said.append("event: content_block_delta\ndata: {\"type\":\"content_block_delta\",")
+            events.append("event: content_block_delta\ndata: {\"type\":\"content_block_delta\",")
                     .append("\"delta\":{\"type\":\"text_delta\",\"text\":\"")
                     .append(text)
                     .append("\"}}\n\n");
         }
-        return said.toString();
+        return events.toString();
     }
 
     private static String error(String type) {
@@ -148,10 +148,10 @@ class FaultMatrixTest {
     }
 
     static Stream<Arguments> beforeText() {
-        return Stream.concat(ofAnthropic(), ofThePool());
+        return Stream.concat(anthropicFaults(), poolFaults());
     }
 
-    private static Stream<Arguments> ofAnthropic() {
+    private static Stream<Arguments> anthropicFaults() {
         String limit = error("rate_limit_error");
         return Stream.of(
                 fault(
@@ -160,19 +160,19 @@ class FaultMatrixTest {
                         FailureKind.NETWORK),
                 fault(
                         "anthropic: 401",
-                        anthropic(FakeService.refusing(401, error("authentication_error"))),
+                        anthropic(FakeService.failingWith(401, error("authentication_error"))),
                         FailureKind.AUTH),
                 fault(
                         "anthropic: 429",
-                        anthropic(FakeService.refusing(429, limit, "retry-after: 30")),
+                        anthropic(FakeService.failingWith(429, limit, "retry-after: 30")),
                         FailureKind.RATE),
                 fault(
                         "anthropic: 529",
-                        anthropic(FakeService.refusing(529, error("overloaded_error"))),
+                        anthropic(FakeService.failingWith(529, error("overloaded_error"))),
                         FailureKind.OVERLOAD),
                 fault(
                         "anthropic: 500",
-                        anthropic(FakeService.refusing(500, "<html>")),
+                        anthropic(FakeService.failingWith(500, "<html>")),
                         FailureKind.OVERLOAD),
                 fault(
                         "anthropic: stalls before headers",
@@ -180,11 +180,13 @@ class FaultMatrixTest {
                         FailureKind.TIMEOUT),
                 fault(
                         "anthropic: stalls before text",
-                        anthropic(x -> x.stream().send(begun()).stall(), OptionalInt.of(2)),
+                        anthropic(
+                                x -> x.stream().send(anthropicStreamStart()).stall(),
+                                OptionalInt.of(2)),
                         FailureKind.TIMEOUT),
                 fault(
                         "anthropic: hangs up",
-                        anthropic(FakeService.Exchange::hangUp),
+                        anthropic(FakeService.Exchange::resetConnection),
                         FailureKind.NETWORK),
                 fault(
                         "anthropic: garbage",
@@ -192,7 +194,7 @@ class FaultMatrixTest {
                         FailureKind.BROKEN));
     }
 
-    private static Stream<Arguments> ofThePool() {
+    private static Stream<Arguments> poolFaults() {
         return Stream.of(
                 fault(
                         "pool: connection refused",
@@ -236,73 +238,76 @@ class FaultMatrixTest {
         out.onCompleted();
     }
 
-    private static Arguments fault(String what, Maker first, FailureKind kind) {
-        return Arguments.of(what, first, kind);
+    private static Arguments fault(String description, ProviderFactory first, FailureKind kind) {
+        return Arguments.of(description, first, kind);
     }
 
     @ParameterizedTest(name = "{0}")
     @MethodSource("beforeText")
-    void theSecondAnswers(String what, Maker maker, FailureKind kind) throws Exception {
-        try (First first = maker.make(clock.time());
-                FakeService second = new FakeService(FakeService.saying("I", " am", " second."));
+    void fallsBackToTheSecondProvider(String description, ProviderFactory factory, FailureKind kind)
+            throws Exception {
+        try (FaultyProvider first = factory.create(clock.time());
+                FakeService second =
+                        new FakeService(FakeService.streaming("I", " am", " second."));
                 InferenceClient client = client(QUICK, first, second)) {
-            Future<Completion> call = start(() -> client.complete(QUESTION));
-            first.passSilence(clock);
-            Completion answer = result(call);
-            assertThat(answer.text()).isEqualTo("I am second.");
-            assertThat(answer.continued()).isFalse();
-            assertThat(answer.tried()).isNotEmpty();
-            assertThat(answer.tried())
+            Future<Completion> call = start(() -> client.complete(REQUEST));
+            first.expireStall(clock);
+            Completion completion = result(call);
+            assertThat(completion.text()).isEqualTo("I am second.");
+            assertThat(completion.continued()).isFalse();
+            assertThat(completion.tried()).isNotEmpty();
+            assertThat(completion.tried())
                     .extracting(tried -> tried.failure().kind())
                     .containsOnly(kind);
-            assertThat(second.asked).hasSize(1);
-            // A retry follows one backoff, with a jitter of a half.
-            Duration backoff = BACKOFF.multipliedBy(answer.tried().size() - 1);
+            assertThat(second.requests).hasSize(1);
+            // Each retry follows one backoff with 50% jitter.
+            Duration backoff = BACKOFF.multipliedBy(completion.tried().size() - 1);
             Duration jitter = backoff.dividedBy(2);
-            assertThat(clock.elapsed().minus(first.silence()))
+            assertThat(clock.elapsed().minus(first.stallTime()))
                     .isBetween(backoff.minus(jitter), backoff.plus(jitter));
         }
     }
 
     static Stream<Arguments> inMidStream() {
-        String half = begun("one", " two");
+        String partial = anthropicStreamStart("one", " two");
         return Stream.of(
-                Arguments.of("anthropic: ends", anthropic(x -> x.stream().send(half))),
+                Arguments.of("anthropic: ends", anthropic(x -> x.stream().send(partial))),
                 Arguments.of(
-                        "anthropic: hangs up", anthropic(x -> x.streamOfKnownLength().send(half))),
+                        "anthropic: hangs up",
+                        anthropic(x -> x.streamOfKnownLength().send(partial))),
                 Arguments.of(
                         "anthropic: stalls",
-                        anthropic(x -> x.stream().send(half).stall(), OptionalInt.of(4))),
+                        anthropic(x -> x.stream().send(partial).stall(), OptionalInt.of(4))),
                 Arguments.of(
                         "anthropic: garbage",
-                        anthropic(x -> x.stream().send(half).send("data: {{{\n\n"))),
+                        anthropic(x -> x.stream().send(partial).send("data: {{{\n\n"))),
                 Arguments.of(
                         "anthropic: fails",
                         anthropic(x ->
                                 x.stream()
-                                        .send(half)
+                                        .send(partial)
                                         .send("data: " + error("overloaded_error") + "\n\n"))),
                 Arguments.of(
                         "pool: loses a worker",
                         pool((request, out) -> {
-                            half(out);
+                            sendPartialResponse(out);
                             fail(out, ProblemCode.PROBLEM_CODE_WORKER_LOST, 0);
                         })),
                 Arguments.of(
                         "pool: ends",
                         pool((request, out) -> {
-                            half(out);
+                            sendPartialResponse(out);
                             out.onCompleted();
                         })),
                 Arguments.of(
                         "pool: hangs up",
                         pool((request, out) -> {
-                            half(out);
+                            sendPartialResponse(out);
                             out.onError(Status.UNAVAILABLE.asRuntimeException());
                         })));
     }
 
-    private static void half(
+    private static void sendPartialResponse(
             io.grpc.stub.StreamObserver<coop.sahkar.proto.v1.GenerationEvent> out) {
         out.onNext(FakePool.started());
         out.onNext(FakePool.delta(4, "one"));
@@ -311,42 +316,44 @@ class FaultMatrixTest {
 
     @ParameterizedTest(name = "{0}")
     @MethodSource("inMidStream")
-    void withoutConsentTheHalfIsAllThereIs(String what, Maker maker) throws Exception {
-        try (First first = maker.make(clock.time());
-                FakeService second = new FakeService(FakeService.saying("no"));
+    void partialResponseFailsUnlessContinuationIsAllowed(
+            String description, ProviderFactory factory) throws Exception {
+        try (FaultyProvider first = factory.create(clock.time());
+                FakeService second = new FakeService(FakeService.streaming("no"));
                 InferenceClient client = client(QUICK, first, second);
-                TokenStream stream = client.stream(QUESTION)) {
+                TokenStream stream = client.stream(REQUEST)) {
             Future<InferenceException> call = failing(() -> texts(stream));
-            first.passSilence(clock);
+            first.expireStall(clock);
             assertThat(result(call).failureKind()).isEqualTo(FailureKind.MID_STREAM);
             assertThat(stream.textSoFar()).isEqualTo("one two");
-            assertThat(second.asked).isEmpty();
-            assertThat(clock.elapsed()).isEqualTo(first.silence());
+            assertThat(second.requests).isEmpty();
+            assertThat(clock.elapsed()).isEqualTo(first.stallTime());
         }
     }
 
     @ParameterizedTest(name = "{0}")
     @MethodSource("inMidStream")
-    void withConsentTheSecondGoesOnBehindIt(String what, Maker maker) throws Exception {
-        try (First first = maker.make(clock.time());
-                FakeService second = new FakeService(FakeService.saying(" three", " four"));
+    void secondProviderContinuesAPartialResponseIfAllowed(
+            String description, ProviderFactory factory) throws Exception {
+        try (FaultyProvider first = factory.create(clock.time());
+                FakeService second = new FakeService(FakeService.streaming(" three", " four"));
                 InferenceClient client = client(QUICK.allowContinuing(), first, second);
-                TokenStream stream = client.stream(QUESTION)) {
+                TokenStream stream = client.stream(REQUEST)) {
             Future<List<String>> call = start(() -> texts(stream));
-            first.passSilence(clock);
+            first.expireStall(clock);
             assertThat(result(call)).containsExactly("one", " two", " three", " four");
-            Completion answer = stream.completion();
-            assertThat(answer.text()).isEqualTo("one two three four");
-            assertThat(answer.continued()).isTrue();
-            assertThat(answer.parts()).hasSize(2);
-            assertThat(answer.parts().get(answer.parts().size() - 1))
+            Completion completion = stream.completion();
+            assertThat(completion.text()).isEqualTo("one two three four");
+            assertThat(completion.continued()).isTrue();
+            assertThat(completion.parts()).hasSize(2);
+            assertThat(completion.parts().get(completion.parts().size() - 1))
                     .isEqualTo(new Part("second", "m", 7, 18));
-            assertThat(second.asked.get(0).body())
+            assertThat(second.requests.get(0).body())
                     .contains("{\"role\":\"assistant\",\"content\":\"one two\"}");
         }
     }
 
-    private InferenceClient client(Policy policy, First first, FakeService second) {
+    private InferenceClient client(Policy policy, FaultyProvider first, FakeService second) {
         Provider last =
                 OpenAiProvider.at(second.url())
                         .name("second")

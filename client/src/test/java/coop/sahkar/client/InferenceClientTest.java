@@ -34,21 +34,21 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 class InferenceClientTest {
-    private static final InferenceRequest QUESTION = InferenceRequest.ask("tiny", "Who are you?");
+    private static final InferenceRequest REQUEST = InferenceRequest.ask("tiny", "Who are you?");
 
     @Test
-    void completesAnAnswer() throws IOException {
-        try (FakePool pool = FakePool.saying("I", " am", " tiny.");
+    void returnsACompletion() throws IOException {
+        try (FakePool pool = FakePool.streaming("I", " am", " tiny.");
                 InferenceClient client = connect(pool.address())) {
-            Completion answer = client.complete(QUESTION);
+            Completion completion = client.complete(REQUEST);
 
-            assertThat(answer.text()).isEqualTo("I am tiny.");
-            assertThat(answer.finishReason()).isEqualTo(Completion.FinishReason.LENGTH);
-            assertThat(answer.usage()).isEqualTo(new Completion.Usage(4, 3));
-            assertThat(answer.timings().firstToken()).isEqualTo(Duration.ofNanos(1_500_000));
-            assertThat(answer.tokensPerSecond()).isEqualTo(1.0);
-            assertThat(answer.answering().modelId()).isEqualTo("tiny@00");
-            assertThat(answer.answering().route()).hasSize(1);
+            assertThat(completion.text()).isEqualTo("I am tiny.");
+            assertThat(completion.finishReason()).isEqualTo(Completion.FinishReason.LENGTH);
+            assertThat(completion.usage()).isEqualTo(new Completion.Usage(4, 3));
+            assertThat(completion.timings().firstToken()).isEqualTo(Duration.ofNanos(1_500_000));
+            assertThat(completion.tokensPerSecond()).isEqualTo(1.0);
+            assertThat(completion.answering().modelId()).isEqualTo("tiny@00");
+            assertThat(completion.answering().route()).hasSize(1);
         }
     }
 
@@ -70,15 +70,15 @@ class InferenceClientTest {
                         .logitBias(Map.of(5, 2f))
                         .seed(42)
                         .build();
-        try (FakePool pool = FakePool.saying("x");
+        try (FakePool pool = FakePool.streaming("x");
                 InferenceClient client = connect(pool.address())) {
             client.complete(InferenceRequest.prompt("tiny", "Once").with(options));
 
-            GenerateRequest asked = pool.asked.get(0);
-            assertThat(asked.getPrompt()).isEqualTo("Once");
-            assertThat(asked.getMaxTokens()).isEqualTo(9);
-            assertThat(asked.getStopList()).containsExactly("a", "b");
-            var sampling = asked.getSampling();
+            GenerateRequest sent = pool.requests.get(0);
+            assertThat(sent.getPrompt()).isEqualTo("Once");
+            assertThat(sent.getMaxTokens()).isEqualTo(9);
+            assertThat(sent.getStopList()).containsExactly("a", "b");
+            var sampling = sent.getSampling();
             assertThat(sampling.getTemperature()).isEqualTo(0.5f);
             assertThat(sampling.getTopK()).isEqualTo(3);
             assertThat(sampling.getTopP()).isEqualTo(0.25f);
@@ -94,7 +94,7 @@ class InferenceClientTest {
     }
 
     @Test
-    void sendsToolsAndWhatTheySaidAndReadsCallsOutOfTheText() throws IOException {
+    void sendsToolsAndResultsAndParsesToolCallsFromText() throws IOException {
         ToolCall before = new ToolCall("call_1", "look", "{\"at\":\"sky\"}");
         InferenceRequest request =
                 InferenceRequest.chat(
@@ -104,7 +104,7 @@ class InferenceClientTest {
                                         ChatMessage.assistant("", List.of(before)),
                                         ChatMessage.tool("call_1", "blue")))
                         .with(List.of(new Tool("look", "Looks.", "{\"type\":\"object\"}")));
-        String[] said = {
+        String[] pieces = {
             "Again.",
             "\n<tool",
             "_call>\n{\"name\": \"look\", \"argu",
@@ -112,43 +112,43 @@ class InferenceClientTest {
             "ea\"}}\n</tool_call>",
             "<to"
         };
-        try (FakePool pool = FakePool.saying(FakePool.finishedByItself(6), said);
+        try (FakePool pool = FakePool.streaming(FakePool.finishedWithStop(6), pieces);
                 InferenceClient client = connect(pool.address())) {
-            Completion answer = client.complete(request);
+            Completion completion = client.complete(request);
 
-            Chat asked = pool.asked.get(0).getChat();
-            assertThat(asked.getTools(0).getName()).isEqualTo("look");
-            assertThat(asked.getTools(0).getParameters()).isEqualTo("{\"type\":\"object\"}");
-            assertThat(asked.getMessages(1).getCalls(0).getArguments())
+            Chat sent = pool.requests.get(0).getChat();
+            assertThat(sent.getTools(0).getName()).isEqualTo("look");
+            assertThat(sent.getTools(0).getParameters()).isEqualTo("{\"type\":\"object\"}");
+            assertThat(sent.getMessages(1).getCalls(0).getArguments())
                     .isEqualTo("{\"at\":\"sky\"}");
-            assertThat(asked.getMessages(2).getCallId()).isEqualTo("call_1");
-            assertThat(answer.text()).isEqualTo("Again.<to");
-            assertThat(answer.finishReason()).isEqualTo(Completion.FinishReason.TOOL_CALLS);
-            assertThat(answer.toolCalls())
+            assertThat(sent.getMessages(2).getCallId()).isEqualTo("call_1");
+            assertThat(completion.text()).isEqualTo("Again.<to");
+            assertThat(completion.finishReason()).isEqualTo(Completion.FinishReason.TOOL_CALLS);
+            assertThat(completion.toolCalls())
                     .containsExactly(new ToolCall("call_r1_0", "look", "{\"at\": \"sea\"}"));
         }
     }
 
     @Test
-    void sendsTheFormOfTheAnswer() throws IOException {
-        try (FakePool pool = FakePool.saying("{}");
+    void sendsTheResponseFormat() throws IOException {
+        try (FakePool pool = FakePool.streaming("{}");
                 InferenceClient client = connect(pool.address())) {
-            client.complete(QUESTION.with(new AnswerFormat.JsonObject()));
-            client.complete(QUESTION.with(new AnswerFormat.JsonSchema("s", "{\"type\":\"null\"}")));
-            client.complete(QUESTION);
+            client.complete(REQUEST.with(new AnswerFormat.JsonObject()));
+            client.complete(REQUEST.with(new AnswerFormat.JsonSchema("s", "{\"type\":\"null\"}")));
+            client.complete(REQUEST);
 
-            assertThat(pool.asked)
+            assertThat(pool.requests)
                     .extracting(GenerateRequest::getJsonObject)
                     .containsExactly(true, false, false);
-            assertThat(pool.asked)
+            assertThat(pool.requests)
                     .extracting(GenerateRequest::getJsonSchema)
                     .containsExactly("", "{\"type\":\"null\"}", "");
         }
     }
 
     @Test
-    void tokensAreCountedByWhoeverHasTheModelAndElseGuessed() throws IOException {
-        try (FakePool pool = FakePool.saying("x");
+    void poolCountsTokensAndOtherProvidersEstimate() throws IOException {
+        try (FakePool pool = FakePool.streaming("x");
                 InferenceClient client = connect(pool.address());
                 ReservedPort closed = new ReservedPort();
                 InferenceClient other =
@@ -165,12 +165,12 @@ class InferenceClientTest {
 
     @Test
     void streamsPiecesAsTheyCome() throws Exception {
-        BlockingQueue<Runnable> goOn = new LinkedBlockingQueue<>();
+        BlockingQueue<Runnable> sendRest = new LinkedBlockingQueue<>();
         FakePool.Script script =
                 (request, out) -> {
                     out.onNext(FakePool.started());
                     out.onNext(FakePool.delta(4, "first"));
-                    goOn.add(() -> {
+                    sendRest.add(() -> {
                         out.onNext(FakePool.delta(5, " second"));
                         out.onNext(FakePool.finished(2));
                         out.onCompleted();
@@ -178,10 +178,10 @@ class InferenceClientTest {
                 };
         try (FakePool pool = new FakePool(script);
                 InferenceClient client = connect(pool.address());
-                TokenStream stream = client.stream(QUESTION)) {
+                TokenStream stream = client.stream(REQUEST)) {
             assertThat(stream.next()).isEqualTo(new TextPiece("first", 4, 1));
             assertThat(stream.answering()).isPresent();
-            goOn.take().run();
+            sendRest.take().run();
             assertThat(stream.next().text()).isEqualTo(" second");
             assertThat(stream.hasNext()).isFalse();
             assertThat(stream.completion().text()).isEqualTo("first second");
@@ -189,21 +189,21 @@ class InferenceClientTest {
     }
 
     @Test
-    void aLongAnswerIsBoundedByItsReader() throws IOException {
+    void longResponseCompletesUnderBackpressure() throws IOException {
         String[] words = new String[10_000];
         Arrays.fill(words, "w");
-        try (FakePool pool = FakePool.saying(words);
+        try (FakePool pool = FakePool.streaming(words);
                 InferenceClient client = connect(pool.address())) {
-            assertThat(client.complete(QUESTION).text()).hasSize(10_000);
+            assertThat(client.complete(REQUEST).text()).hasSize(10_000);
         }
     }
 
     @Test
-    void tellsAListener() throws Exception {
-        try (FakePool pool = FakePool.saying("a", "b");
+    void notifiesAListener() throws Exception {
+        try (FakePool pool = FakePool.streaming("a", "b");
                 InferenceClient client = connect(pool.address())) {
             Listener listener = new Listener();
-            client.stream(QUESTION, listener);
+            client.stream(REQUEST, listener);
             assertThat(listener.done.get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS).text())
                     .isEqualTo("ab");
             assertThat(listener.pieces).containsExactly("a", "b");
@@ -211,12 +211,12 @@ class InferenceClientTest {
     }
 
     @Test
-    void cancellingReachesThePoolAndTheReader() throws Exception {
+    void cancellingReachesThePoolAndTheListener() throws Exception {
         try (FakePool pool = new FakePool((request, out) -> out.onNext(FakePool.started()));
                 InferenceClient client = connect(pool.address())) {
             Listener listener = new Listener();
-            Runnable cancel = client.stream(QUESTION, listener);
-            await().until(() -> pool.asked.size() == 1);
+            Runnable cancel = client.stream(REQUEST, listener);
+            await().until(() -> pool.requests.size() == 1);
             cancel.run();
 
             assertThatThrownBy(() -> listener.done.get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS))
@@ -234,7 +234,7 @@ class InferenceClientTest {
                 };
         try (FakePool pool = new FakePool(script);
                 InferenceClient client = connect(pool.address())) {
-            try (TokenStream stream = client.stream(QUESTION)) {
+            try (TokenStream stream = client.stream(REQUEST)) {
                 assertThat(stream.next().text()).isEqualTo("one");
             }
             await().until(() -> pool.cancelled.get() == 1);
@@ -252,7 +252,7 @@ class InferenceClientTest {
                         clock.client(
                                 Policy.ONCE, FakePool.provider(pool.address(), clock.time()))) {
             Future<InferenceException> call =
-                    ClientClock.failing(() -> client.complete(QUESTION.with(options)));
+                    ClientClock.failing(() -> client.complete(REQUEST.with(options)));
             clock.awaitBlocked(1);
             clock.expire(timeout);
 
@@ -279,18 +279,18 @@ class InferenceClientTest {
                 InferenceClient client =
                         clock.client(
                                 Policy.ONCE, FakePool.provider(pool.address(), clock.time()))) {
-            Future<InferenceException> call = ClientClock.failing(() -> client.complete(QUESTION));
+            Future<InferenceException> call = ClientClock.failing(() -> client.complete(REQUEST));
             clock.time().awaitSleepers(1);
-            assertThat(pool.asked).hasSize(2);
+            assertThat(pool.requests).hasSize(2);
 
             clock.time().jump(Duration.ofSeconds(clock.time().stretch(30)));
-            await().until(() -> pool.asked.size() == 3);
+            await().until(() -> pool.requests.size() == 3);
             clock.time().awaitSleepers(1);
             assertThat(call).isNotDone();
 
             clock.time().advance(Duration.ofMillis(100));
             assertThat(ClientClock.result(call)).isInstanceOf(InferenceException.Lost.class);
-            assertThat(pool.asked).hasSize(4);
+            assertThat(pool.requests).hasSize(4);
         }
     }
 
@@ -319,7 +319,7 @@ class InferenceClientTest {
         try (FakePool pool = new FakePool(script);
                 InferenceClient client = connect(pool.address())) {
             InferenceException failure =
-                    catchThrowableOfType(InferenceException.class, () -> client.complete(QUESTION));
+                    catchThrowableOfType(InferenceException.class, () -> client.complete(REQUEST));
             assertThat(failure.getClass().getSimpleName()).isEqualTo(type);
             assertThat(failure).hasMessage("said so");
             assertThat(failure.kind()).contains(kind);
@@ -338,20 +338,20 @@ class InferenceClientTest {
         "UNIMPLEMENTED, PROTOCOL",
         "INTERNAL, INTERNAL"
     })
-    void aCallThatEndsBadlyHasItsKind(Status.Code code, Problem.Kind kind) throws IOException {
+    void grpcStatusMapsToAProblemKind(Status.Code code, Problem.Kind kind) throws IOException {
         FakePool.Script script =
                 (request, out) -> out.onError(code.toStatus().withDescription("why").asException());
         try (FakePool pool = new FakePool(script);
                 InferenceClient client = connect(pool.address())) {
             InferenceException failure =
-                    catchThrowableOfType(InferenceException.class, () -> client.complete(QUESTION));
+                    catchThrowableOfType(InferenceException.class, () -> client.complete(REQUEST));
             assertThat(failure.kind()).contains(kind);
             assertThat(failure).message().isNotBlank();
         }
     }
 
     @Test
-    void aCoordinatorLostInMidAnswerIsNotAskedElsewhere() throws IOException {
+    void coordinatorLossMidStreamIsNotRetriedElsewhere() throws IOException {
         FakePool.Script breaks =
                 (request, out) -> {
                     out.onNext(FakePool.started());
@@ -359,48 +359,48 @@ class InferenceClientTest {
                     out.onError(Status.UNAVAILABLE.asException());
                 };
         try (FakePool first = new FakePool(breaks);
-                FakePool second = FakePool.saying("other");
+                FakePool second = FakePool.streaming("other");
                 InferenceClient client = connect(first.address(), second.address());
-                TokenStream stream = client.stream(QUESTION)) {
+                TokenStream stream = client.stream(REQUEST)) {
             assertThat(stream.next().text()).isEqualTo("half");
             assertThatThrownBy(stream::hasNext).isInstanceOf(InferenceException.Lost.class);
             assertThat(stream.textSoFar()).isEqualTo("half");
-            assertThat(second.asked).isEmpty();
+            assertThat(second.requests).isEmpty();
         }
     }
 
     @Test
-    void anEndWithoutAWordIsAFailure() throws IOException {
+    void streamWithoutAFinalEventFails() throws IOException {
         try (FakePool pool = new FakePool((request, out) -> out.onCompleted());
                 InferenceClient client = connect(pool.address())) {
-            assertThatThrownBy(() -> client.complete(QUESTION))
+            assertThatThrownBy(() -> client.complete(REQUEST))
                     .isInstanceOf(InferenceException.PoolFault.class)
                     .hasMessageContaining("without a final event");
         }
     }
 
     @Test
-    void whatOneCoordinatorSaysIsToldThoughAnotherIsAway() throws IOException {
-        FakePool.Script lacks =
+    void reportsOneCoordinatorsErrorWhenAnotherIsUnreachable() throws IOException {
+        FakePool.Script incomplete =
                 (request, out) -> {
                     out.onNext(FakePool.failed(ProblemCode.PROBLEM_CODE_MODEL_INCOMPLETE, "", 0));
                     out.onCompleted();
                 };
-        try (ReservedPort away = new ReservedPort();
-                FakePool pool = new FakePool(lacks);
-                InferenceClient client = connect(pool.address(), away.address())) {
-            assertThatThrownBy(() -> client.complete(QUESTION))
+        try (ReservedPort unreachable = new ReservedPort();
+                FakePool pool = new FakePool(incomplete);
+                InferenceClient client = connect(pool.address(), unreachable.address())) {
+            assertThatThrownBy(() -> client.complete(REQUEST))
                     .isInstanceOf(InferenceException.ModelIncomplete.class)
                     .hasMessage("said so");
         }
     }
 
     @Test
-    void nobodyThere() throws IOException {
+    void unreachableCoordinatorIsNamedInTheError() throws IOException {
         try (ReservedPort closed = new ReservedPort();
                 InferenceClient client = connect(closed.address())) {
             String address = closed.address();
-            assertThatThrownBy(() -> client.complete(QUESTION))
+            assertThatThrownBy(() -> client.complete(REQUEST))
                     .isInstanceOf(InferenceException.Unreachable.class)
                     .hasMessageContaining(address);
             assertThatThrownBy(client::models)
@@ -410,34 +410,34 @@ class InferenceClientTest {
     }
 
     @Test
-    void theSecondCoordinatorAnswersAndIsAskedFirstFromThenOn() throws IOException {
+    void failsOverToTheSecondCoordinatorAndStaysThere() throws IOException {
         try (ReservedPort first = new ReservedPort();
-                FakePool second = FakePool.saying("here");
+                FakePool second = FakePool.streaming("here");
                 InferenceClient client = connect(first.address(), second.address())) {
-            assertThat(client.complete(QUESTION).text()).isEqualTo("here");
-            assertThat(client.complete(QUESTION).text()).isEqualTo("here");
+            assertThat(client.complete(REQUEST).text()).isEqualTo("here");
+            assertThat(client.complete(REQUEST).text()).isEqualTo("here");
             assertThat(client.models()).hasSize(1);
-            assertThat(second.asked).hasSize(2);
+            assertThat(second.requests).hasSize(2);
         }
     }
 
     @Test
-    void aCoordinatorThatDoesNotLeadIsPassedOver() throws IOException {
+    void skipsACoordinatorThatIsNotLeader() throws IOException {
         FakePool.Script follower =
                 (request, out) -> {
                     out.onNext(FakePool.failed(ProblemCode.PROBLEM_CODE_NOT_LEADER, "", 0));
                     out.onCompleted();
                 };
         try (FakePool first = new FakePool(follower);
-                FakePool second = FakePool.saying("here");
+                FakePool second = FakePool.streaming("here");
                 InferenceClient client = connect(first.address(), second.address())) {
-            assertThat(client.complete(QUESTION).text()).isEqualTo("here");
+            assertThat(client.complete(REQUEST).text()).isEqualTo("here");
         }
     }
 
     @Test
     void listsModels() throws IOException {
-        try (FakePool pool = FakePool.saying();
+        try (FakePool pool = FakePool.streaming();
                 InferenceClient client = connect(pool.address())) {
             ModelInfo model = client.models().get(0);
             assertThat(model.id()).isEqualTo("tiny@00");

@@ -24,15 +24,15 @@ import java.util.zip.ZipFile;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** A project of its own on Java 17, with the library, what it brings, and nothing else. */
+/** Checks that the client works in a standalone Java 17 project with only its own dependencies. */
 class Java17Test {
-    /** What the first bytes of a class say that Java 17 reads. */
+    /** The class file version of Java 17. */
     private static final int CLASS_VERSION_17 = 61;
 
     private static final int CLASS_MAGIC = 0xCAFEBABE;
 
-    /** Whose jars the library brings; those of tests, and of tools, are on this class path too. */
-    private static final String BROUGHT =
+    /** Matches the library's dependencies; the class path also contains test and tool jars. */
+    private static final String DEPENDENCY_JARS =
             ".*(coop.sahkar|sahkar-proto|io.grpc|io.perfmark|com.google.(protobuf|api|guava|code|android|j2objc)"
                     + "|error_prone_annotations|animal-sniffer|tools.jackson|org.slf4j|org.jspecify).*[.]jar";
 
@@ -41,7 +41,7 @@ class Java17Test {
     void theExamplesOfTheDocumentationCompileAndRun(@TempDir Path folder) throws Exception {
         Optional<Path> java = java17();
         assumeTrue(java.isPresent(), "the client on Java 17: no JDK 17 is installed");
-        try (FakePool pool = FakePool.saying("A computer", " that lends", " a hand.")) {
+        try (FakePool pool = FakePool.streaming("A computer", " that lends", " a hand.")) {
             StringBuilder examples = new StringBuilder();
             for (String example : examples()) {
                 examples.append("{").append(example.replace("127.0.0.1:7311", pool.address()));
@@ -71,15 +71,15 @@ class Java17Test {
         }
     }
 
-    /** Also those that the example has no use for. */
+    /** Also covers classes that the examples do not load. */
     @Test
-    void everyClassIsOneThatJava17Reads() throws Exception {
+    void everyClassTargetsJava17OrOlder() throws Exception {
         List<String> newer = new ArrayList<>();
-        for (Path place : library()) {
-            if (place.toString().endsWith(".jar")) {
-                newer.addAll(newerIn(place));
+        for (Path path : library()) {
+            if (path.toString().endsWith(".jar")) {
+                newer.addAll(newerIn(path));
             } else {
-                try (Stream<Path> files = Files.walk(place)) {
+                try (Stream<Path> files = Files.walk(path)) {
                     for (Path file : files.filter(f -> f.toString().endsWith(".class")).toList()) {
                         try (InputStream in = Files.newInputStream(file)) {
                             addIfNewer(newer, file.toString(), in);
@@ -97,7 +97,7 @@ class Java17Test {
             for (Enumeration<? extends ZipEntry> all = zip.entries(); all.hasMoreElements(); ) {
                 ZipEntry entry = all.nextElement();
                 String name = entry.getName();
-                // Behind META-INF/versions is what newer Java finds instead.
+                // Only newer JVMs load the classes under META-INF/versions.
                 if (name.endsWith(".class") && !name.startsWith("META-INF/")) {
                     try (InputStream in = zip.getInputStream(entry)) {
                         addIfNewer(newer, jar + "!" + name, in);
@@ -110,15 +110,15 @@ class Java17Test {
 
     private static void addIfNewer(List<String> newer, String name, InputStream in)
             throws IOException {
-        DataInputStream head = new DataInputStream(in);
-        assertThat(head.readInt()).as(name).isEqualTo(CLASS_MAGIC);
-        int version = head.readInt();
+        DataInputStream header = new DataInputStream(in);
+        assertThat(header.readInt()).as(name).isEqualTo(CLASS_MAGIC);
+        int version = header.readInt();
         if (version > CLASS_VERSION_17) {
             newer.add(name + " has class file version " + version);
         }
     }
 
-    /** The pieces of Java on the library's page. */
+    /** The Java code blocks of docs/java.md. */
     private static List<String> examples() throws IOException {
         return Pattern.compile("```java\\n(.*?)```", Pattern.DOTALL)
                 .matcher(Files.readString(Path.of("..", "docs", "java.md")))
@@ -131,10 +131,10 @@ class Java17Test {
         List<Path> tests = List.of(location(Java17Test.class), location(SystemStage.class));
         return Pattern.compile(File.pathSeparator, Pattern.LITERAL)
                 .splitAsStream(System.getProperty("java.class.path"))
-                .filter(place -> !place.isEmpty())
+                .filter(path -> !path.isEmpty())
                 .map(Path::of)
-                .filter(place -> !tests.contains(place))
-                .filter(place -> Files.isDirectory(place) || place.toString().matches(BROUGHT))
+                .filter(path -> !tests.contains(path))
+                .filter(path -> Files.isDirectory(path) || path.toString().matches(DEPENDENCY_JARS))
                 .toList();
     }
 
@@ -142,18 +142,18 @@ class Java17Test {
         return Path.of(type.getProtectionDomain().getCodeSource().getLocation().toURI());
     }
 
-    private static String joined(List<Path> places) {
-        return places.stream().map(Path::toString).collect(Collectors.joining(File.pathSeparator));
+    private static String joined(List<Path> paths) {
+        return paths.stream().map(Path::toString).collect(Collectors.joining(File.pathSeparator));
     }
 
     private static Optional<Path> java17() throws IOException {
         List<Path> homes = new ArrayList<>();
         homes.add(Path.of(System.getProperty("java.home")));
         String user = System.getProperty("user.home");
-        for (String place :
+        for (String path :
                 List.of("/usr/lib/jvm", user + "/.sdkman/candidates/java", user + "/.jdks")) {
-            if (Files.isDirectory(Path.of(place))) {
-                try (Stream<Path> all = Files.list(Path.of(place))) {
+            if (Files.isDirectory(Path.of(path))) {
+                try (Stream<Path> all = Files.list(Path.of(path))) {
                     all.sorted().forEach(homes::add);
                 }
             }
@@ -172,7 +172,7 @@ class Java17Test {
         }
     }
 
-    /** Runs a command that must succeed; what it printed. */
+    /** Runs a command that must succeed and returns its stdout. */
     private static String run(Path folder, Path program, String... arguments) throws Exception {
         List<String> command = new ArrayList<>(List.of(program.toString()));
         command.addAll(List.of(arguments));
@@ -183,10 +183,10 @@ class Java17Test {
                         .redirectError(errors)
                         .start();
         try {
-            String said =
+            String output =
                     new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
             assertThat(process.waitFor()).as(Files.readString(errors.toPath())).isZero();
-            return said;
+            return output;
         } finally {
             process.destroyForcibly();
         }

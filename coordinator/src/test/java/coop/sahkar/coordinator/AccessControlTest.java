@@ -47,10 +47,12 @@ import javax.net.ssl.SSLException;
 import javax.net.ssl.TrustManager;
 import org.junit.jupiter.api.Test;
 
-/** Every method of a gateway with certificates, tried by every kind of caller; and bad papers. */
-class AccessControlTest extends FoundedTest {
+/**
+ * Calls every gRPC method of a TLS gateway in every role, and connects with invalid certificates.
+ */
+class AccessControlTest extends TlsCoordinatorTest {
     private static final long DAY_MILLIS = TimeUnit.DAYS.toMillis(1);
-    private static final String[] FOR_ALL = {
+    private static final String[] PUBLIC_METHODS = {
         "Accounts/CreateKey",
         "Accounts/ExcludeWorker",
         "Accounts/ForgetWorker",
@@ -88,31 +90,32 @@ class AccessControlTest extends FoundedTest {
             };
 
     @Test
-    void whoMayCallWhat() throws Exception {
+    void eachRoleMayCallOnlyItsMethods() throws Exception {
         Transport publisher = transport(joining("p").join(token(Role.CLIENT, 1), "p", List.of()));
-        assertThat(letThrough(user())).containsExactly(FOR_ALL);
-        assertThat(letThrough(joined("w1")))
+        assertThat(allowedMethods(user())).containsExactly(PUBLIC_METHODS);
+        assertThat(allowedMethods(joined("w1")))
                 .containsExactlyElementsOf(
-                        and(
+                        publicMethodsPlus(
                                 "Models/GetManifest",
                                 "Relay/Attach",
                                 "Relay/Carry",
                                 "Routes/Repair",
                                 "WorkerControl/Attach"));
-        assertThat(letThrough(publisher))
-                .containsExactlyElementsOf(and("Models/GetManifest", "Models/Publish"));
+        assertThat(allowedMethods(publisher))
+                .containsExactlyElementsOf(
+                        publicMethodsPlus("Models/GetManifest", "Models/Publish"));
     }
 
-    private static SortedSet<String> and(String... more) {
-        SortedSet<String> all = new TreeSet<>(List.of(FOR_ALL));
+    private static SortedSet<String> publicMethodsPlus(String... more) {
+        SortedSet<String> all = new TreeSet<>(List.of(PUBLIC_METHODS));
         all.addAll(List.of(more));
         return all;
     }
 
-    /** What the gate lets through, whatever is said behind it about an empty request. */
-    private SortedSet<String> letThrough(Transport as) {
+    /** The methods that pass the access check, regardless of how they handle the empty request. */
+    private SortedSet<String> allowedMethods(Transport as) {
         ManagedChannel channel = channel(as);
-        Map<String, CompletableFuture<Status>> answers = new LinkedHashMap<>();
+        Map<String, CompletableFuture<Status>> statuses = new LinkedHashMap<>();
         Stream<ServiceDescriptor> services =
                 Stream.concat(
                         coordinator.services().stream()
@@ -121,29 +124,29 @@ class AccessControlTest extends FoundedTest {
                                 GenerationGrpc.getServiceDescriptor(),
                                 AccountsGrpc.getServiceDescriptor()));
         services.flatMap(service -> service.getMethods().stream())
-                .forEach(method -> answers.put(method.getFullMethodName(), call(channel, method)));
-        assertThat(answers).hasSizeGreaterThan(25);
-        SortedSet<String> through = new TreeSet<>();
-        answers.forEach((name, answer) -> {
-            if (!refusedAtTheGate(answer.join())) {
-                through.add(name.substring("sahkar.v1.".length()));
+                .forEach(method -> statuses.put(method.getFullMethodName(), call(channel, method)));
+        assertThat(statuses).hasSizeGreaterThan(25);
+        SortedSet<String> allowed = new TreeSet<>();
+        statuses.forEach((name, result) -> {
+            if (!deniedByPeerGate(result.join())) {
+                allowed.add(name.substring("sahkar.v1.".length()));
             }
         });
-        return through;
+        return allowed;
     }
 
-    private static boolean refusedAtTheGate(Status status) {
-        String said = String.valueOf(status.getDescription());
+    private static boolean deniedByPeerGate(Status status) {
+        String description = String.valueOf(status.getDescription());
         return switch (status.getCode()) {
-            case UNAUTHENTICATED -> said.contains("takes a certificate");
-            case PERMISSION_DENIED -> said.startsWith("this is for a ");
+            case UNAUTHENTICATED -> description.contains("takes a certificate");
+            case PERMISSION_DENIED -> description.startsWith("this is for a ");
             default -> false;
         };
     }
 
     private static CompletableFuture<Status> call(
             ManagedChannel channel, MethodDescriptor<?, ?> method) {
-        CompletableFuture<Status> answer = new CompletableFuture<>();
+        CompletableFuture<Status> result = new CompletableFuture<>();
         ClientCall<byte[], byte[]> call =
                 channel.newCall(
                         method.toBuilder(BYTES, BYTES).build(),
@@ -153,34 +156,34 @@ class AccessControlTest extends FoundedTest {
                 new ClientCall.Listener<>() {
                     @Override
                     public void onMessage(byte[] message) {
-                        answer.complete(Status.OK);
+                        result.complete(Status.OK);
                         call.cancel("that is enough", null);
                     }
 
                     @Override
                     public void onClose(Status status, Metadata trailers) {
-                        answer.complete(status);
+                        result.complete(status);
                     }
                 },
                 new Metadata());
         call.request(1);
         call.sendMessage(new byte[0]);
         call.halfClose();
-        return answer;
+        return result;
     }
 
-    /** What a worker has whose certificate was made at some time, for a day. */
-    private static Credentials worker(CertificateAuthority authority, long madeAtMillis)
+    /** Worker credentials whose certificate was issued at the given time and is valid for a day. */
+    private static Credentials worker(CertificateAuthority authority, long issuedAtMillis)
             throws Exception {
         KeyPair pair = Credentials.newKey();
         NodeName name = NodeName.of("forest", Role.WORKER, "w9", pair.getPublic().getEncoded());
         var certificate =
-                authority.issue(name, pair.getPublic(), List.of(), madeAtMillis, DAY_MILLIS);
+                authority.issue(name, pair.getPublic(), List.of(), issuedAtMillis, DAY_MILLIS);
         return Credentials.of(pair.getPrivate(), certificate, authority.certificate());
     }
 
-    /** What the gateway says over TLS to who shows a certificate and asks whether it lives. */
-    private String greeted(Credentials as) throws Exception {
+    /** The response to GET /health/live with this client certificate; empty if TLS rejects it. */
+    private String healthResponse(Credentials as) throws Exception {
         SSLContext context = SSLContext.getInstance("TLS");
         context.init(
                 new KeyManager[] {new NodeTls(as, System::currentTimeMillis).keyManager()},
@@ -201,7 +204,7 @@ class AccessControlTest extends FoundedTest {
         }
     }
 
-    private static Status.Code asked(ManagedChannel channel) {
+    private static Status.Code getManifestStatus(ManagedChannel channel) {
         try {
             var _ =
                     ModelsGrpc.newBlockingStub(channel)
@@ -214,22 +217,22 @@ class AccessControlTest extends FoundedTest {
     }
 
     @Test
-    void badPapersAreWorthNothing() throws Exception {
+    void rejectsForeignExpiredFutureAndRevokedCertificates() throws Exception {
         long now = System.currentTimeMillis();
         CertificateAuthority own = NodeFolder.in(data).authority(new SecureRandom()).orElseThrow();
         CertificateAuthority other = CertificateAuthority.create("forest", now, new SecureRandom());
-        assertThat(greeted(worker(own, now))).startsWith("HTTP/1.1 200");
-        assertThat(greeted(worker(other, now))).isEmpty();
-        assertThat(greeted(worker(own, now - 2 * DAY_MILLIS))).isEmpty();
-        assertThat(greeted(worker(own, now + 2 * DAY_MILLIS))).isEmpty();
+        assertThat(healthResponse(worker(own, now))).startsWith("HTTP/1.1 200");
+        assertThat(healthResponse(worker(other, now))).isEmpty();
+        assertThat(healthResponse(worker(own, now - 2 * DAY_MILLIS))).isEmpty();
+        assertThat(healthResponse(worker(own, now + 2 * DAY_MILLIS))).isEmpty();
         Transport w1 = joined("w1");
         NodeReference node =
                 NodeReference.newBuilder().setRole(Role.WORKER.toWire()).setId("w1").build();
-        ManagedChannel standing = channel(w1);
-        assertThat(asked(standing)).isEqualTo(Status.Code.NOT_FOUND);
+        ManagedChannel established = channel(w1);
+        assertThat(getManifestStatus(established)).isEqualTo(Status.Code.NOT_FOUND);
         var _ = identity(operator).revoke(node);
-        await().until(() -> asked(standing) == Status.Code.UNAUTHENTICATED);
-        assertThat(greeted(w1.tls().orElseThrow().credentials())).isEmpty();
-        assertThat(greeted(worker(own, now))).startsWith("HTTP/1.1 200");
+        await().until(() -> getManifestStatus(established) == Status.Code.UNAUTHENTICATED);
+        assertThat(healthResponse(w1.tls().orElseThrow().credentials())).isEmpty();
+        assertThat(healthResponse(worker(own, now))).startsWith("HTTP/1.1 200");
     }
 }

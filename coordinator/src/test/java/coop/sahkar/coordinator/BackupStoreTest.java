@@ -20,7 +20,7 @@ class BackupStoreTest {
     private final ManualTime time = new ManualTime(Instant.parse("2026-03-01T12:00:00Z"), 1);
 
     @Test
-    void oneIsMadeEachDayAndTheLastSevenStay() throws IOException {
+    void writesDailyAndKeepsTheLastSeven() throws IOException {
         Files.writeString(Files.createDirectories(folder()).resolve("pool-notes.backup"), "mine");
         List<Integer> written = new ArrayList<>();
         try (BackupLoop loop = loop("", written, time)) {
@@ -39,7 +39,7 @@ class BackupStoreTest {
     }
 
     @Test
-    void aClockThatWasSetBackKeepsNobodyWithoutABackup() throws IOException {
+    void clockSetBackDoesNotSuppressBackups() throws IOException {
         List<Integer> written = new ArrayList<>();
         try (BackupLoop loop = loop("", written, time)) {
             loop.tick();
@@ -64,7 +64,7 @@ class BackupStoreTest {
     }
 
     @Test
-    void whatCannotBeWrittenIsTriedAgain() throws IOException {
+    void retriesAFailedWrite() throws IOException {
         Files.writeString(folder(), "in the way");
         List<Integer> written = new ArrayList<>();
         try (BackupLoop loop = loop("", written, time)) {

@@ -59,7 +59,7 @@ import org.junit.jupiter.api.io.TempDir;
 @Order(1)
 class CoordinatorTest {
     private static final Manifest TINY = Fixtures.manifest("tiny", 6);
-    private static final Policy BRISK =
+    private static final Policy FAST_POLICY =
             new Policy(
                     8192,
                     64,
@@ -100,7 +100,7 @@ class CoordinatorTest {
         coordinator =
                 Coordinator.start(
                         CoordinatorOptions.single("c1", directory.resolve("data"))
-                                .withPolicy(BRISK),
+                                .withPolicy(FAST_POLICY),
                         time);
         NettyServerBuilder builder =
                 NettyServerBuilder.forAddress(
@@ -126,12 +126,12 @@ class CoordinatorTest {
         List<FakeWorker> workers = workers("a", "b", "c");
         awaitReady();
         assertThat(coordinator.pool().state().placement().generation()).isEqualTo(1);
-        Ticket ticket = draw("tiny", 100, Set.of()).ticket();
+        Ticket ticket = selectTicket("tiny", 100, Set.of()).ticket();
         assertThat(ticket.modelId()).isEqualTo(id);
         assertThat(ticket.epoch()).isEqualTo(1);
         assertThat(ticket.maxPositions()).isEqualTo(100);
         assertThat(ticket.stages()).extracting(RouteStage::workerId).containsExactly("a", "b", "c");
-        SealedTicket sealed = draw(id, 0, Set.of());
+        SealedTicket sealed = selectTicket(id, 0, Set.of());
         TicketKey key = workers.getFirst().assignment().getTicketKeys(0);
         Tickets.Opened opened =
                 Tickets.open(
@@ -143,7 +143,7 @@ class CoordinatorTest {
     }
 
     @Test
-    void aFrozenPlacementGoesOnServingAndGivesNewcomersNothing() {
+    void frozenPlacementKeepsServingAndIgnoresNewWorkers() {
         publish(3);
         workers("a", "b", "c");
         awaitReady();
@@ -154,7 +154,7 @@ class CoordinatorTest {
         time.pause();
         time.advance(Duration.ofMillis(2 * PlacementController.MAX_DEBOUNCE_MILLIS));
         assertThat(coordinator.pool().state().placement().of("d")).isEmpty();
-        assertThat(draw("tiny", 100, Set.of()).ticket().stages())
+        assertThat(selectTicket("tiny", 100, Set.of()).ticket().stages())
                 .extracting(RouteStage::workerId)
                 .containsExactly("a", "b", "c");
     }
@@ -182,26 +182,26 @@ class CoordinatorTest {
         List<FakeWorker> workers = workers("a", "b", "c");
         awaitReady();
         time.pause(); // or the gap could be repaired before it is seen
-        workers.get(1).breakOff();
+        workers.get(1).kill();
         await().until(() -> !coordinator.models().getFirst().getReady());
         time.resume();
         awaitReady();
-        assertThat(draw("tiny", 10, Set.of()).ticket().stages())
+        assertThat(selectTicket("tiny", 10, Set.of()).ticket().stages())
                 .extracting(RouteStage::workerId)
                 .containsExactly("a", "c");
         workers("b");
-        await().untilAsserted(
-                        () -> assertThat(draw("tiny", 10, Set.of()).ticket().stages()).hasSize(3));
+        await().untilAsserted(() ->
+                assertThat(selectTicket("tiny", 10, Set.of()).ticket().stages()).hasSize(3));
     }
 
     @Test
-    void aSilentWorkerIsGoneAfterTheStretchedLease() {
+    void silentWorkerIsOfflineAfterTheStretchedLease() {
         time.pause();
         FakeWorker silent =
                 new FakeWorker(channel, "a", 1_000_000_000, Limits.PROTOCOL_VERSION, true);
-        await().until(() -> !silent.heard.isEmpty());
-        long leaseMillis = (long) BRISK.leaseMillis() * TestDefaults.TIMEOUT_FACTOR;
-        assertThat(silent.heard.getFirst().getWelcome().getLeaseMillis()).isEqualTo(leaseMillis);
+        await().until(() -> !silent.received.isEmpty());
+        long leaseMillis = (long) FAST_POLICY.leaseMillis() * TestDefaults.TIMEOUT_FACTOR;
+        assertThat(silent.received.getFirst().getWelcome().getLeaseMillis()).isEqualTo(leaseMillis);
         time.jump(Duration.ofMillis(leaseMillis - 1));
         assertThat(coordinator.status().getWorkers(0).getPresent()).isTrue();
         time.jump(Duration.ofMillis(1));
@@ -229,13 +229,13 @@ class CoordinatorTest {
         workers("a", "b");
         awaitReady();
         await().untilAsserted(() ->
-                assertThat(draw("tiny", 1, Set.of("a")).ticket().stages()).hasSize(1));
-        assertThat(draw("tiny", 1, Set.of("a")).ticket().head().workerId()).isEqualTo("b");
+                assertThat(selectTicket("tiny", 1, Set.of("a")).ticket().stages()).hasSize(1));
+        assertThat(selectTicket("tiny", 1, Set.of("a")).ticket().head().workerId()).isEqualTo("b");
         time.pause(); // reservations expire with time
         for (int i = 0; i < 4; i++) {
-            if (ask("tiny", 500, Set.of("b")) instanceof RouteResult.NoRoute none) {
-                assertThat(none.problem().kind()).isEqualTo(Problem.Kind.OVERLOADED);
-                assertThat(none.problem().retryAfterMillis()).isPositive();
+            if (selectRoute("tiny", 500, Set.of("b")) instanceof RouteResult.NoRoute noRoute) {
+                assertThat(noRoute.problem().kind()).isEqualTo(Problem.Kind.OVERLOADED);
+                assertThat(noRoute.problem().retryAfterMillis()).isPositive();
                 return;
             }
         }
@@ -243,14 +243,14 @@ class CoordinatorTest {
     }
 
     @Test
-    void refusesWorkersThatSpeakGarbageOrAnotherVersionAndKeepsTheOthers() {
+    void rejectsMalformedOrIncompatibleWorkersAndKeepsTheOthers() {
         publish(0);
         workers("good");
         awaitReady();
         FakeWorker old = new FakeWorker(channel, "old", 1, 99);
         FakeWorker garbled = new FakeWorker(channel, "no/slashes");
         FakeWorker twice = new FakeWorker(channel, "twice");
-        twice.say(WorkerMessage.getDefaultInstance());
+        twice.send(WorkerMessage.getDefaultInstance());
         await().until(() -> old.ended && garbled.ended && twice.ended);
         assertThat(old.refusal()).contains("protocol 99");
         assertThat(garbled.refusal()).contains("worker_id").contains("no/slashes");
@@ -280,7 +280,7 @@ class CoordinatorTest {
     }
 
     @Test
-    void oneThatLeavesServesUntilAnotherDoes() {
+    void leavingWorkerServesUntilItsReplacementIsReady() {
         publish(0);
         FakeWorker a = workers("a").getFirst();
         awaitReady();
@@ -291,14 +291,14 @@ class CoordinatorTest {
         time.advance(Duration.ofSeconds(1));
         awaitAssignmentsSent(a);
         assertThat(a.assignment().getShardsCount()).isEqualTo(1);
-        assertThat(draw("tiny", 1, Set.of()).ticket().head().workerId()).isEqualTo("a");
+        assertThat(selectTicket("tiny", 1, Set.of()).ticket().head().workerId()).isEqualTo("a");
         b.serve();
         await().until(() -> a.assignment().getShardsCount() == 0);
-        assertThat(draw("tiny", 1, Set.of()).ticket().head().workerId()).isEqualTo("b");
+        assertThat(selectTicket("tiny", 1, Set.of()).ticket().head().workerId()).isEqualTo("b");
     }
 
     @Test
-    void aModelGoesWithNoticeAndThenItsShards() throws IOException {
+    void withdrawsAModelWithNoticeAndThenUnassignsItsShards() throws IOException {
         String id = publish(0);
         FakeWorker a = workers("a").getFirst();
         awaitReady();
@@ -307,16 +307,17 @@ class CoordinatorTest {
         Caller operator = operator();
         coordinator.announce("127.0.0.1:1");
         await().until(() -> coordinator.pool().state().cluster().level() >= FeatureLevel.NOTICES);
-        AccountService desk = coordinator.accessControl().accounts();
-        desk.scheduleWithdrawal(operator, "tiny", OptionalLong.of(3_600_000));
+        AccountService accounts = coordinator.accessControl().accounts();
+        accounts.scheduleWithdrawal(operator, "tiny", OptionalLong.of(3_600_000));
         assertThat(coordinator.models().getFirst().getGoneAtMillis())
                 .isGreaterThan(time.unixMillis() + 3_000_000);
-        assertThat(draw("tiny", 1, Set.of()).ticket().head().workerId()).isEqualTo("a");
-        assertThat(desk.cancelWithdrawal(operator, id).withdrawnAtMillis()).isZero();
+        assertThat(selectTicket("tiny", 1, Set.of()).ticket().head().workerId()).isEqualTo("a");
+        assertThat(accounts.cancelWithdrawal(operator, id).withdrawnAtMillis()).isZero();
 
-        desk.scheduleWithdrawal(operator, "tiny", OptionalLong.empty());
+        accounts.scheduleWithdrawal(operator, "tiny", OptionalLong.empty());
         await().until(() -> a.assignment().getShardsCount() == 0);
-        assertThatThrownBy(() -> desk.scheduleWithdrawal(operator, "tiny", OptionalLong.empty()))
+        assertThatThrownBy(
+                        () -> accounts.scheduleWithdrawal(operator, "tiny", OptionalLong.empty()))
                 .isInstanceOf(AccountService.RefusedException.class)
                 .hasMessageContaining("No such model");
     }
@@ -324,7 +325,7 @@ class CoordinatorTest {
     /** A new gateway address follows the assignment on the worker's stream, so it is a barrier. */
     private void awaitAssignmentsSent(FakeWorker worker) {
         coordinator.announce("127.0.0.1:" + server.getPort());
-        await().until(() -> worker.heard.stream().anyMatch(CoordinatorMessage::hasCoordinators));
+        await().until(() -> worker.received.stream().anyMatch(CoordinatorMessage::hasCoordinators));
     }
 
     private String url(String scheme, String path) {
@@ -333,28 +334,28 @@ class CoordinatorTest {
 
     private Caller operator() throws IOException {
         String key = HostKey.read(directory.resolve("data")).orElseThrow();
-        ApiKeyAuthenticator.Result entry =
+        ApiKeyAuthenticator.Result result =
                 coordinator
                         .accessControl()
                         .authenticator()
                         .authenticate("Bearer " + key, null, InetAddress.getLoopbackAddress());
-        return ((ApiKeyAuthenticator.Result.Accepted) entry).caller();
+        return ((ApiKeyAuthenticator.Result.Accepted) result).caller();
     }
 
     @Test
-    void refusesAManifestThatLiesWithASentence() {
-        PublishRequest lie =
+    void rejectsAnInconsistentManifestWithAReason() {
+        PublishRequest inconsistent =
                 PublishRequest.newBuilder()
                         .setManifest(TINY.toBuilder().setBlockCount(9))
                         .addSources("http://h/f")
                         .build();
-        assertThatThrownBy(() -> models().publish(lie))
+        assertThatThrownBy(() -> models().publish(inconsistent))
                 .isInstanceOf(StatusRuntimeException.class)
                 .hasMessageStartingWith("INVALID_ARGUMENT: the manifest cannot be right: block 6");
     }
 
     @Test
-    void refusesDirectoriesThatAreLockedForeignOrAnothers() throws IOException {
+    void rejectsLockedForeignAndOtherCoordinatorsDirectories() throws IOException {
         Path data = directory.resolve("data");
         assertThatThrownBy(() -> Coordinator.start(CoordinatorOptions.single("c1", data), time))
                 .isInstanceOf(CoordinatorException.class)
@@ -372,31 +373,31 @@ class CoordinatorTest {
     }
 
     @Test
-    void keepsTheTicketKeyToItsOwner() throws IOException {
+    void ticketKeyIsReadableOnlyByItsOwner() throws IOException {
         Path key = directory.resolve("data").resolve("ticket-key");
         assertThat(PosixFilePermissions.toString(Files.getPosixFilePermissions(key)))
                 .isEqualTo("rw-------");
     }
 
     @Test
-    void asksForTheWayToTheNextStageAndShowsWhatItIsTold() {
+    void requestsAndReportsLatencyToTheNextStage() {
         publish(3);
         List<FakeWorker> workers = workers("a", "b", "c");
         awaitReady();
         await().untilAsserted(() -> {
-            assertThat(workers.getFirst().toMeasure()).containsExactly("b");
-            assertThat(workers.getLast().toMeasure()).containsExactly("a");
+            assertThat(workers.getFirst().peersToMeasure()).containsExactly("b");
+            assertThat(workers.getLast().peersToMeasure()).containsExactly("a");
         });
-        workers.getFirst().measured("b", 420);
+        workers.getFirst().reportLatency("b", 420);
         await().until(() -> coordinator.status().getWorkers(0).getLatenciesCount() == 1);
         assertThat(coordinator.status().getWorkers(0).getLatencies(0).getMicros()).isEqualTo(420);
         workers.getFirst().leave();
-        workers.getFirst().breakOff();
+        workers.getFirst().kill();
         await().until(() -> coordinator.status().getWorkers(0).getLatenciesCount() == 0);
     }
 
     @Test
-    void showsWhatGraphicsCardsLend() {
+    void reportsGpuMemory() {
         FakeWorker worker =
                 new FakeWorker(channel, "a", 1_000_000_000, Limits.PROTOCOL_VERSION, true);
         WorkerReport report =
@@ -405,7 +406,7 @@ class CoordinatorTest {
                         .setCardBytes(24_000)
                         .setCardBytesPerSecond(1)
                         .build();
-        worker.say(WorkerMessage.newBuilder().setReport(report).build());
+        worker.send(WorkerMessage.newBuilder().setReport(report).build());
         await().until(() ->
                 coordinator.status().getWorkersList().stream()
                         .anyMatch(one -> one.getCardBytes() == 24_000));
@@ -431,7 +432,7 @@ class CoordinatorTest {
     }
 
     @Test
-    void clientsAreToldTheContextThatTheyCanUse() {
+    void reportsTheUsableContextLength() {
         var _ =
                 models().publish(
                                 PublishRequest.newBuilder()
@@ -447,25 +448,26 @@ class CoordinatorTest {
         workers("old");
         String model = publish(1);
         awaitReady();
-        RouteQuery wish =
+        RouteQuery query =
                 new RouteQuery(model, 64, Set.of(), List.of(), null, 0, "", List.of("top_a"));
-        assertThat(coordinator.routes().select(wish))
+        assertThat(coordinator.routes().select(query))
                 .isInstanceOfSatisfying(
                         RouteResult.NoRoute.class,
-                        none -> {
-                            assertThat(none.problem().kind())
+                        noRoute -> {
+                            assertThat(noRoute.problem().kind())
                                     .isEqualTo(Problem.Kind.INVALID_REQUEST);
-                            assertThat(none.problem().field()).isEqualTo("top_a");
-                            assertThat(none.problem().message()).contains("need an upgrade: old.");
+                            assertThat(noRoute.problem().field()).isEqualTo("top_a");
+                            assertThat(noRoute.problem().message())
+                                    .contains("need an upgrade: old.");
                         });
-        assertThat(draw(model, 64, Set.of()).ticket().extendedSampling()).isFalse();
+        assertThat(selectTicket(model, 64, Set.of()).ticket().extendedSampling()).isFalse();
 
         FakeWorker.withExtendedSampling(channel, "new");
-        RouteResult answer =
+        RouteResult result =
                 await().until(
-                                () -> coordinator.routes().select(wish),
+                                () -> coordinator.routes().select(query),
                                 RouteResult.Found.class::isInstance);
-        Ticket ticket = ((RouteResult.Found) answer).route().ticket().ticket();
+        Ticket ticket = ((RouteResult.Found) result).route().ticket().ticket();
         assertThat(ticket.stages()).allMatch(stage -> stage.workerId().equals("new"));
         assertThat(ticket.extendedSampling()).isTrue();
     }
@@ -493,7 +495,8 @@ class CoordinatorTest {
                 List.of(ids).stream().map(id -> new FakeWorker(channel, id)).toList();
         await().until(() ->
                 workers.stream()
-                        .allMatch(w -> w.heard.stream().anyMatch(CoordinatorMessage::hasWelcome)));
+                        .allMatch(
+                                w -> w.received.stream().anyMatch(CoordinatorMessage::hasWelcome)));
         time.resume();
         return workers;
     }
@@ -503,21 +506,21 @@ class CoordinatorTest {
                 .until(() -> coordinator.models().getFirst().getReady());
     }
 
-    private RouteResult ask(String model, int positions, Set<String> avoid) {
-        RouteQuery wish = new RouteQuery(model, positions, avoid, List.of(), null, 0, "");
-        return coordinator.routes().select(wish);
+    private RouteResult selectRoute(String model, int positions, Set<String> avoid) {
+        RouteQuery query = new RouteQuery(model, positions, avoid, List.of(), null, 0, "");
+        return coordinator.routes().select(query);
     }
 
-    private SealedTicket draw(String model, int positions, Set<String> avoid) {
-        RouteResult answer = ask(model, positions, avoid);
-        assertThat(answer).isInstanceOf(RouteResult.Found.class);
-        return ((RouteResult.Found) answer).route().ticket();
+    private SealedTicket selectTicket(String model, int positions, Set<String> avoid) {
+        RouteResult result = selectRoute(model, positions, avoid);
+        assertThat(result).isInstanceOf(RouteResult.Found.class);
+        return ((RouteResult.Found) result).route().ticket();
     }
 
     private Problem problem(String model, int positions) {
-        RouteResult answer = ask(model, positions, Set.of());
-        assertThat(answer).isInstanceOf(RouteResult.NoRoute.class);
-        return ((RouteResult.NoRoute) answer).problem();
+        RouteResult result = selectRoute(model, positions, Set.of());
+        assertThat(result).isInstanceOf(RouteResult.NoRoute.class);
+        return ((RouteResult.NoRoute) result).problem();
     }
 
     private ModelsGrpc.ModelsBlockingStub models() {

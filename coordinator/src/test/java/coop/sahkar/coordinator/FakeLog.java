@@ -12,15 +12,15 @@ import coop.sahkar.coordinator.state.ReplicatedLog;
 import coop.sahkar.coordinator.state.Transition;
 import java.util.Optional;
 
-/** A log of one, in memory, whose leader a test chooses. */
+/** A single-node, in-memory log whose leader the test sets. */
 public final class FakeLog implements ReplicatedLog {
     public volatile String leader = "c1";
     public volatile long ageMillis;
     private volatile PoolState state = PoolState.EMPTY;
     private long lastId;
 
-    /** As if every coordinator knew the highest feature level. */
-    public void raise() {
+    /** Raises the feature level as if every coordinator supported the highest one. */
+    public void raiseFeatureLevel() {
         propose(
                 new Command.AnnounceCoordinator(
                         new CoordinatorRecord("c1", "c1:1", FeatureLevel.SUPPORTED, "k1")));

@@ -20,22 +20,27 @@ import io.grpc.stub.StreamObserver;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
 
-/** A worker that serves at once whatever it is told to. */
+/** A fake worker that immediately reports its assigned shards as serving. */
 final class FakeWorker implements StreamObserver<CoordinatorMessage> {
     final String id;
-    final List<CoordinatorMessage> heard = new CopyOnWriteArrayList<>();
+    final List<CoordinatorMessage> received = new CopyOnWriteArrayList<>();
     private final StreamObserver<WorkerMessage> out;
     private long sequence;
     volatile boolean ended;
-    private final boolean hesitates;
+    private final boolean defersServing;
 
-    FakeWorker(Channel channel, String id, long memoryBytes, int speaks) {
-        this(channel, id, memoryBytes, speaks, false);
+    FakeWorker(Channel channel, String id, long memoryBytes, int protocolVersion) {
+        this(channel, id, memoryBytes, protocolVersion, false);
     }
 
-    /** One that may take its time to serve what it is assigned. */
-    FakeWorker(Channel channel, String id, long memoryBytes, int speaks, boolean hesitates) {
-        this(channel, id, memoryBytes, speaks, hesitates, false);
+    /** With {@code defersServing}, the worker serves its assignment only after {@link #serve()}. */
+    FakeWorker(
+            Channel channel,
+            String id,
+            long memoryBytes,
+            int protocolVersion,
+            boolean defersServing) {
+        this(channel, id, memoryBytes, protocolVersion, defersServing, false);
     }
 
     /** A worker that announces extended sampling; all others here are like released workers. */
@@ -47,11 +52,11 @@ final class FakeWorker implements StreamObserver<CoordinatorMessage> {
             Channel channel,
             String id,
             long memoryBytes,
-            int speaks,
-            boolean hesitates,
+            int protocolVersion,
+            boolean defersServing,
             boolean extendedSampling) {
         this.id = id;
-        this.hesitates = hesitates;
+        this.defersServing = defersServing;
         this.out = WorkerControlGrpc.newStub(channel).attach(this);
         out.onNext(
                 WorkerMessage.newBuilder()
@@ -59,8 +64,8 @@ final class FakeWorker implements StreamObserver<CoordinatorMessage> {
                                 WorkerHello.newBuilder()
                                         .setProtocol(
                                                 ProtocolVersion.newBuilder()
-                                                        .setSpeaks(speaks)
-                                                        .setUnderstandsFrom(speaks))
+                                                        .setSpeaks(protocolVersion)
+                                                        .setUnderstandsFrom(protocolVersion))
                                         .setWorkerId(id)
                                         .setEndpoint("127.0.0.1:4000")
                                         .setMemoryBytes(memoryBytes)
@@ -74,31 +79,31 @@ final class FakeWorker implements StreamObserver<CoordinatorMessage> {
         this(channel, id, 1_000_000_000, Limits.PROTOCOL_VERSION);
     }
 
-    void say(WorkerMessage message) {
+    void send(WorkerMessage message) {
         out.onNext(message);
     }
 
     void leave() {
-        say(
+        send(
                 WorkerMessage.newBuilder()
                         .setLeaving(WorkerLeaving.newBuilder().setReason("test"))
                         .build());
     }
 
-    void breakOff() {
+    void kill() {
         out.onError(new IllegalStateException("the worker was killed"));
     }
 
     Assignment assignment() {
-        return heard.stream()
+        return received.stream()
                 .filter(CoordinatorMessage::hasAssignment)
                 .map(CoordinatorMessage::getAssignment)
                 .reduce(Assignment.getDefaultInstance(), (first, second) -> second);
     }
 
-    /** Ids of the peers it was asked last to measure the way to. */
-    List<String> toMeasure() {
-        return heard.stream()
+    /** The ids of the peers in the latest latency measurement request. */
+    List<String> peersToMeasure() {
+        return received.stream()
                 .filter(CoordinatorMessage::hasMeasure)
                 .map(m ->
                         m.getMeasure().getPeersList().stream()
@@ -107,8 +112,8 @@ final class FakeWorker implements StreamObserver<CoordinatorMessage> {
                 .reduce(List.of(), (first, second) -> second);
     }
 
-    void measured(String peer, int micros) {
-        say(
+    void reportLatency(String peer, int micros) {
+        send(
                 WorkerMessage.newBuilder()
                         .setLatencies(
                                 PeerLatencies.newBuilder()
@@ -120,7 +125,7 @@ final class FakeWorker implements StreamObserver<CoordinatorMessage> {
     }
 
     String refusal() {
-        return heard.stream()
+        return received.stream()
                 .filter(CoordinatorMessage::hasRefused)
                 .map(m -> m.getRefused().getMessage())
                 .findFirst()
@@ -129,13 +134,13 @@ final class FakeWorker implements StreamObserver<CoordinatorMessage> {
 
     @Override
     public void onNext(CoordinatorMessage message) {
-        heard.add(message);
-        if (message.hasAssignment() && !hesitates) {
+        received.add(message);
+        if (message.hasAssignment() && !defersServing) {
             serve(message.getAssignment());
         }
     }
 
-    /** Serves what it is assigned, after all. */
+    /** Reports the current assignment as serving. */
     void serve() {
         serve(assignment());
     }
@@ -153,7 +158,7 @@ final class FakeWorker implements StreamObserver<CoordinatorMessage> {
                             .setState(ShardState.SHARD_STATE_SERVING)
                             .setKvCells(shard.getKvCells()));
         }
-        say(WorkerMessage.newBuilder().setReport(report).build());
+        send(WorkerMessage.newBuilder().setReport(report).build());
     }
 
     @Override

@@ -10,9 +10,7 @@ import coop.sahkar.proto.v1.Manifest;
 import coop.sahkar.proto.v1.TensorEntryMessage;
 import java.util.List;
 
-/**
- * Models and workers for tests. Sizes are small and round, so that sums can be done in the head.
- */
+/** Models and workers for tests. Sizes are small and round, so that totals are easy to check. */
 public final class Fixtures {
     /** Bytes of one block of {@link #manifest}: one F32 matrix of 64 × 64. */
     public static final long BLOCK_BYTES = 64 * 64 * 4;
@@ -54,12 +52,15 @@ public final class Fixtures {
                 .build();
     }
 
-    /** The same as the state keeps it. */
+    /** {@link #manifest} in the representation of the replicated state. */
     public static ModelManifest model(String name, int blocks) {
         return ManifestReader.read(manifest(name, blocks).toByteArray());
     }
 
-    /** A worker that lends {@code memoryBytes} and passes {@code speed} bytes per second. */
+    /**
+     * A worker that offers {@code memoryBytes} and decodes {@code speed} bytes of weights per
+     * second.
+     */
     public static WorkerRecord worker(String id, long memoryBytes, long speed) {
         return new WorkerRecord(
                 id, id + ".test:4000", "0.1.0", "llama.cpp b4916", memoryBytes, speed, 1, 7);

@@ -54,14 +54,14 @@ import javax.net.ssl.TrustManager;
 import org.junit.jupiter.api.Order;
 import org.junit.jupiter.api.Test;
 
-/** A coordinator with certificates, who joins it, and who would like to. */
+/** Tests joining a co-operative: join tokens, certificates, revocation and the TLS listener. */
 @Order(1)
-class IdentityTest extends FoundedTest {
-    private static final int MANY = 48;
-    private static final int STRANGERS = 2_000;
+class IdentityTest extends TlsCoordinatorTest {
+    private static final int CONCURRENT_JOINS = 48;
+    private static final int HALF_OPEN_CONNECTIONS = 2_000;
 
     @Test
-    void aTokenLetsInAsManyAsItSays() throws Exception {
+    void tokenIsLimitedToItsNumberOfUses() throws Exception {
         JoinToken token = token(Role.WORKER, 2);
         Credentials first = joining("a").join(token, "w1", List.of());
         assertThat(first.name().role()).isEqualTo(Role.WORKER);
@@ -78,7 +78,7 @@ class IdentityTest extends FoundedTest {
     }
 
     @Test
-    void aTokenIsNotSpentWhereNoCertificateCouldBeKept() throws Exception {
+    void tokenIsNotSpentIfTheCertificateCannotBeStored() throws Exception {
         JoinToken token = token(Role.WORKER, 1);
         Path unwritable = Files.createDirectories(directory.resolve("a/tls/room/taken"));
 
@@ -91,7 +91,7 @@ class IdentityTest extends FoundedTest {
     }
 
     @Test
-    void whatANodeKeepsNobodyElseCanRead() throws Exception {
+    void credentialsAreReadableOnlyByTheirOwner() throws Exception {
         joined("w1");
         try (Stream<Path> files = Files.walk(directory.resolve("w1/tls"))) {
             assertThat(files.filter(f -> f.toString().matches(".*(node-key|credentials.pem)")))
@@ -110,7 +110,7 @@ class IdentityTest extends FoundedTest {
     }
 
     @Test
-    void anInvitationLetsOneWorkerIn() throws Exception {
+    void invitationAdmitsOneWorker() throws Exception {
         coordinator.announce("127.0.0.1:" + gateway.port());
         JoinToken invitation = JoinToken.parse(coordinator.createJoinToken(1));
         assertThat(joining("a").join(invitation, "w1", List.of()).name().role())
@@ -120,15 +120,15 @@ class IdentityTest extends FoundedTest {
     }
 
     @Test
-    void aTokenForOneKindIsNoneForAnother() {
+    void tokenIsValidOnlyForItsRole() {
         JoinToken token = token(Role.CLIENT, 1);
-        JoinToken bent =
+        JoinToken tampered =
                 new JoinToken(
                         token.coordinators(),
                         token.fingerprint(),
                         token.secret(),
                         Role.COORDINATOR);
-        assertThatThrownBy(() -> joining("x").join(bent, "c2", List.of()))
+        assertThatThrownBy(() -> joining("x").join(tampered, "c2", List.of()))
                 .hasMessageContaining("is for a client");
     }
 
@@ -159,7 +159,7 @@ class IdentityTest extends FoundedTest {
     }
 
     @Test
-    void anIdBelongsToWhoHadItFirst() throws Exception {
+    void rejectsAnIdThatIsTaken() throws Exception {
         joined("w1");
         assertThatThrownBy(() -> joining("other").join(token(Role.WORKER, 1), "w1", List.of()))
                 .hasMessageContaining("another node is worker w1");
@@ -169,27 +169,27 @@ class IdentityTest extends FoundedTest {
     void workersAttachWithTheirOwnCertificateOnly() throws Exception {
         Transport w1 = joined("w1");
         FakeWorker honest = new FakeWorker(channel(w1), "w1");
-        await().until(() -> honest.heard.stream().anyMatch(m -> m.hasWelcome()));
-        FakeWorker liar = new FakeWorker(channel(w1), "w2");
-        await().until(() -> liar.ended);
-        assertThat(liar.heard).hasSize(1);
-        assertThat(liar.heard.getFirst().getRefused().getCode())
+        await().until(() -> honest.received.stream().anyMatch(m -> m.hasWelcome()));
+        FakeWorker impostor = new FakeWorker(channel(w1), "w2");
+        await().until(() -> impostor.ended);
+        assertThat(impostor.received).hasSize(1);
+        assertThat(impostor.received.getFirst().getRefused().getCode())
                 .isEqualTo(ProblemCode.PROBLEM_CODE_UNAUTHORIZED);
-        FakeWorker stranger = new FakeWorker(channel(user()), "w3");
+        FakeWorker anonymous = new FakeWorker(channel(user()), "w3");
         FakeWorker publisher =
                 new FakeWorker(
                         channel(
                                 transport(
                                         joining("p").join(token(Role.CLIENT, 1), "w4", List.of()))),
                         "w4");
-        await().until(() -> stranger.ended && publisher.ended);
-        assertThat(stranger.heard).isEmpty();
-        assertThat(publisher.heard).isEmpty();
+        await().until(() -> anonymous.ended && publisher.ended);
+        assertThat(anonymous.received).isEmpty();
+        assertThat(publisher.received).isEmpty();
         assertThat(honest.ended).isFalse();
     }
 
     @Test
-    void usersNeedNoCertificateForWhatIsTheirs() throws IOException {
+    void publicMethodsNeedNoCertificate() throws IOException {
         ManagedChannel channel = channel(user());
         assertThat(
                         PoolGrpc.newBlockingStub(channel)
@@ -207,7 +207,7 @@ class IdentityTest extends FoundedTest {
     }
 
     @Test
-    void aWorkerMakesNoTokens() throws Exception {
+    void workerCannotIssueTokens() throws Exception {
         Transport w1 = joined("w1");
         assertThatThrownBy(() ->
                         identity(w1)
@@ -225,13 +225,13 @@ class IdentityTest extends FoundedTest {
     }
 
     @Test
-    void aRevokedWorkerIsSentAwayAndOthersHearOfIt() throws Exception {
+    void revokedWorkerIsDisconnectedAndOthersAreNotified() throws Exception {
         Transport w1 = joined("w1");
         Credentials revoked = w1.tls().orElseThrow().credentials();
         FakeWorker worker = new FakeWorker(channel(w1), "w1");
         FakeWorker other = new FakeWorker(channel(joined("w2")), "w2");
-        await().until(() -> worker.heard.stream().anyMatch(m -> m.hasWelcome()));
-        await().until(() -> other.heard.stream().anyMatch(m -> m.hasWelcome()));
+        await().until(() -> worker.received.stream().anyMatch(m -> m.hasWelcome()));
+        await().until(() -> other.received.stream().anyMatch(m -> m.hasWelcome()));
         var _ =
                 identity(operator)
                         .revoke(
@@ -241,14 +241,14 @@ class IdentityTest extends FoundedTest {
                                         .build());
         await().until(() -> worker.ended);
         await().until(() ->
-                other.heard.stream()
+                other.received.stream()
                         .anyMatch(m ->
                                 m.getRevocations()
                                         .getEnrolmentsList()
                                         .contains(revoked.name().enrolment())));
         FakeWorker again = new FakeWorker(channel(w1), "w1");
         await().until(() -> again.ended);
-        assertThat(again.heard).isEmpty();
+        assertThat(again.received).isEmpty();
         assertThatThrownBy(() ->
                         joining("w1")
                                 .renew(revoked, token(Role.WORKER, 1).coordinators(), List.of()))
@@ -269,10 +269,10 @@ class IdentityTest extends FoundedTest {
         assertThat(NodeFolder.in(directory.resolve("w1")).credentials().orElseThrow().certificate())
                 .isEqualTo(fresh.certificate());
         FakeWorker worker = new FakeWorker(channel(transport(fresh)), "w1");
-        await().until(() -> worker.heard.stream().anyMatch(m -> m.hasWelcome()));
+        await().until(() -> worker.received.stream().anyMatch(m -> m.hasWelcome()));
     }
 
-    private SSLSocket dial(String protocol) throws Exception {
+    private SSLSocket connect(String protocol) throws Exception {
         SSLContext context = SSLContext.getInstance("TLS");
         context.init(
                 null,
@@ -290,7 +290,7 @@ class IdentityTest extends FoundedTest {
 
     @Test
     void olderProtocolsAndPlainTextAreRefused() throws Exception {
-        try (SSLSocket socket = dial("TLSv1.2")) {
+        try (SSLSocket socket = connect("TLSv1.2")) {
             assertThatThrownBy(socket::startHandshake).isInstanceOf(IOException.class);
         }
         try (Socket socket = new Socket(InetAddress.getLoopbackAddress(), gateway.port())) {
@@ -299,15 +299,16 @@ class IdentityTest extends FoundedTest {
                     .write(
                             "GET /health HTTP/1.1\r\nHost: x\r\n\r\n"
                                     .getBytes(StandardCharsets.US_ASCII));
-            assertThat(new String(said(socket), StandardCharsets.US_ASCII)).doesNotContain("200");
+            assertThat(new String(readUntilClosed(socket), StandardCharsets.US_ASCII))
+                    .doesNotContain("200");
         }
-        try (SSLSocket socket = dial("TLSv1.3")) {
+        try (SSLSocket socket = connect("TLSv1.3")) {
             socket.startHandshake();
         }
     }
 
-    /** What is said until the other end hangs up. */
-    private static byte[] said(Socket socket) throws IOException {
+    /** Reads until the peer closes the connection. */
+    private static byte[] readUntilClosed(Socket socket) throws IOException {
         try (InputStream in = socket.getInputStream()) {
             return in.readAllBytes();
         } catch (SocketTimeoutException e) {
@@ -319,19 +320,19 @@ class IdentityTest extends FoundedTest {
 
     @Test
     void manyJoinAtOnce() throws Exception {
-        JoinToken token = token(Role.WORKER, MANY);
+        JoinToken token = token(Role.WORKER, CONCURRENT_JOINS);
         List<CompletableFuture<Credentials>> joining = new ArrayList<>();
-        try (ExecutorService threads = Executors.newFixedThreadPool(MANY)) {
-            for (int i = 0; i < MANY; i++) {
+        try (ExecutorService threads = Executors.newFixedThreadPool(CONCURRENT_JOINS)) {
+            for (int i = 0; i < CONCURRENT_JOINS; i++) {
                 String id = "w" + i;
-                joining.add(CompletableFuture.supplyAsync(() -> certified(token, id), threads));
+                joining.add(CompletableFuture.supplyAsync(() -> join(token, id), threads));
             }
         }
         assertThat(joining).allSatisfy(one -> assertThat(one).isCompleted());
-        assertThat(coordinator.pool().state().members().nodes()).hasSize(MANY + 1);
+        assertThat(coordinator.pool().state().members().nodes()).hasSize(CONCURRENT_JOINS + 1);
     }
 
-    private Credentials certified(JoinToken token, String id) {
+    private Credentials join(JoinToken token, String id) {
         try {
             return joining(id).join(token, id, List.of());
         } catch (IdentityException e) {
@@ -340,32 +341,32 @@ class IdentityTest extends FoundedTest {
     }
 
     /**
-     * What strangers send and then nothing more: nothing, half a greeting, one that claims much.
+     * What a client sends before it stalls: nothing, half a ClientHello, or one with a huge length.
      */
-    private static final List<byte[]> BEGINNINGS =
+    private static final List<byte[]> PARTIAL_HANDSHAKES =
             List.of(
                     new byte[0],
                     HexFormat.of().parseHex("1603010200010001fc0303" + "00".repeat(40)),
                     HexFormat.of().parseHex("160301400001ffffff0303" + "00".repeat(40)));
 
     @Test
-    void manyHalfOpenConnectionsHoldNobodyUp() throws Exception {
+    void halfOpenConnectionsDoNotBlockOthers() throws Exception {
         FakeWorker worker = new FakeWorker(channel(joined("w1")), "w1");
-        await().until(() -> worker.heard.stream().anyMatch(m -> m.hasWelcome()));
-        List<Socket> strangers = new ArrayList<>();
+        await().until(() -> worker.received.stream().anyMatch(m -> m.hasWelcome()));
+        List<Socket> halfOpen = new ArrayList<>();
         try {
-            for (int i = 0; i < STRANGERS; i++) {
-                strangers.add(stranger(BEGINNINGS.get(i % BEGINNINGS.size())));
+            for (int i = 0; i < HALF_OPEN_CONNECTIONS; i++) {
+                halfOpen.add(openHalfOpen(PARTIAL_HANDSHAKES.get(i % PARTIAL_HANDSHAKES.size())));
             }
             assertThat(
                             PoolGrpc.newBlockingStub(channels.getFirst())
                                     .status(PoolStatusRequest.getDefaultInstance())
                                     .getCoordinatorId())
                     .isEqualTo("c1");
-            awaitDisconnected(strangers);
+            awaitDisconnected(halfOpen);
         } finally {
-            for (Socket stranger : strangers) {
-                stranger.close();
+            for (Socket socket : halfOpen) {
+                socket.close();
             }
         }
         assertThat(worker.ended).isFalse();
@@ -377,7 +378,7 @@ class IdentityTest extends FoundedTest {
         FutureTask<Void> disconnected =
                 new FutureTask<>(() -> {
                     for (Socket socket : sockets) {
-                        assertThat(said(socket).length).isLessThan(64);
+                        assertThat(readUntilClosed(socket).length).isLessThan(64);
                     }
                     return null;
                 });
@@ -390,13 +391,13 @@ class IdentityTest extends FoundedTest {
         disconnected.get();
     }
 
-    private Socket stranger(byte[] begins) throws IOException {
+    private Socket openHalfOpen(byte[] prefix) throws IOException {
         Socket socket = new Socket(InetAddress.getLoopbackAddress(), gateway.port());
         socket.setSoTimeout((int) TestDefaults.HANG.toMillis());
         try {
-            socket.getOutputStream().write(begins);
+            socket.getOutputStream().write(prefix);
         } catch (IOException _) {
-            // hung up on: there was no room
+            // The gateway was at its limit and closed the connection.
         }
         return socket;
     }
@@ -410,7 +411,7 @@ class IdentityTest extends FoundedTest {
     }
 
     @Test
-    void aTokenTellsItsSecretToNobodyWhoPrintsIt() {
+    void tokenSecretStaysOutOfToStringAndErrors() {
         JoinToken token = token(Role.WORKER, 1);
         assertThat(token.toString())
                 .isEqualTo("a token for a worker at " + token.coordinators().getFirst());

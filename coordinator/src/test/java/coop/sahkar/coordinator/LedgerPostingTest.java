@@ -31,37 +31,37 @@ import org.assertj.core.api.Assertions;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** What a coordinator counts gets into the log, through restarts, and can be read. */
+/** Tests that metered usage is posted to the log, survives restarts and can be read. */
 class LedgerPostingTest {
-    private static final int BRISK_MILLIS = 100;
+    private static final int FAST_MILLIS = 100;
     private static final int SLOW_MILLIS = 3_600_000;
 
     @TempDir Path directory;
 
     @Test
-    void whatWasCountedIsPostedAndSurvivesRestarts() {
-        try (Coordinator coordinator = start(BRISK_MILLIS)) {
-            coordinator.usage().record(use(5));
+    void usageIsPostedAndSurvivesRestarts() {
+        try (Coordinator coordinator = start(FAST_MILLIS)) {
+            coordinator.usage().record(usage(5));
             await().until(() -> spent(coordinator) == 300);
             assertThat(coordinator.pool().state().ledger().lastSequence("c1")).isEqualTo(1);
         }
         try (Coordinator coordinator = start(SLOW_MILLIS)) {
             assertThat(spent(coordinator)).isEqualTo(300);
-            coordinator.usage().record(use(1));
+            coordinator.usage().record(usage(1));
         }
-        try (Coordinator coordinator = start(BRISK_MILLIS)) {
+        try (Coordinator coordinator = start(FAST_MILLIS)) {
             assertThat(spent(coordinator)).as("posted at shutdown").isEqualTo(360);
             Ledger ledger = coordinator.pool().state().ledger();
             assertThat(ledger.lastSequence("c1")).isEqualTo(2);
             assertThat(ledger.sumMicros()).isZero();
-            coordinator.usage().record(use(1));
+            coordinator.usage().record(usage(1));
             await().until(() -> spent(coordinator) == 420);
         }
     }
 
     @Test
-    void theBooksCanBeReadLatestAndKnown() throws IOException {
-        try (Coordinator coordinator = start(BRISK_MILLIS)) {
+    void ledgerSupportsLatestAndLocalReads() throws IOException {
+        try (Coordinator coordinator = start(FAST_MILLIS)) {
             NettyServerBuilder builder =
                     NettyServerBuilder.forAddress(
                             new InetSocketAddress(InetAddress.getLoopbackAddress(), 0));
@@ -71,11 +71,11 @@ class LedgerPostingTest {
                     NettyChannelBuilder.forAddress("127.0.0.1", server.getPort())
                             .usePlaintext()
                             .build();
-            var books = LedgerGrpc.newBlockingStub(channel);
-            coordinator.usage().record(use(5));
+            var ledger = LedgerGrpc.newBlockingStub(channel);
+            coordinator.usage().record(usage(5));
             await().until(() -> spent(coordinator) == 300);
             LedgerPart.Builder all = LedgerPart.newBuilder();
-            books.read(LedgerRequest.newBuilder().setLatest(true).setPostings(true).build())
+            ledger.read(LedgerRequest.newBuilder().setLatest(true).setPostings(true).build())
                     .forEachRemaining(all::mergeFrom);
             assertThat(all.getHead().getSumMicros()).isZero();
             assertThat(all.getHead().getEarnedMicros()).isEqualTo(300);
@@ -84,17 +84,18 @@ class LedgerPostingTest {
                     .containsExactly("commons", "worker/w1");
             assertThat(all.getPostings(0).getSpent(0).getMicros()).isEqualTo(300);
             for (int more = 1; more <= 5; more++) {
-                long due = 300 + 60L * more;
-                coordinator.usage().record(use(1));
-                await().until(() -> spent(coordinator) == due);
+                long expected = 300 + 60L * more;
+                coordinator.usage().record(usage(1));
+                await().until(() -> spent(coordinator) == expected);
                 LedgerRequest latest = LedgerRequest.newBuilder().setLatest(true).build();
-                assertThat(books.read(latest).next().getHead().getEarnedMicros()).isEqualTo(due);
+                assertThat(ledger.read(latest).next().getHead().getEarnedMicros())
+                        .isEqualTo(expected);
             }
             LedgerRequest mine = LedgerRequest.newBuilder().setAccount("worker/w1").build();
-            assertThat(books.read(mine).next().getAccounts(0).getBalanceMicros()).isEqualTo(600);
-            LedgerRequest nonsense = LedgerRequest.newBuilder().setAccount("a b").build();
+            assertThat(ledger.read(mine).next().getAccounts(0).getBalanceMicros()).isEqualTo(600);
+            LedgerRequest invalid = LedgerRequest.newBuilder().setAccount("a b").build();
             Assertions.assertThatExceptionOfType(StatusRuntimeException.class)
-                    .isThrownBy(() -> books.read(nonsense).next())
+                    .isThrownBy(() -> ledger.read(invalid).next())
                     .matches(e -> e.getStatus().getCode() == Status.Code.INVALID_ARGUMENT);
             channel.shutdownNow();
             server.shutdownNow();
@@ -116,7 +117,7 @@ class LedgerPostingTest {
         return coordinator.pool().state().ledger().account("commons").spentMicros();
     }
 
-    private static UsageEvent use(int tokens) {
+    private static UsageEvent usage(int tokens) {
         return new UsageEvent(
                 "commons",
                 "m@d",

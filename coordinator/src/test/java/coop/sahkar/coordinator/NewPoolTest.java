@@ -9,18 +9,19 @@ import java.nio.file.Path;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** What a pool begins with, and what an older one keeps. */
+/** Tests the policy of a new pool and of an existing one. */
 class NewPoolTest {
     @TempDir private Path data = Path.of("");
 
     @Test
-    void aNewPoolHasTodaysPolicyAndAnOlderOneItsOwn() {
+    void newPoolGetsTheDefaultPolicyAndAnExistingOneKeepsItsOwn() {
         assertThat(PoolState.EMPTY.policy())
                 .as("the initial policy of every log")
                 .isEqualTo(Policy.INITIAL);
         assertThat(policy(CoordinatorOptions.single("c1", data))).isEqualTo(Policy.DEFAULT);
-        CoordinatorOptions told = CoordinatorOptions.single("c1", data).withPolicy(Policy.INITIAL);
-        assertThat(policy(told)).isEqualTo(Policy.INITIAL);
+        CoordinatorOptions explicit =
+                CoordinatorOptions.single("c1", data).withPolicy(Policy.INITIAL);
+        assertThat(policy(explicit)).isEqualTo(Policy.INITIAL);
         assertThat(policy(CoordinatorOptions.single("c1", data))).isEqualTo(Policy.INITIAL);
     }
 

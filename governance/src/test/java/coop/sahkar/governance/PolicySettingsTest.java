@@ -10,13 +10,13 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** Settings by name: each changes what it names and nothing else. */
+/** Setting a policy value by name changes that value and nothing else. */
 class PolicySettingsTest {
     private static final PolicySettings NEW_POOL =
             new PolicySettings(Policy.DEFAULT, AccessPolicy.DEFAULT, VotingRules.DEFAULT);
 
-    /** So far from a new pool's that whatever is reset shows. */
-    private static final PolicySettings OTHER =
+    /** Differs enough from the defaults that an accidental reset is visible. */
+    private static final PolicySettings CUSTOMIZED =
             NEW_POOL.with("pool.max_wait_millis", "1234")
                     .with("ledger.prompt_price_micros", "3")
                     .with("ledger.answer_price_micros", "30")
@@ -29,30 +29,30 @@ class PolicySettingsTest {
                     .with("anonymous", "off");
 
     @Test
-    void theLedgersRulesAreSetByName() {
-        assertThat(OTHER.policy().ledger())
+    void theLedgerPolicyIsSetByName() {
+        assertThat(CUSTOMIZED.policy().ledger())
                 .isEqualTo(new LedgerPolicy(3, 30, 5000, 86_400_000, 4, 64, 5_000_000_000L));
     }
 
     @Test
-    void aNumberOfThePoolLeavesTheLedgersRulesAlone() {
-        Policy after = OTHER.with("pool.kv_positions", "4096").policy();
-        assertThat(after).isEqualTo(OTHER.policy().withKvPositions(4096));
-        assertThat(after.ledger()).isEqualTo(OTHER.policy().ledger());
+    void aPoolSettingLeavesTheLedgerPolicyUnchanged() {
+        Policy after = CUSTOMIZED.with("pool.kv_positions", "4096").policy();
+        assertThat(after).isEqualTo(CUSTOMIZED.policy().withKvPositions(4096));
+        assertThat(after.ledger()).isEqualTo(CUSTOMIZED.policy().ledger());
     }
 
     @Test
-    void everySettingThatIsShownCanBeSetAndChangesNothingElse() {
-        for (Map.Entry<String, String> setting : OTHER.all().entrySet()) {
-            assertThat(OTHER.with(setting.getKey(), setting.getValue()))
+    void everyListedSettingCanBeSetAndChangesNothingElse() {
+        for (Map.Entry<String, String> setting : CUSTOMIZED.all().entrySet()) {
+            assertThat(CUSTOMIZED.with(setting.getKey(), setting.getValue()))
                     .as(setting.getKey())
-                    .isEqualTo(OTHER);
+                    .isEqualTo(CUSTOMIZED);
         }
         PolicySettings copy = NEW_POOL;
-        for (Map.Entry<String, String> setting : OTHER.all().entrySet()) {
+        for (Map.Entry<String, String> setting : CUSTOMIZED.all().entrySet()) {
             copy = copy.with(setting.getKey(), setting.getValue());
         }
-        assertThat(copy).isEqualTo(OTHER);
+        assertThat(copy).isEqualTo(CUSTOMIZED);
     }
 
     @ParameterizedTest
@@ -76,13 +76,14 @@ class PolicySettingsTest {
                     tiers.gold                      | None        | none
                     pool.max_wait_millis            | soon        | soon
                     """)
-    void valuesAreReadAsPeopleWriteThem(String name, String written, String plain) {
-        assertThat(PolicySettings.normalize(name, written)).isEqualTo(plain);
+    void humanReadableValuesAreNormalized(String name, String input, String normalized) {
+        assertThat(PolicySettings.normalize(name, input)).isEqualTo(normalized);
     }
 
     @Test
-    void whatIsShownIsPlain() {
-        OTHER.all()
+    void listedValuesAreAlreadyNormalized() {
+        CUSTOMIZED
+                .all()
                 .forEach((name, value) ->
                         assertThat(PolicySettings.normalize(name, value)).isEqualTo(value));
     }
@@ -102,9 +103,9 @@ class PolicySettingsTest {
                     ledger.interest              | 1             | there is no setting
                     pool.lease_millis            | 1             | lease_millis is 1 but must lie
                     """)
-    void whatCannotWorkIsRefusedInASentence(String name, String value, String words) {
+    void invalidSettingsAreRejectedWithAMessage(String name, String value, String message) {
         assertThatIllegalArgumentException()
-                .isThrownBy(() -> OTHER.with(name, value))
-                .withMessageContaining(words);
+                .isThrownBy(() -> CUSTOMIZED.with(name, value))
+                .withMessageContaining(message);
     }
 }

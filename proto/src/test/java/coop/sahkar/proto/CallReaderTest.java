@@ -10,40 +10,43 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** What is text and what is a call, however the answer is cut into pieces. */
+/** Separates text from tool calls, however the completion is split into chunks. */
 class CallReaderTest {
-    private static final CallRules BOTH =
+    private static final CallRules PARALLEL =
             new CallRules(Set.of("look_up", "add", "git/issues.list"), true);
 
-    /** Text in quotes, calls as name and arguments; a call that was not completed ends in "…". */
-    private static String told(CallSyntax syntax, CallRules rules, List<String> pieces) {
+    /**
+     * Summarizes the parsed parts: text in quotes, tool calls as name and arguments; an incomplete
+     * call ends in "…".
+     */
+    private static String parse(CallSyntax syntax, CallRules rules, List<String> pieces) {
         CallReader reader = new CallReader(syntax, rules);
         List<CallReader.Part> parts = new ArrayList<>();
         pieces.forEach(piece -> parts.addAll(reader.read(piece)));
         parts.addAll(reader.end());
-        StringBuilder told = new StringBuilder();
+        StringBuilder summary = new StringBuilder();
         StringBuilder text = new StringBuilder();
         boolean open = false;
         for (CallReader.Part part : parts) {
-            if (part instanceof CallReader.Part.Text(String more)) {
-                text.append(more);
+            if (part instanceof CallReader.Part.Text(String chunk)) {
+                text.append(chunk);
                 continue;
             }
-            told.append(quoted(text));
+            summary.append(quoted(text));
             switch (part) {
                 case CallReader.Part.Text _ -> {}
                 case CallReader.Part.Begun(int index, String name) -> {
-                    told.append(index).append(':').append(name).append(' ');
+                    summary.append(index).append(':').append(name).append(' ');
                     open = true;
                 }
-                case CallReader.Part.Arguments(_, String more) -> told.append(more);
+                case CallReader.Part.Arguments(_, String chunk) -> summary.append(chunk);
                 case CallReader.Part.Ended _ -> {
-                    told.append(';');
+                    summary.append(';');
                     open = false;
                 }
             }
         }
-        return told.append(open ? "…" : "").append(quoted(text)).toString();
+        return summary.append(open ? "…" : "").append(quoted(text)).toString();
     }
 
     private static String quoted(StringBuilder text) {
@@ -52,7 +55,7 @@ class CallReaderTest {
         return quoted;
     }
 
-    private static List<String> cut(String text, Random random) {
+    private static List<String> splitRandomly(String text, Random random) {
         List<String> pieces = new ArrayList<>();
         int from = 0;
         while (from < text.length()) {
@@ -103,28 +106,28 @@ class CallReaderTest {
                 "BARE|{`title`: `add`}| '{`title`: `add`}'",
                 "BARE|So: {`name`: `add`, `parameters`: {}}| 'So: {`name`: `add`, `parameters`: {}}'",
             })
-    void callsAreToldFromText(CallSyntax syntax, String answer, String expected) {
-        String text = answer.replace('`', '"');
+    void separatesToolCallsFromText(CallSyntax syntax, String completion, String expected) {
+        String text = completion.replace('`', '"');
         String wanted = expected.replace('`', '"');
-        assertThat(told(syntax, BOTH, List.of(text))).isEqualTo(wanted);
+        assertThat(parse(syntax, PARALLEL, List.of(text))).isEqualTo(wanted);
         for (int seed = 0; seed < 50; seed++) {
-            assertThat(told(syntax, BOTH, cut(text, new Random(seed))))
+            assertThat(parse(syntax, PARALLEL, splitRandomly(text, new Random(seed))))
                     .as("split with seed %d", seed)
                     .isEqualTo(wanted);
         }
     }
 
     @Test
-    void withoutParallelCallsNothingBehindTheFirstIsTold() {
+    void withoutParallelCallsOutputAfterTheFirstCallIsDropped() {
         CallRules one = new CallRules(Set.of("add"), false);
         String call = "<tool_call>{\"name\":\"add\",\"arguments\":{}}</tool_call>";
-        assertThat(told(CallSyntax.TAGGED, one, List.of("So." + call + call + "More.")))
+        assertThat(parse(CallSyntax.TAGGED, one, List.of("So." + call + call + "More.")))
                 .isEqualTo("'So.'0:add {};");
     }
 
     @Test
-    void textThatIsNoCallIsToldAtOnce() {
-        CallReader reader = new CallReader(CallSyntax.TAGGED, BOTH);
+    void plainTextIsEmittedImmediately() {
+        CallReader reader = new CallReader(CallSyntax.TAGGED, PARALLEL);
         assertThat(reader.read("A worker <")).containsExactly(new CallReader.Part.Text("A worker"));
         assertThat(reader.read("b")).containsExactly(new CallReader.Part.Text(" <b"));
     }

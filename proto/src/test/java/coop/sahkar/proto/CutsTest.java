@@ -7,7 +7,7 @@ import org.junit.jupiter.api.Test;
 
 class CutsTest {
     @Test
-    void theLastPartTakesWhatIsLeftOver() {
+    void theLastUnitTakesTheRemainder() {
         Cuts gemma = new Cuts(26, 6);
         assertThat(gemma.units()).isEqualTo(4);
         assertThat(gemma.span(0, 1)).isEqualTo(new Span(0, 6));
@@ -20,22 +20,22 @@ class CutsTest {
     void allowsExactlyTheSpansOfWholeUnits() {
         for (int blocks = 1; blocks <= 14; blocks++) {
             for (int grain = 1; grain <= blocks; grain++) {
-                everySpan(new Cuts(blocks, grain));
+                checkEverySpan(new Cuts(blocks, grain));
             }
         }
     }
 
-    private static void everySpan(Cuts cuts) {
+    private static void checkEverySpan(Cuts cuts) {
         for (int first = 0; first < cuts.blockCount(); first++) {
             for (int end = first + 1; end <= cuts.blockCount(); end++) {
                 boolean whole = end - first >= cuts.grain() && first % cuts.grain() == 0;
-                boolean restCanStand =
+                boolean remainderIsValid =
                         end == cuts.blockCount()
                                 || (end % cuts.grain() == 0
                                         && cuts.blockCount() - end >= cuts.grain());
                 assertThat(cuts.allow(new Span(first, end)))
                         .as("[%d, %d) of %s", first, end, cuts)
-                        .isEqualTo(whole && restCanStand);
+                        .isEqualTo(whole && remainderIsValid);
             }
         }
         assertThat(cuts.allow(new Span(0, cuts.blockCount() + 1))).isFalse();

@@ -4,11 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import org.junit.jupiter.api.Test;
 
-/** What is computed here on older Java is what newer Java computes by itself. */
+/** The float16 conversions for older Java versions match the built-in ones of newer versions. */
 class HalfFloatsTest {
 
     @Test
-    void everyHalfIsWidenedAlikeAndComesBack() {
+    void everyHalfWidensAsInTheJdkAndRoundTrips() {
         for (int bits = 0; bits <= 0xffff; bits++) {
             short half = (short) bits;
             float wide = HalfFloats.float16ToFloat(half);
@@ -21,9 +21,9 @@ class HalfFloatsTest {
         }
     }
 
-    /** The floats round the middle between two halves, where rounding is decided. */
+    /** Tests the floats around the midpoint between adjacent halves, where rounding is decided. */
     @Test
-    void roundingIsAlike() {
+    void roundingMatchesTheJdk() {
         for (int bits = 0; bits < 0x7c00; bits++) {
             float middle =
                     (Float.float16ToFloat((short) bits) + Float.float16ToFloat((short) (bits + 1)))

@@ -57,7 +57,7 @@ final class HiddenStatesTest {
 
     @ParameterizedTest
     @EnumSource(HiddenCodec.class)
-    void whatDoesNotFitIsRefused(HiddenCodec codec) {
+    void mismatchedBufferSizesAreRejected(HiddenCodec codec) {
         ByteBuffer source = ByteBuffer.allocate(codec.bytesPerValue() * 3);
         assertThatThrownBy(() -> HiddenStates.decode(source, codec, ByteBuffer.allocate(8)))
                 .isInstanceOf(IllegalArgumentException.class);

@@ -6,14 +6,14 @@ import org.junit.jupiter.api.Test;
 
 class LlamaReleaseTest {
     @Test
-    void isReadFromWhatWorkersAndManifestsSay() {
+    void parsesReleaseNamesOfWorkersAndManifests() {
         assertThat(LlamaRelease.named("llama.cpp b4916")).isEqualTo(LlamaRelease.B4916);
         assertThat(LlamaRelease.named("llama.cpp v0.5")).isEqualTo(LlamaRelease.V0_5);
         assertThat(LlamaRelease.named("llama.cpp v0.5.3")).isEqualTo(LlamaRelease.V0_5);
     }
 
     @Test
-    void takesAnUnknownOneForTheNewest() {
+    void treatsAnUnknownReleaseAsTheNewest() {
         assertThat(LlamaRelease.named("llama.cpp v0.9")).isEqualTo(LlamaRelease.V0_5);
         assertThat(LlamaRelease.named("llama.cpp v0.9").atLeast(LlamaRelease.B4916)).isTrue();
         assertThat(LlamaRelease.B4916.atLeast(LlamaRelease.V0_5)).isFalse();

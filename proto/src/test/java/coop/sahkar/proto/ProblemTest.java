@@ -7,13 +7,13 @@ import org.junit.jupiter.api.Test;
 
 class ProblemTest {
     @Test
-    void saysOnceThatNoRouteWasFoundThoughHeadAndGatewayBothLooked() {
-        Problem told =
+    void reportsAMissingRouteOnceWhenHeadAndGatewayBothSearched() {
+        Problem reported =
                 new Problem(Kind.WORKER_LOST, "Lost.", "", 0)
                         .withoutRoute(new Problem(Kind.OVERLOADED, "Full.", "", 500))
                         .withoutRoute(new Problem(Kind.MODEL_INCOMPLETE, "Gone.", "", 0));
 
-        assertThat(told)
+        assertThat(reported)
                 .isEqualTo(
                         new Problem(
                                 Kind.WORKER_LOST,

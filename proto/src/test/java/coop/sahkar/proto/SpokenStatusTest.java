@@ -9,7 +9,7 @@ import org.junit.jupiter.api.Test;
 
 class SpokenStatusTest {
     @Test
-    void whatKeptACallFromItsTargetIsToldInTheSystemsWords() {
+    void aConnectionFailureUsesTheOperatingSystemMessage() {
         Throwable refused =
                 new ConnectException(
                         "finishConnect(..) failed with error(-111): Connection refused");
@@ -20,15 +20,15 @@ class SpokenStatusTest {
         assertThat(SpokenStatus.of(status)).isEqualTo("Connection refused");
     }
 
-    /** Such as a worker, whose port somebody took for a coordinator's. */
+    /** For example, a worker's port that was mistaken for a coordinator's. */
     @Test
-    void whoDoesNotKnowACallIsAnotherKindOfNode() {
+    void anUnimplementedMethodMeansAnotherKindOfNode() {
         Status status = Status.UNIMPLEMENTED.withDescription("Method not found: sahkar.v1.Pool/S");
         assertThat(SpokenStatus.of(status)).contains("another kind of node");
     }
 
     @Test
-    void whatTheOtherEndSaidIsToldElseHowItEnded() {
+    void usesTheDescriptionOrElseTheStatusCode() {
         assertThat(SpokenStatus.of(Status.NOT_FOUND.withDescription("no such model")))
                 .isEqualTo("no such model");
         assertThat(SpokenStatus.of(Status.CANCELLED)).isEqualTo("CANCELLED");

@@ -19,7 +19,7 @@ class SpokenTimeTest {
         "5, 5 s",
         "0, 0 s"
     })
-    void isSaidAsPeopleSayIt(long seconds, String words) {
-        assertThat(SpokenTime.of(seconds * 1_000)).isEqualTo(words);
+    void formatsHumanReadableDurations(long seconds, String expected) {
+        assertThat(SpokenTime.of(seconds * 1_000)).isEqualTo(expected);
     }
 }

@@ -49,7 +49,7 @@ final class TicketsTest {
     }
 
     @Test
-    void comesBackAsItWasSealed() {
+    void roundTrips() {
         Tickets.Opened opened = open(Tickets.toWire(sealed), NOW);
         assertThat(opened).isInstanceOf(Tickets.Valid.class);
         SealedTicket back = ((Tickets.Valid) opened).ticket();
@@ -58,7 +58,7 @@ final class TicketsTest {
     }
 
     @Test
-    void lastsUntilItsMillisecond() {
+    void isValidThroughItsExpiryMillisecond() {
         assertThat(open(Tickets.toWire(sealed), NOW + 1000)).isInstanceOf(Tickets.Valid.class);
         Tickets.Opened opened = open(Tickets.toWire(sealed), NOW + 1001);
         assertThat(opened).isInstanceOf(Tickets.Expired.class);
@@ -68,7 +68,7 @@ final class TicketsTest {
     }
 
     @Test
-    void everyChangedByteIsNoticed() {
+    void everyChangedByteIsDetected() {
         for (int i = 0; i < sealed.bytes().length; i++) {
             byte[] changed = sealed.bytes().clone();
             changed[i] ^= 1;
@@ -92,7 +92,7 @@ final class TicketsTest {
     }
 
     @Test
-    void genuinelySignedNonsenseIsRefusedWithASentence() throws Exception {
+    void aValidlySignedMalformedTicketIsRejectedWithAMessage() throws Exception {
         Signature signer = Signature.getInstance("Ed25519");
         for (byte[] nonsense :
                 List.of(new byte[0], new byte[] {1, 2, 3}, gapInRoute().toByteArray())) {
@@ -126,7 +126,7 @@ final class TicketsTest {
     }
 
     @Test
-    void publicKeysTravel() {
+    void publicKeysRoundTrip() {
         assertThat(Tickets.publicKey(keys.getPublic().getEncoded())).isEqualTo(keys.getPublic());
         assertThatThrownBy(() -> Tickets.publicKey(new byte[] {1, 2}))
                 .isInstanceOf(IllegalArgumentException.class)

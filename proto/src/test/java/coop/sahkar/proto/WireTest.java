@@ -15,7 +15,7 @@ final class WireTest {
 
     @ParameterizedTest
     @EnumSource(Problem.Kind.class)
-    void problemsComeBack(Problem.Kind kind) {
+    void problemsRoundTrip(Problem.Kind kind) {
         Problem problem = new Problem(kind, "what, where, what next", "field", 7);
         assertThat(Wire.fromWire(Wire.toWire(problem))).isEqualTo(problem);
     }
@@ -33,13 +33,13 @@ final class WireTest {
 
     @ParameterizedTest
     @EnumSource(HiddenCodec.class)
-    void codecsComeBack(HiddenCodec codec) {
+    void codecsRoundTrip(HiddenCodec codec) {
         assertThat(Wire.fromWire(Wire.toWire(codec))).contains(codec);
         assertThat(Wire.fromWire(HiddenCodecMessage.HIDDEN_CODEC_UNSPECIFIED)).isEmpty();
     }
 
     @Test
-    void stagesComeBackAndBadOnesDoNot() {
+    void stagesRoundTripAndInvalidOnesAreRejected() {
         RouteStage stage = new RouteStage("w", "host:1", new Span(3, 5));
         assertThat(Wire.fromWire(Wire.toWire(stage))).isEqualTo(stage);
         RouteStageMessage nameless = Wire.toWire(stage).toBuilder().clearWorkerId().build();

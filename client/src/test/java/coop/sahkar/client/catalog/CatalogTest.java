@@ -47,7 +47,7 @@ class CatalogTest {
     }
 
     @Test
-    void onlyAVerifiedNoCountsAsNo() {
+    void noTrainingRequiresAVerifiedFact() {
         assertThat(Catalog.all())
                 .filteredOn(p -> p.dataUse() == DataUse.NO_TRAINING)
                 .allMatch(p -> p.training().verified());
@@ -55,7 +55,7 @@ class CatalogTest {
     }
 
     @Test
-    void aFactWithoutASourceIsNone() {
+    void rejectsAFactWithoutASource() {
         assertThatThrownBy(() ->
                         Catalog.parse(
                                 "{\"providers\":[{\"name\":\"x\",\"title\":\"t\",\"key\":\"K\",\"baseUrl\":{\"value\":\"v\"}}]}"))

@@ -16,9 +16,9 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** Refusals as services write them: what each means, and that the next provider answers. */
+/** Tests how real services' error responses are classified, and that the next provider is used. */
 class ErrorResponsesTest {
-    private static final InferenceRequest QUESTION =
+    private static final InferenceRequest REQUEST =
             InferenceRequest.ask("m", "Who?")
                     .with(GenerationOptions.builder().temperature(0.2).seed(1).build());
 
@@ -65,20 +65,23 @@ class ErrorResponsesTest {
                     403 | This model requires moderation. Your input was flagged | BAD_REQUEST
                     404 | No endpoints found that support tool use | BAD_REQUEST
                     """)
-    void theNextAnswers(int status, String message, FailureKind kind) throws IOException {
+    void classifiesTheErrorAndFallsBack(int status, String message, FailureKind kind)
+            throws IOException {
         String body = "{\"error\":{\"message\":\"%s\"}}".formatted(message.replace("\"", "\\\""));
-        try (FakeService first = new FakeService(FakeService.refusing(status, body));
-                FakeService second = new FakeService(FakeService.saying("second"));
+        try (FakeService first = new FakeService(FakeService.failingWith(status, body));
+                FakeService second = new FakeService(FakeService.streaming("second"));
                 InferenceClient client = client(first, second)) {
-            Completion answer = client.complete(QUESTION);
+            Completion completion = client.complete(REQUEST);
 
-            assertThat(answer.text()).isEqualTo("second");
-            assertThat(answer.tried()).hasSize(1);
-            assertThat(answer.tried().get(0).failure().kind()).isEqualTo(kind);
+            assertThat(completion.text()).isEqualTo("second");
+            assertThat(completion.tried()).hasSize(1);
+            assertThat(completion.tried().get(0).failure().kind()).isEqualTo(kind);
         }
     }
 
-    /** Codes and details tell what a message leaves open; an error may be a string, or no JSON. */
+    /**
+     * Codes and details resolve an ambiguous message; an error may be a plain string, or not JSON.
+     */
     @ParameterizedTest
     @CsvSource(
             delimiter = '|',
@@ -92,18 +95,19 @@ class ErrorResponsesTest {
                     400 | {"error":{"message":"Provider returned error","metadata":{"raw":"top_k is not supported"}}} | BAD_REQUEST
                     400 | insufficient credits | QUOTA
                     """)
-    void whereverTheReasonStands(int status, String body, FailureKind kind) throws IOException {
-        theNextAnswersTo(status, body, kind);
+    void findsTheCauseAnywhereInTheBody(int status, String body, FailureKind kind)
+            throws IOException {
+        assertFallsBack(status, body, kind);
     }
 
-    private static void theNextAnswersTo(int status, String body, FailureKind kind)
+    private static void assertFallsBack(int status, String body, FailureKind kind)
             throws IOException {
-        try (FakeService first = new FakeService(FakeService.refusing(status, body));
-                FakeService second = new FakeService(FakeService.saying("second"));
+        try (FakeService first = new FakeService(FakeService.failingWith(status, body));
+                FakeService second = new FakeService(FakeService.streaming("second"));
                 InferenceClient client = client(first, second)) {
-            Completion answer = client.complete(QUESTION);
-            assertThat(answer.text()).isEqualTo("second");
-            assertThat(answer.tried().get(0).failure().kind()).isEqualTo(kind);
+            Completion completion = client.complete(REQUEST);
+            assertThat(completion.text()).isEqualTo("second");
+            assertThat(completion.tried().get(0).failure().kind()).isEqualTo(kind);
         }
     }
 
@@ -116,47 +120,48 @@ class ErrorResponsesTest {
                     messages         | [] is too short
                     ''               | Expected last role User or Tool but got assistant
                     """)
-    void theCallersMistakeIsFinal(String field, String message) throws IOException {
+    void invalidRequestDoesNotFallBack(String field, String message) throws IOException {
         String body = "{\"error\":{\"message\":\"%s\",\"param\":\"%s\"}}".formatted(message, field);
-        try (FakeService first = new FakeService(FakeService.refusing(400, body));
-                FakeService second = new FakeService(FakeService.saying("no"));
+        try (FakeService first = new FakeService(FakeService.failingWith(400, body));
+                FakeService second = new FakeService(FakeService.streaming("no"));
                 InferenceClient client = client(first, second)) {
             assertThat(
                             catchThrowableOfType(
                                     InferenceException.InvalidRequest.class,
-                                    () -> client.complete(QUESTION)))
+                                    () -> client.complete(REQUEST)))
                     .hasMessageContaining(message);
-            assertThat(second.asked).isEmpty();
+            assertThat(second.requests).isEmpty();
         }
     }
 
-    /** A limit of one request is none of the provider: the next request goes there again. */
+    /** The error applies to one request only, so the next request goes to the same provider. */
     @Test
-    void whoLacksAnOptionDoesNotRest() throws IOException {
+    void unsupportedOptionCausesNoCooldown() throws IOException {
         String body = "{\"error\":{\"message\":\"x\",\"param\":\"temperature\"}}";
         try (FakeService first =
                         new FakeService(
-                                FakeService.refusing(400, body), FakeService.saying("first"));
-                FakeService second = new FakeService(FakeService.saying("second"));
+                                FakeService.failingWith(400, body),
+                                FakeService.streaming("first"));
+                FakeService second = new FakeService(FakeService.streaming("second"));
                 InferenceClient client = client(first, second)) {
-            assertThat(client.complete(QUESTION).text()).isEqualTo("second");
+            assertThat(client.complete(REQUEST).text()).isEqualTo("second");
             assertThat(client.complete(InferenceRequest.ask("m", "Who?")).text())
                     .isEqualTo("first");
         }
     }
 
     @Test
-    void aloneItIsAnInvalidRequestThatNamesTheOption() throws IOException {
+    void unsupportedOptionWithoutFallbackIsAnInvalidRequest() throws IOException {
         String body = "{\"error\":{\"message\":\"too hot\",\"param\":\"temperature\"}}";
-        try (FakeService only = new FakeService(FakeService.refusing(400, body));
+        try (FakeService only = new FakeService(FakeService.failingWith(400, body));
                 InferenceClient client = client(only)) {
             InferenceException.InvalidRequest failure =
                     catchThrowableOfType(
                             InferenceException.InvalidRequest.class,
-                            () -> client.complete(QUESTION));
+                            () -> client.complete(REQUEST));
             assertThat(failure.field()).isEqualTo("temperature");
             assertThat(failure.failureKind()).isEqualTo(FailureKind.BAD_REQUEST);
-            assertThat(only.asked).hasSize(1);
+            assertThat(only.requests).hasSize(1);
         }
     }
 

@@ -16,22 +16,22 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /**
- * A service over plain HTTP that does what a script says, byte by byte: one script per request, the
- * last one for all that follow.
+ * A plain HTTP server whose responses are scripted byte by byte. Each request runs the next script;
+ * the last script handles all remaining requests.
  */
 public final class FakeService implements AutoCloseable {
-    /** What is done with one request. */
+    /** Handles one request. */
     public interface Script {
         void run(Exchange exchange) throws IOException, InterruptedException;
     }
 
-    /** A request as it came. */
-    public record Asked(String path, String head, String body) {}
+    /** A received request. */
+    public record Request(String path, String head, String body) {}
 
-    public final List<Asked> asked = new CopyOnWriteArrayList<>();
+    public final List<Request> requests = new CopyOnWriteArrayList<>();
 
-    /** Callers who hung up while their script still ran. */
-    public final AtomicInteger hungUp = new AtomicInteger();
+    /** The number of clients that disconnected while their script was running. */
+    public final AtomicInteger disconnects = new AtomicInteger();
 
     private final ServerSocket server;
     private final List<Script> scripts;
@@ -71,22 +71,22 @@ public final class FakeService implements AutoCloseable {
     private void serve(Socket socket) {
         try (socket) {
             InputStream in = new BufferedInputStream(socket.getInputStream());
-            Asked request = read(in);
+            Request request = read(in);
             if (request == null) {
                 return;
             }
-            asked.add(request);
+            requests.add(request);
             int number = Math.min(next.getAndIncrement(), scripts.size() - 1);
             scripts.get(number)
                     .run(new Exchange(request, socket, socket.getOutputStream(), closed));
         } catch (IOException e) {
-            hungUp.incrementAndGet();
+            disconnects.incrementAndGet();
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
     }
 
-    private static @org.jspecify.annotations.Nullable Asked read(InputStream in)
+    private static @org.jspecify.annotations.Nullable Request read(InputStream in)
             throws IOException {
         StringBuilder head = new StringBuilder();
         int c;
@@ -104,7 +104,7 @@ public final class FakeService implements AutoCloseable {
                         : Integer.parseInt(
                                 lower.substring(at + 15, lower.indexOf('\r', at)).strip());
         String body = new String(in.readNBytes(length), StandardCharsets.UTF_8);
-        return new Asked(path(head.toString()), head.toString(), body);
+        return new Request(path(head.toString()), head.toString(), body);
     }
 
     private static String path(String head) {
@@ -121,15 +121,16 @@ public final class FakeService implements AutoCloseable {
         }
     }
 
-    /** The answering side of one request; each answer ends with its connection. */
-    public record Exchange(Asked request, Socket socket, OutputStream out, CountDownLatch closed) {
+    /** The server side of one request. The connection is closed after each response. */
+    public record Exchange(
+            Request request, Socket socket, OutputStream out, CountDownLatch closed) {
         public Exchange send(String text) throws IOException {
             out.write(text.getBytes(StandardCharsets.UTF_8));
             out.flush();
             return this;
         }
 
-        public Exchange head(int status, String type, String... headers) throws IOException {
+        public Exchange sendHeaders(int status, String type, String... headers) throws IOException {
             StringBuilder head = new StringBuilder("HTTP/1.1 " + status + " X\r\n");
             head.append("content-type: ").append(type).append("\r\nconnection: close\r\n");
             for (String header : headers) {
@@ -139,32 +140,32 @@ public final class FakeService implements AutoCloseable {
         }
 
         public Exchange stream() throws IOException {
-            return head(200, "text/event-stream");
+            return sendHeaders(200, "text/event-stream");
         }
 
-        /** A stream that is longer than what will come of it: its end is a broken connection. */
+        /** Starts a stream with a Content-Length that is never reached, so closing truncates it. */
         public Exchange streamOfKnownLength() throws IOException {
-            return head(200, "text/event-stream", "content-length: 1000000");
+            return sendHeaders(200, "text/event-stream", "content-length: 1000000");
         }
 
-        /** The end of an answer in OpenAI's form, for a reason. */
-        public Exchange endFor(String reason) throws IOException {
+        /** Ends an OpenAI stream with the given finish reason. */
+        public Exchange finish(String reason) throws IOException {
             return send(chunk("{}", "\"" + reason + "\"")).send("data: [DONE]\n\n");
         }
 
-        /** Pieces of text in OpenAI's form. */
-        public Exchange say(String... words) throws IOException {
-            for (String word : words) {
-                send(chunk("{\"content\":\"" + word + "\"}", "null"));
+        /** Sends one OpenAI chunk per piece of text. */
+        public Exchange sendText(String... pieces) throws IOException {
+            for (String piece : pieces) {
+                send(chunk("{\"content\":\"" + piece + "\"}", "null"));
             }
             return this;
         }
 
-        public Exchange done(int promptTokens, int answerTokens) throws IOException {
+        public Exchange done(int promptTokens, int completionTokens) throws IOException {
             send(chunk("{}", "\"stop\""));
             send(
                     "data: {\"id\":\"c1\",\"choices\":[],\"usage\":{\"prompt_tokens\":%d,\"completion_tokens\":%d}}\n\n"
-                            .formatted(promptTokens, answerTokens));
+                            .formatted(promptTokens, completionTokens));
             return send("data: [DONE]\n\n");
         }
 
@@ -173,30 +174,30 @@ public final class FakeService implements AutoCloseable {
                     .formatted(delta, reason);
         }
 
-        /** Says nothing more until the caller hangs up or the test ends. */
+        /** Sends nothing more until the client disconnects or the test ends. */
         public void stall() throws IOException, InterruptedException {
             while (closed.getCount() > 0) {
-                // A caller that closed its side shows as an end of its requests.
+                // End of input means that the client closed the connection.
                 if (socket.getInputStream().read() < 0) {
                     throw new IOException("the caller hung up");
                 }
             }
         }
 
-        /** Breaks the connection rudely. */
-        public void hangUp() throws IOException {
+        /** Aborts the connection with a TCP reset. */
+        public void resetConnection() throws IOException {
             socket.setSoLinger(true, 0);
             socket.close();
         }
     }
 
-    /** Answers with these words. */
-    public static Script saying(String... words) {
-        return x -> x.stream().say(words).done(7, words.length);
+    /** A script that streams these pieces of text as a complete response. */
+    public static Script streaming(String... pieces) {
+        return x -> x.stream().sendText(pieces).done(7, pieces.length);
     }
 
-    /** Refuses with a status, a body and headers. */
-    public static Script refusing(int status, String body, String... headers) {
-        return x -> x.head(status, "application/json", headers).send(body);
+    /** A script that responds with the given error status, body and headers. */
+    public static Script failingWith(int status, String body, String... headers) {
+        return x -> x.sendHeaders(status, "application/json", headers).send(body);
     }
 }

@@ -36,10 +36,10 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
 
-/** What goes wrong at the first provider, and what the caller sees of it. */
+/** Injects faults into an OpenAI-compatible first provider and checks what the caller sees. */
 class FaultTest {
-    private static final InferenceRequest QUESTION = InferenceRequest.ask("m", "Who are you?");
-    private static final Duration SILENCE = Duration.ofMillis(400);
+    private static final InferenceRequest REQUEST = InferenceRequest.ask("m", "Who are you?");
+    private static final Duration STALL_TIMEOUT = Duration.ofMillis(400);
 
     private static final Duration BACKOFF = Duration.ofMillis(20);
     private static final Policy QUICK =
@@ -62,17 +62,17 @@ class FaultTest {
         clock.close();
     }
 
-    /** The service is silent after this many events, until the timeout. */
-    private static Wait silence(int events) {
-        return silence(events, "", 0);
+    /** The service stalls after this many events, until the timeout expires. */
+    private static Wait stall(int events) {
+        return stall(events, "", 0);
     }
 
-    /** The same, but the service sends filler that must not extend the timeout. */
-    private static Wait silence(int events, String filler, int eventsPerFiller) {
+    /** Like a stall, but the service sends filler that must not extend the timeout. */
+    private static Wait stall(int events, String filler, int eventsPerFiller) {
         return (clock, service) -> {
-            await().until(() -> service.asked.size() == 1);
+            await().until(() -> service.requests.size() == 1);
             clock.awaitBlocked(events);
-            Duration quarter = SILENCE.dividedBy(4);
+            Duration quarter = STALL_TIMEOUT.dividedBy(4);
             for (int sent = 1; sent < 4; sent++) {
                 clock.time().advance(quarter);
                 service.send(filler);
@@ -88,28 +88,40 @@ class FaultTest {
         String context = "{\"error\":{\"message\":\"x\",\"code\":\"context_length_exceeded\"}}";
         String big = "data: " + "x".repeat(ResponseLimits.MAX_LINE_BYTES + 1);
         return Stream.of(
-                fault("refuses the key", FakeService.refusing(401, "{}"), FailureKind.AUTH, 1),
-                fault("forbids", FakeService.refusing(403, "no"), FailureKind.AUTH, 1),
-                fault("lacks the model", FakeService.refusing(404, "{}"), FailureKind.NOT_FOUND, 1),
-                fault("requires payment", FakeService.refusing(402, ""), FailureKind.QUOTA, 1),
-                fault("quota", FakeService.refusing(429, spent), FailureKind.QUOTA, 1),
+                fault("refuses the key", FakeService.failingWith(401, "{}"), FailureKind.AUTH, 1),
+                fault("forbids", FakeService.failingWith(403, "no"), FailureKind.AUTH, 1),
+                fault(
+                        "lacks the model",
+                        FakeService.failingWith(404, "{}"),
+                        FailureKind.NOT_FOUND,
+                        1),
+                fault("requires payment", FakeService.failingWith(402, ""), FailureKind.QUOTA, 1),
+                fault("quota", FakeService.failingWith(429, spent), FailureKind.QUOTA, 1),
                 fault(
                         "limits",
-                        FakeService.refusing(429, limit, "retry-after: 30"),
+                        FakeService.failingWith(429, limit, "retry-after: 30"),
                         FailureKind.RATE,
                         1),
-                fault("is overloaded", FakeService.refusing(503, "{}"), FailureKind.OVERLOAD, 2),
-                fault("fails", FakeService.refusing(500, "<html>"), FailureKind.OVERLOAD, 2),
-                fault("short context", FakeService.refusing(400, context), FailureKind.CONTEXT, 1),
-                fault("hangs up", FakeService.Exchange::hangUp, FailureKind.NETWORK, 2),
-                fault("hangs up after headers", x -> x.stream().hangUp(), FailureKind.NETWORK, 2),
+                fault("is overloaded", FakeService.failingWith(503, "{}"), FailureKind.OVERLOAD, 2),
+                fault("fails", FakeService.failingWith(500, "<html>"), FailureKind.OVERLOAD, 2),
+                fault(
+                        "short context",
+                        FakeService.failingWith(400, context),
+                        FailureKind.CONTEXT,
+                        1),
+                fault("hangs up", FakeService.Exchange::resetConnection, FailureKind.NETWORK, 2),
+                fault(
+                        "hangs up after headers",
+                        x -> x.stream().resetConnection(),
+                        FailureKind.NETWORK,
+                        2),
                 fault("ends at once", x -> x.stream(), FailureKind.NETWORK, 2),
-                timeout("stalls before headers", FakeService.Exchange::stall, silence(0)),
-                timeout("stalls before text", x -> x.stream().stall(), silence(1)),
+                timeout("stalls before headers", FakeService.Exchange::stall, stall(0)),
+                timeout("stalls before text", x -> x.stream().stall(), stall(1)),
                 timeout(
                         "sends only keep-alives",
                         x -> x.stream().stall(),
-                        silence(1, ": ping\n\n", 1)),
+                        stall(1, ": ping\n\n", 1)),
                 fault(
                         "sends garbage",
                         x -> x.stream().send("data: {\"choices\":[\n\n"),
@@ -117,18 +129,18 @@ class FaultTest {
                         1),
                 fault(
                         "sends HTML",
-                        x -> x.head(200, "text/html").send("<html>hi</html>"),
+                        x -> x.sendHeaders(200, "text/html").send("<html>hi</html>"),
                         FailureKind.BROKEN,
                         1),
                 fault(
                         "sends JSON without a completion",
-                        x -> x.head(200, "application/json").send("{\"ok\":true}"),
+                        x -> x.sendHeaders(200, "application/json").send("{\"ok\":true}"),
                         FailureKind.BROKEN,
                         1),
                 fault("sends an endless line", x -> x.stream().send(big), FailureKind.BROKEN, 1),
                 fault(
                         "redirects",
-                        FakeService.refusing(302, "", "location: /v2"),
+                        FakeService.failingWith(302, "", "location: /v2"),
                         FailureKind.BROKEN,
                         1),
                 fault(
@@ -141,36 +153,38 @@ class FaultTest {
                         2));
     }
 
-    private static Arguments fault(String what, Script script, FailureKind kind, int times) {
-        return Arguments.of(what, script, Wait.NONE, kind, times);
+    private static Arguments fault(String description, Script script, FailureKind kind, int times) {
+        return Arguments.of(description, script, Wait.NONE, kind, times);
     }
 
-    private static Arguments timeout(String what, Script script, Wait wait) {
-        return Arguments.of(what, script, wait, FailureKind.TIMEOUT, 1);
+    private static Arguments timeout(String description, Script script, Wait wait) {
+        return Arguments.of(description, script, wait, FailureKind.TIMEOUT, 1);
     }
 
     @ParameterizedTest(name = "{0}")
     @MethodSource("faultsBeforeText")
-    void theSecondAnswers(String what, Script script, Wait wait, FailureKind kind, int times)
+    void fallsBackToTheSecondProvider(
+            String description, Script script, Wait wait, FailureKind kind, int times)
             throws Exception {
         try (FakeService first = new FakeService(script);
-                FakeService second = new FakeService(FakeService.saying("I", " am", " second."));
+                FakeService second =
+                        new FakeService(FakeService.streaming("I", " am", " second."));
                 InferenceClient client = client(QUICK, first, second)) {
-            Future<Completion> call = start(() -> client.complete(QUESTION));
+            Future<Completion> call = start(() -> client.complete(REQUEST));
             wait.pass(clock, first);
-            Completion answer = result(call);
+            Completion completion = result(call);
 
-            assertThat(answer.text()).isEqualTo("I am second.");
-            assertThat(answer.usage()).isEqualTo(new Completion.Usage(7, 3));
-            assertThat(answer.continued()).isFalse();
-            assertThat(answer.tried()).hasSize(times);
-            assertThat(answer.tried()).allMatch(t -> t.failure().kind() == kind);
-            assertThat(first.asked).hasSize(times);
+            assertThat(completion.text()).isEqualTo("I am second.");
+            assertThat(completion.usage()).isEqualTo(new Completion.Usage(7, 3));
+            assertThat(completion.continued()).isFalse();
+            assertThat(completion.tried()).hasSize(times);
+            assertThat(completion.tried()).allMatch(t -> t.failure().kind() == kind);
+            assertThat(first.requests).hasSize(times);
             if (times == 1) {
                 assertThat(clock.elapsed())
-                        .isEqualTo(kind == FailureKind.TIMEOUT ? SILENCE : Duration.ZERO);
+                        .isEqualTo(kind == FailureKind.TIMEOUT ? STALL_TIMEOUT : Duration.ZERO);
             } else {
-                // One backoff, with a jitter of a half.
+                // One backoff with 50% jitter.
                 Duration half = BACKOFF.dividedBy(2);
                 assertThat(clock.elapsed()).isBetween(half, BACKOFF.plus(half));
             }
@@ -179,59 +193,60 @@ class FaultTest {
 
     @ParameterizedTest(name = "{0}")
     @MethodSource("faultsBeforeText")
-    void aloneItFailsAsWhatItIs(String what, Script script, Wait wait, FailureKind kind, int times)
+    void withoutFallbackTheFailureKeepsItsKind(
+            String description, Script script, Wait wait, FailureKind kind, int times)
             throws Exception {
         try (FakeService only = new FakeService(script);
                 InferenceClient client = client(Policy.ONCE, only)) {
-            Future<InferenceException> call = failing(() -> client.complete(QUESTION));
+            Future<InferenceException> call = failing(() -> client.complete(REQUEST));
             wait.pass(clock, only);
             InferenceException failure = result(call);
             assertThat(failure.failureKind()).isEqualTo(kind);
             assertThat(failure).message().contains("service-0").doesNotContain("\n");
-            assertThat(only.asked).hasSize(1);
+            assertThat(only.requests).hasSize(1);
         }
     }
 
     @Test
-    void nobodyListens() throws IOException {
+    void refusedConnectionIsUnreachable() throws IOException {
         try (ReservedPort closed = new ReservedPort();
                 InferenceClient client = clock.client(QUICK, service(closed.url()).build())) {
             InferenceException failure =
-                    catchThrowableOfType(InferenceException.class, () -> client.complete(QUESTION));
+                    catchThrowableOfType(InferenceException.class, () -> client.complete(REQUEST));
             assertThat(failure).isInstanceOf(InferenceException.Unreachable.class);
             assertThat(failure.tried()).hasSize(2);
         }
     }
 
     @Test
-    void theCallersMistakeIsNotTakenElsewhere() throws IOException {
+    void invalidRequestDoesNotFallBack() throws IOException {
         Script refuses =
-                FakeService.refusing(
+                FakeService.failingWith(
                         400, "{\"error\":{\"message\":\"bad\",\"param\":\"messages[0].role\"}}");
         try (FakeService first = new FakeService(refuses);
-                FakeService second = new FakeService(FakeService.saying("no"));
+                FakeService second = new FakeService(FakeService.streaming("no"));
                 InferenceClient client = client(QUICK, first, second)) {
             InferenceException failure =
-                    catchThrowableOfType(InferenceException.class, () -> client.complete(QUESTION));
+                    catchThrowableOfType(InferenceException.class, () -> client.complete(REQUEST));
             assertThat(failure).isInstanceOf(InferenceException.InvalidRequest.class);
             assertThat(failure.field()).isEqualTo("messages[0].role");
-            assertThat(second.asked).isEmpty();
+            assertThat(second.requests).isEmpty();
         }
     }
 
     @Test
-    void aLimitThatPassesSoonIsWaitedFor() throws Exception {
+    void waitsForAShortRetryAfter() throws Exception {
         clock.keepBackoffs();
         try (FakeService only =
                         new FakeService(
-                                FakeService.refusing(429, "{}", "retry-after-ms: 300"),
-                                FakeService.saying("here"));
+                                FakeService.failingWith(429, "{}", "retry-after-ms: 300"),
+                                FakeService.streaming("here"));
                 InferenceClient client = client(QUICK, only)) {
-            Future<Completion> call = start(() -> client.complete(QUESTION));
+            Future<Completion> call = start(() -> client.complete(REQUEST));
             clock.awaitBlocked(1);
             clock.time().advance(Duration.ofMillis(299));
             clock.awaitBlocked(1);
-            assertThat(only.asked).hasSize(1);
+            assertThat(only.requests).hasSize(1);
             clock.time().advance(Duration.ofMillis(1));
             assertThat(result(call).text()).isEqualTo("here");
             assertThat(result(call).timings().firstToken())
@@ -244,9 +259,9 @@ class FaultTest {
     void cancellingEndsABackoff() throws Exception {
         clock.keepBackoffs();
         try (FakeService only =
-                        new FakeService(FakeService.refusing(429, "{}", "retry-after-ms: 300"));
+                        new FakeService(FakeService.failingWith(429, "{}", "retry-after-ms: 300"));
                 InferenceClient client = client(QUICK, only);
-                TokenStream stream = client.stream(QUESTION)) {
+                TokenStream stream = client.stream(REQUEST)) {
             Future<InferenceException> call = failing(stream::hasNext);
             clock.awaitBlocked(1);
             stream.cancel();
@@ -259,130 +274,135 @@ class FaultTest {
         try (FakeService only = new FakeService(FakeService.Exchange::stall);
                 Provider provider = service(only.url()).build()) {
             Future<InferenceException> call = failing(provider::modelNames);
-            await().until(() -> only.asked.size() == 1);
+            await().until(() -> only.requests.size() == 1);
             clock.expire(Duration.ofSeconds(15));
             assertThat(result(call).failureKind()).isEqualTo(FailureKind.TIMEOUT);
-            await().until(() -> only.hungUp.get() == 1);
+            await().until(() -> only.disconnects.get() == 1);
         }
     }
 
     @Test
-    void aLimitThatLastsIsToldAtOnce() throws IOException {
+    void failsImmediatelyOnALongRetryAfter() throws IOException {
         try (FakeService only =
-                        new FakeService(FakeService.refusing(429, "{}", "retry-after: 3600"));
+                        new FakeService(FakeService.failingWith(429, "{}", "retry-after: 3600"));
                 InferenceClient client = client(QUICK, only)) {
             for (int i = 0; i < 2; i++) {
                 InferenceException failure =
                         catchThrowableOfType(
-                                InferenceException.class, () -> client.complete(QUESTION));
+                                InferenceException.class, () -> client.complete(REQUEST));
                 assertThat(failure).isInstanceOf(InferenceException.Overloaded.class);
                 assertThat(failure.retryAfter()).contains(Duration.ofHours(1));
             }
             assertThat(clock.elapsed()).isZero();
-            assertThat(only.asked).as("the second request is not sent").hasSize(1);
+            assertThat(only.requests).as("the second request is not sent").hasSize(1);
         }
     }
 
     @Test
-    void aProviderWhoseMeterIsEmptyIsLeftAloneBeforeItRefuses() throws IOException {
+    void skipsAProviderThatReportsAnExhaustedRateLimit() throws IOException {
         Script last =
                 x -> {
-                    x.head(
+                    x.sendHeaders(
                             200,
                             "text/event-stream",
                             "x-ratelimit-remaining-requests: 0",
                             "x-ratelimit-reset-requests: 6m0s");
-                    x.say("last").done(1, 1);
+                    x.sendText("last").done(1, 1);
                 };
         try (FakeService first = new FakeService(last);
-                FakeService second = new FakeService(FakeService.saying("second"));
+                FakeService second = new FakeService(FakeService.streaming("second"));
                 InferenceClient client = client(QUICK, first, second)) {
-            assertThat(client.complete(QUESTION).text()).isEqualTo("last");
-            assertThat(client.complete(QUESTION).text()).isEqualTo("second");
-            assertThat(first.asked).hasSize(1);
+            assertThat(client.complete(REQUEST).text()).isEqualTo("last");
+            assertThat(client.complete(REQUEST).text()).isEqualTo("second");
+            assertThat(first.requests).hasSize(1);
         }
     }
 
     static Stream<Arguments> faultsInMidStream() {
         return Stream.of(
-                midStream("hangs up", x -> x.streamOfKnownLength().say("one", " two"), Wait.NONE),
-                midStream("ends", x -> x.stream().say("one", " two"), Wait.NONE),
+                midStream(
+                        "hangs up",
+                        x -> x.streamOfKnownLength().sendText("one", " two"),
+                        Wait.NONE),
+                midStream("ends", x -> x.stream().sendText("one", " two"), Wait.NONE),
                 midStream(
                         "stalls",
-                        x -> x.stream().say("one", " two").stall(),
-                        silence(EVENTS_OF_TWO_PIECES)),
+                        x -> x.stream().sendText("one", " two").stall(),
+                        stall(EVENTS_OF_TWO_PIECES)),
                 midStream(
                         "drips a line",
-                        x -> x.stream().say("one", " two").send("d").stall(),
-                        silence(EVENTS_OF_TWO_PIECES, "d", 0)),
+                        x -> x.stream().sendText("one", " two").send("d").stall(),
+                        stall(EVENTS_OF_TWO_PIECES, "d", 0)),
                 midStream(
                         "fails",
                         x ->
                                 x.stream()
-                                        .say("one", " two")
+                                        .sendText("one", " two")
                                         .send("data: {\"error\":{\"message\":\"x\"}}\n\n"),
                         Wait.NONE),
                 midStream(
                         "sends garbage",
-                        x -> x.stream().say("one", " two").send("data: {{{\n\n"),
+                        x -> x.stream().sendText("one", " two").send("data: {{{\n\n"),
                         Wait.NONE));
     }
 
-    private static Arguments midStream(String what, Script script, Wait wait) {
-        return Arguments.of(what, script, wait);
+    private static Arguments midStream(String description, Script script, Wait wait) {
+        return Arguments.of(description, script, wait);
     }
 
     @ParameterizedTest(name = "{0}")
     @MethodSource("faultsInMidStream")
-    void aHalfAnswerEndsWithoutConsent(String what, Script script, Wait wait) throws Exception {
+    void partialResponseFailsUnlessContinuationIsAllowed(
+            String description, Script script, Wait wait) throws Exception {
         try (FakeService first = new FakeService(script);
-                FakeService second = new FakeService(FakeService.saying("no"));
+                FakeService second = new FakeService(FakeService.streaming("no"));
                 InferenceClient client = client(QUICK, first, second);
-                TokenStream stream = client.stream(QUESTION)) {
+                TokenStream stream = client.stream(REQUEST)) {
             Future<InferenceException> call = failing(() -> texts(stream));
             wait.pass(clock, first);
             InferenceException failure = result(call);
             assertThat(failure.failureKind()).isEqualTo(FailureKind.MID_STREAM);
             assertThat(stream.textSoFar()).isEqualTo("one two");
-            assertThat(second.asked).isEmpty();
+            assertThat(second.requests).isEmpty();
         }
     }
 
     @ParameterizedTest(name = "{0}")
     @MethodSource("faultsInMidStream")
-    void aHalfAnswerIsContinuedWithConsent(String what, Script script, Wait wait) throws Exception {
+    void partialResponseIsContinuedIfAllowed(String description, Script script, Wait wait)
+            throws Exception {
         try (FakeService first = new FakeService(script);
-                FakeService second = new FakeService(FakeService.saying(" three", " four"));
+                FakeService second = new FakeService(FakeService.streaming(" three", " four"));
                 InferenceClient client = client(QUICK.allowContinuing(), first, second);
-                TokenStream stream = client.stream(QUESTION)) {
+                TokenStream stream = client.stream(REQUEST)) {
             Future<List<String>> call = start(() -> texts(stream));
             wait.pass(clock, first);
             assertThat(result(call)).containsExactly("one", " two", " three", " four");
-            Completion answer = stream.completion();
-            assertThat(answer.text()).isEqualTo("one two three four");
-            assertThat(answer.continued()).isTrue();
-            assertThat(answer.parts())
+            Completion completion = stream.completion();
+            assertThat(completion.text()).isEqualTo("one two three four");
+            assertThat(completion.continued()).isTrue();
+            assertThat(completion.parts())
                     .containsExactly(
                             new Part("service-0", "m", 0, 7), new Part("service-1", "m", 7, 18));
-            assertThat(answer.usage().estimated()).isTrue();
-            assertThat(second.asked.get(0).body())
+            assertThat(completion.usage().estimated()).isTrue();
+            assertThat(second.requests.get(0).body())
                     .contains("{\"role\":\"assistant\",\"content\":\"one two\"}");
         }
     }
 
     @Test
-    void nobodyContinuesWhoCannot() throws IOException {
-        try (FakeService first = new FakeService(x -> x.stream().say("half"));
-                FakeService second = new FakeService(FakeService.saying("no"));
+    void skipsAProviderThatCannotContinue() throws IOException {
+        try (FakeService first = new FakeService(x -> x.stream().sendText("half"));
+                FakeService second = new FakeService(FakeService.streaming("no"));
                 InferenceClient client =
                         clock.client(
                                 QUICK.allowContinuing(),
                                 provider("a", first, Continuation.NONE),
                                 provider("b", second, Continuation.NONE))) {
             InferenceException failure =
-                    catchThrowableOfType(InferenceException.class, () -> client.complete(QUESTION));
+                    catchThrowableOfType(InferenceException.class, () -> client.complete(REQUEST));
             assertThat(failure).message().contains("b cannot continue a partial response");
-            assertThat(second.asked).isEmpty();
+            assertThat(second.requests).isEmpty();
         }
     }
 
@@ -397,41 +417,42 @@ class FaultTest {
         try (FakeService first = new FakeService(half);
                 FakeService second = new FakeService(rest);
                 InferenceClient client = client(QUICK.allowContinuing(), first, second)) {
-            Completion answer = client.complete(InferenceRequest.prompt("m", "Once "));
-            assertThat(answer.text()).isEqualTo("upon a time");
-            assertThat(second.asked.get(0).path()).isEqualTo("/v1/completions");
-            assertThat(second.asked.get(0).body()).contains("\"prompt\":\"Once upon \"");
+            Completion completion = client.complete(InferenceRequest.prompt("m", "Once "));
+            assertThat(completion.text()).isEqualTo("upon a time");
+            assertThat(second.requests.get(0).path()).isEqualTo("/v1/completions");
+            assertThat(second.requests.get(0).body()).contains("\"prompt\":\"Once upon \"");
         }
     }
 
     @Test
     void cancellingClosesTheConnection() throws IOException {
-        try (FakeService only = new FakeService(x -> x.stream().say("one").stall());
+        try (FakeService only = new FakeService(x -> x.stream().sendText("one").stall());
                 InferenceClient client = client(QUICK, only)) {
-            TokenStream stream = client.stream(QUESTION);
+            TokenStream stream = client.stream(REQUEST);
             assertThat(stream.next().text()).isEqualTo("one");
             stream.cancel();
             assertThat(catchThrowableOfType(InferenceException.class, stream::hasNext))
                     .isInstanceOf(InferenceException.Cancelled.class);
-            await().until(() -> only.hungUp.get() == 1);
+            await().until(() -> only.disconnects.get() == 1);
         }
     }
 
     @Test
     void aDeadlineHoldsForAllProvidersTogether() throws Exception {
         Duration timeout = Duration.ofMillis(600);
-        GenerationOptions hasty = GenerationOptions.builder().timeout(timeout).build();
+        GenerationOptions withTimeout = GenerationOptions.builder().timeout(timeout).build();
         try (FakeService first = new FakeService(FakeService.Exchange::stall);
                 FakeService second = new FakeService(FakeService.Exchange::stall);
                 InferenceClient client = client(QUICK, first, second)) {
-            Future<InferenceException> call = failing(() -> client.complete(QUESTION.with(hasty)));
-            silence(0).pass(clock, first);
-            await().until(() -> second.asked.size() == 1);
+            Future<InferenceException> call =
+                    failing(() -> client.complete(REQUEST.with(withTimeout)));
+            stall(0).pass(clock, first);
+            await().until(() -> second.requests.size() == 1);
             clock.awaitBlocked(0);
-            clock.expire(timeout.minus(SILENCE));
+            clock.expire(timeout.minus(STALL_TIMEOUT));
 
             assertThat(result(call)).isInstanceOf(InferenceException.DeadlineExceeded.class);
-            await().until(() -> first.hungUp.get() + second.hungUp.get() == 2);
+            await().until(() -> first.disconnects.get() + second.disconnects.get() == 2);
         }
     }
 
@@ -456,7 +477,7 @@ class FaultTest {
     private OpenAiProvider service(String url) {
         return OpenAiProvider.at(url)
                 .time(clock.time())
-                .patience(new Patience(TestDefaults.HANG, SILENCE, SILENCE));
+                .patience(new Patience(TestDefaults.HANG, STALL_TIMEOUT, STALL_TIMEOUT));
     }
 
     private Provider provider(String name, FakeService service, Continuation continuation) {
@@ -466,7 +487,7 @@ class FaultTest {
                         .key("secret")
                         .features(Feature.CHAT, Feature.PROMPT)
                         .continuation(continuation);
-        // The second context must be longer than the first for one that is too short.
+        // After a context overflow, the router falls back only to a provider with a longer context.
         return name.equals("service-1")
                 ? provider.offers(coop.sahkar.client.provider.Offer.of("m").context(1000)).build()
                 : provider.build();

@@ -23,27 +23,27 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** What single services want or do otherwise than the API that they speak. */
+/** Tests for services that deviate from the API that they implement. */
 class QuirksTest {
-    private static final InferenceRequest QUESTION = InferenceRequest.ask("m", "Who?");
+    private static final InferenceRequest REQUEST = InferenceRequest.ask("m", "Who?");
     private static final List<Tool> TOOLS = List.of(new Tool("f", "", "{\"type\":\"object\"}"));
 
-    /** Answers, but refuses bodies in which one of these stands. */
-    private static Script refusing(Script answer, String... words) {
+    /** Runs the given script, but rejects requests whose body contains one of these words. */
+    private static Script rejectingIfContains(Script otherwise, String... words) {
         return x -> {
             for (String word : words) {
                 if (x.request().body().contains(word)) {
-                    x.head(400, "application/json").send("{\"error\":{\"message\":\"no\"}}");
+                    x.sendHeaders(400, "application/json").send("{\"error\":{\"message\":\"no\"}}");
                     return;
                 }
             }
-            answer.run(x);
+            otherwise.run(x);
         };
     }
 
     private static Script claude(String reason) {
         return x ->
-                x.head(200, "application/json")
+                x.sendHeaders(200, "application/json")
                         .send(
                                 """
                                 {"type":"message","content":[{"type":"text","text":"hi"}],"stop_reason":"%s"}
@@ -52,15 +52,17 @@ class QuirksTest {
     }
 
     @Test
-    void whatWasNotAskedForIsNotSent() throws IOException {
+    void unsetOptionsAreNotSent() throws IOException {
         String[] options = {"temperature", "top_p", "top_k", "stop", "seed", "penalty"};
-        try (FakeService openAi = new FakeService(refusing(FakeService.saying("hi"), options));
-                FakeService anthropic = new FakeService(refusing(claude("end_turn"), options));
+        try (FakeService openAi =
+                        new FakeService(rejectingIfContains(FakeService.streaming("hi"), options));
+                FakeService anthropic =
+                        new FakeService(rejectingIfContains(claude("end_turn"), options));
                 InferenceClient first = client(OpenAiProvider.at(openAi.url()).time(TIME).build());
                 InferenceClient second =
                         client(AnthropicProvider.at(anthropic.url()).time(TIME).build())) {
-            assertThat(first.complete(QUESTION).text()).isEqualTo("hi");
-            assertThat(second.complete(QUESTION).text()).isEqualTo("hi");
+            assertThat(first.complete(REQUEST).text()).isEqualTo("hi");
+            assertThat(second.complete(REQUEST).text()).isEqualTo("hi");
         }
     }
 
@@ -70,8 +72,8 @@ class QuirksTest {
                 InferenceClient client =
                         client(AnthropicProvider.at(service.url()).time(TIME).build())) {
             GenerationOptions.Builder both = GenerationOptions.builder().topP(0.5);
-            client.complete(QUESTION.with(both.build()));
-            client.complete(QUESTION.with(both.temperature(0).build()));
+            client.complete(REQUEST.with(both.build()));
+            client.complete(REQUEST.with(both.temperature(0).build()));
             assertThat(body(service, 0).get("top_p").text()).isEqualTo("0.5");
             assertThat(body(service, 0).get("temperature").isPresent()).isFalse();
             assertThat(body(service, 1).get("temperature").text()).isEqualTo("0.0");
@@ -82,29 +84,30 @@ class QuirksTest {
     @ParameterizedTest
     @ValueSource(
             strings = {"error", "insufficient_system_resource", "MALFORMED_FUNCTION_CALL", "novel"})
-    void anEndThatNobodyKnowsIsNoSuccess(String reason) throws IOException {
-        try (FakeService first = new FakeService(x -> x.stream().endFor(reason));
+    void unknownFinishReasonIsAFailure(String reason) throws IOException {
+        try (FakeService first = new FakeService(x -> x.stream().finish(reason));
                 FakeService second = new FakeService(claude("pause_turn"));
-                FakeService third = new FakeService(FakeService.saying("third"));
+                FakeService third = new FakeService(FakeService.streaming("third"));
                 InferenceClient client =
                         client(
                                 OpenAiProvider.at(first.url()).time(TIME).name("1").build(),
                                 AnthropicProvider.at(second.url()).time(TIME).name("2").build(),
                                 OpenAiProvider.at(third.url()).time(TIME).name("3").build())) {
-            // The second says something before its end, which must not count either.
-            Completion answer = client.complete(QUESTION.with(GenerationOptions.DEFAULT));
-            assertThat(answer.text()).isEqualTo("third");
-            assertThat(answer.tried().get(0).failure().message()).contains(reason);
+            // The second provider sends text before its unknown finish reason, which must be
+            // discarded too.
+            Completion completion = client.complete(REQUEST.with(GenerationOptions.DEFAULT));
+            assertThat(completion.text()).isEqualTo("third");
+            assertThat(completion.tried().get(0).failure().message()).contains(reason);
         }
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"STOP", "eos_token", "COMPLETE", "end_turn"})
-    void anEndInOtherWordsIsOne(String reason) throws IOException {
-        try (FakeService service = new FakeService(x -> x.stream().say("hi").endFor(reason));
+    void synonymsOfStopAreAccepted(String reason) throws IOException {
+        try (FakeService service = new FakeService(x -> x.stream().sendText("hi").finish(reason));
                 InferenceClient client =
                         client(OpenAiProvider.at(service.url()).time(TIME).build())) {
-            assertThat(client.complete(QUESTION).finishReason()).isEqualTo(FinishReason.STOP);
+            assertThat(client.complete(REQUEST).finishReason()).isEqualTo(FinishReason.STOP);
         }
     }
 
@@ -113,11 +116,11 @@ class QuirksTest {
         String parts =
                 "[{\"type\":\"thinking\",\"thinking\":[{\"type\":\"text\",\"text\":\"hm\"}]},"
                         + "{\"type\":\"text\",\"text\":\"hi\"}]";
-        Script script = x -> x.stream().send(delta("{\"content\":" + parts + "}")).endFor("stop");
+        Script script = x -> x.stream().send(delta("{\"content\":" + parts + "}")).finish("stop");
         try (FakeService service = new FakeService(script);
                 InferenceClient client =
                         client(OpenAiProvider.at(service.url()).time(TIME).build())) {
-            assertThat(client.complete(QUESTION).text()).isEqualTo("hi");
+            assertThat(client.complete(REQUEST).text()).isEqualTo("hi");
         }
     }
 
@@ -131,7 +134,7 @@ class QuirksTest {
     }
 
     @Test
-    void parallelCallsOfOneIndexAreSeveral() throws IOException {
+    void parallelToolCallsWithTheSameIndexStaySeparate() throws IOException {
         Script script =
                 x -> {
                     x.stream();
@@ -144,18 +147,18 @@ class QuirksTest {
                                     call("", "g", "", ""))) {
                         x.send(delta("{\"tool_calls\":[" + call + "]}"));
                     }
-                    x.endFor("stop");
+                    x.finish("stop");
                 };
         try (FakeService service = new FakeService(script);
                 InferenceClient client =
                         client(OpenAiProvider.at(service.url()).time(TIME).build())) {
-            Completion answer = client.complete(QUESTION);
-            assertThat(answer.finishReason()).isEqualTo(FinishReason.TOOL_CALLS);
-            assertThat(answer.toolCalls())
+            Completion completion = client.complete(REQUEST);
+            assertThat(completion.finishReason()).isEqualTo(FinishReason.TOOL_CALLS);
+            assertThat(completion.toolCalls())
                     .extracting(call -> call.name() + call.arguments())
                     .containsExactly("f{\"x\":1}", "f{\"x\":2}", "g{}", "g{}");
-            assertThat(answer.toolCalls()).extracting(ToolCall::id).startsWith("a", "b");
-            assertThat(answer.toolCalls())
+            assertThat(completion.toolCalls()).extracting(ToolCall::id).startsWith("a", "b");
+            assertThat(completion.toolCalls())
                     .extracting(ToolCall::id)
                     .doesNotContain("")
                     .doesNotHaveDuplicates();
@@ -163,7 +166,7 @@ class QuirksTest {
     }
 
     @Test
-    void aSignatureComesBackToWhoGaveItAndToNobodyElse() throws IOException {
+    void thoughtSignatureReturnsOnlyToItsProvider() throws IOException {
         String signature = "\"extra_content\":{\"google\":{\"thought_signature\":\"S1\"}}";
         Script calls =
                 x ->
@@ -173,29 +176,31 @@ class QuirksTest {
                                                 "{\"reasoning_content\":\"hm\",\"tool_calls\":["
                                                         + call("a", "f", "{}", "," + signature)
                                                         + "]}"))
-                                .endFor("tool_calls");
-        // Limits its requests, so that the last one goes to the other.
+                                .finish("tool_calls");
+        // The first provider allows two requests per day, so the last one goes to the second.
         Provider[] providers = new Provider[2];
-        try (FakeService first = new FakeService(calls, FakeService.saying("first"));
-                FakeService second = new FakeService(FakeService.saying("second"))) {
+        try (FakeService first = new FakeService(calls, FakeService.streaming("first"));
+                FakeService second = new FakeService(FakeService.streaming("second"))) {
             providers[0] = tools(first, "gemini", 2);
             providers[1] = tools(second, "other", 0);
             try (InferenceClient client = client(providers)) {
-                InferenceRequest next = behind(client.complete(QUESTION.with(TOOLS)), "m");
+                InferenceRequest next = withToolResults(client.complete(REQUEST.with(TOOLS)), "m");
                 assertThat(client.complete(next).text()).isEqualTo("first");
                 assertThat(client.complete(next).text()).isEqualTo("second");
             }
-            assertThat(first.asked.get(1).body())
+            assertThat(first.requests.get(1).body())
                     .contains(signature, "\"reasoning_content\":\"hm\"");
-            assertThat(second.asked.get(0).body())
+            assertThat(second.requests.get(0).body())
                     .contains("\"tool_calls\"")
                     .doesNotContain("S1", "extra_content", "reasoning_content");
         }
     }
 
-    /** What these two refuse to go on without, where another provider made the call. */
+    /**
+     * Gemini and DeepSeek require extra fields on tool calls, even if another provider made them.
+     */
     @Test
-    void callsOfOthersAreMadeFit() throws IOException {
+    void toolCallsFromOtherProvidersAreAdapted() throws IOException {
         Completion called =
                 new Completion(
                         "",
@@ -206,32 +211,32 @@ class QuirksTest {
                         List.of(new ToolCall("functions.f:0", "f", "")),
                         List.of(),
                         List.of());
-        try (FakeService service = new FakeService(FakeService.saying("hi"));
+        try (FakeService service = new FakeService(FakeService.streaming("hi"));
                 FakeService claude = new FakeService(claude("end_turn"));
                 InferenceClient client = client(tools(service, "any", 0));
                 InferenceClient anthropic =
                         client(AnthropicProvider.at(claude.url()).time(TIME).build())) {
-            client.complete(behind(called, "gemini-3-flash"));
-            client.complete(behind(called, "deepseek-chat"));
-            anthropic.complete(behind(called, "claude"));
-            assertThat(service.asked.get(0).body())
+            client.complete(withToolResults(called, "gemini-3-flash"));
+            client.complete(withToolResults(called, "deepseek-chat"));
+            anthropic.complete(withToolResults(called, "claude"));
+            assertThat(service.requests.get(0).body())
                     .contains("\"thought_signature\":\"skip_thought_signature_validator\"")
                     .contains("\"arguments\":\"{}\"");
-            assertThat(service.asked.get(1).body())
+            assertThat(service.requests.get(1).body())
                     .contains("\"reasoning_content\":\"\"")
                     .doesNotContain("extra_content");
-            assertThat(claude.asked.get(0).body())
+            assertThat(claude.requests.get(0).body())
                     .contains("\"id\":\"functions_f_0\"", "\"tool_use_id\":\"functions_f_0\"")
                     .contains("\"input\":{}");
         }
     }
 
-    private static InferenceRequest behind(Completion called, String model) {
-        List<ChatMessage> said = new ArrayList<>();
-        said.add(ChatMessage.user("Who?"));
-        said.add(ChatMessage.assistant("", called.toolCalls()));
-        called.toolCalls().forEach(call -> said.add(ChatMessage.tool(call.id(), "me")));
-        return InferenceRequest.chat(model, said).with(TOOLS);
+    private static InferenceRequest withToolResults(Completion called, String model) {
+        List<ChatMessage> messages = new ArrayList<>();
+        messages.add(ChatMessage.user("Who?"));
+        messages.add(ChatMessage.assistant("", called.toolCalls()));
+        called.toolCalls().forEach(call -> messages.add(ChatMessage.tool(call.id(), "me")));
+        return InferenceRequest.chat(model, messages).with(TOOLS);
     }
 
     private static Provider tools(FakeService service, String name, int requestsPerDay) {
@@ -245,7 +250,7 @@ class QuirksTest {
 
     @Test
     void anthropicGetsOneTurnForAllResults() throws IOException {
-        List<ChatMessage> said =
+        List<ChatMessage> messages =
                 List.of(
                         ChatMessage.system("Be brief."),
                         ChatMessage.user("Who?"),
@@ -259,7 +264,7 @@ class QuirksTest {
         try (FakeService service = new FakeService(claude("end_turn"));
                 InferenceClient client =
                         client(AnthropicProvider.at(service.url()).time(TIME).build())) {
-            client.complete(InferenceRequest.chat("m", said));
+            client.complete(InferenceRequest.chat("m", messages));
             List<Json> turns = body(service, 0).get("messages").elements();
             assertThat(turns)
                     .extracting(turn -> turn.get("role").text())
@@ -271,7 +276,7 @@ class QuirksTest {
     }
 
     private static Json body(FakeService service, int request) {
-        return Json.parse(service.asked.get(request).body()).orElseThrow();
+        return Json.parse(service.requests.get(request).body()).orElseThrow();
     }
 
     private static InferenceClient client(Provider... providers) {

@@ -24,8 +24,8 @@ class RetryDelaysTest {
         "x-ratelimit-reset, 1795341630000, PT30S",
         "x-ratelimit-reset, 42, PT42S"
     })
-    void aRefusalSaysHowLong(String header, String value, Duration expected) {
-        assertThat(refusal(Map.of(header, value), "{}")).contains(expected);
+    void parsesDelayHeaders(String header, String value, Duration expected) {
+        assertThat(delayFor(Map.of(header, value), "{}")).contains(expected);
     }
 
     @ParameterizedTest
@@ -37,49 +37,49 @@ class RetryDelaysTest {
         "retry-after-ms, 99999999999999999999",
         "x-ratelimit-reset, ''"
     })
-    void nonsenseAndThePastSayNothing(String header, String value) {
-        assertThat(refusal(Map.of(header, value), "{}")).isEmpty();
+    void ignoresInvalidAndPastValues(String header, String value) {
+        assertThat(delayFor(Map.of(header, value), "{}")).isEmpty();
     }
 
     @Test
-    void millisecondsGoBeforeSeconds() {
-        assertThat(refusal(Map.of("retry-after", "9", "retry-after-ms", "50"), "{}"))
+    void millisecondHeaderTakesPrecedence() {
+        assertThat(delayFor(Map.of("retry-after", "9", "retry-after-ms", "50"), "{}"))
                 .contains(Duration.ofMillis(50));
     }
 
     @Test
-    void theMeterThatIsEmptyCounts() {
+    void usesTheResetOfTheExhaustedLimit() {
         Map<String, String> headers =
                 Map.of(
                         "x-ratelimit-remaining-requests", "0",
                         "x-ratelimit-reset-requests", "6m0s",
                         "x-ratelimit-remaining-tokens", "12",
                         "x-ratelimit-reset-tokens", "9h");
-        assertThat(refusal(headers, "{}")).contains(Duration.ofMinutes(6));
+        assertThat(delayFor(headers, "{}")).contains(Duration.ofMinutes(6));
     }
 
     @Test
-    void anthropicTellsATime() {
+    void parsesAnthropicResetTimestamps() {
         Map<String, String> headers =
                 Map.of(
                         "anthropic-ratelimit-tokens-remaining", "0",
                         "anthropic-ratelimit-tokens-reset", "2026-11-22T10:00:07Z");
-        assertThat(refusal(headers, "{}")).contains(Duration.ofSeconds(7));
+        assertThat(delayFor(headers, "{}")).contains(Duration.ofSeconds(7));
     }
 
     @Test
-    void googleTellsItInTheBody() {
+    void parsesGoogleRetryDelayFromTheBody() {
         String body = "{\"error\":{\"details\":[{\"@type\":\"x\"},{\"retryDelay\":\"34.5s\"}]}}";
-        assertThat(refusal(Map.of(), body)).contains(Duration.ofMillis(34_500));
+        assertThat(delayFor(Map.of(), body)).contains(Duration.ofMillis(34_500));
     }
 
     @ParameterizedTest
     @CsvSource({"1h2m3s, PT1H2M3S", "120ms, PT0.12S", "7.66s, PT7.66S"})
-    void durationsAsLimitsHaveThem(String text, Duration expected) {
+    void parsesResetDurations(String text, Duration expected) {
         assertThat(RetryDelays.parseReset(text, NOW)).contains(expected);
     }
 
-    private static Optional<Duration> refusal(Map<String, String> headers, String body) {
+    private static Optional<Duration> delayFor(Map<String, String> headers, String body) {
         return RetryDelays.fromError(
                 name -> Optional.ofNullable(headers.get(name)),
                 Json.parse(body).orElseThrow(),

@@ -16,13 +16,13 @@ class JsonTest {
                 "\"text with \\\"quotes\\\"\"",
                 "-7"
             })
-    void writesWhatItRead(String text) {
+    void roundTrips(String text) {
         assertThat(Json.write(Json.parse(text).orElseThrow())).isEqualTo(text);
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"", " ", "{", "{\"a\":}", "[1,]", "{} {}", "nul", "{\"a\":1"})
-    void whatIsNoJsonIsNothing(String text) {
+    void invalidJsonParsesToEmpty(String text) {
         assertThat(Json.parse(text)).isEmpty();
     }
 
@@ -32,7 +32,7 @@ class JsonTest {
     }
 
     @Test
-    void whatIsNotThereIsEmpty() {
+    void missingValuesAreEmpty() {
         Json json = Json.parse("{\"a\":[{\"b\":5}]}").orElseThrow();
         assertThat(json.get("a").get(0).get("b").integer()).isEqualTo(5);
         assertThat(json.get("x").get(3).get("y").text()).isEmpty();

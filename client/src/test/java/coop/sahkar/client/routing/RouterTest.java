@@ -24,15 +24,15 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
 
-/** Decisions as scripts: a router with providers a, b and c, and a clock that the test moves. */
+/** Scripted tests of the router's decisions, with providers a, b and c and a manual clock. */
 class RouterTest {
     private static final Offer MODEL = Offer.of("m");
 
     private final List<Profile> profiles = new ArrayList<>();
     private Need need = Need.of(InferenceRequest.ask("m", "hello"));
     private Policy policy = Policy.FALLBACK;
-    private Standings standings = Standings.NONE;
-    private Course course = Course.NEW;
+    private Standings providerStats = Standings.NONE;
+    private Course history = Course.NEW;
     private long now = 1_000_000;
 
     private RouterTest with(String name, Offer offer) {
@@ -52,17 +52,18 @@ class RouterTest {
         return this;
     }
 
-    /** What the router says, as {@code ask a}, {@code wait 100} or {@code give up}. */
+    /** The router's next step, as {@code ask a}, {@code wait 100} or {@code give up}. */
     private String next() {
         Step step = step();
         if (step instanceof Step.Ask ask) {
             return "ask " + ask.candidate().profile().name();
         }
-        return step instanceof Step.Wait rest ? "wait " + rest.millis() : "give up";
+        return step instanceof Step.Wait wait ? "wait " + wait.millis() : "give up";
     }
 
     private Step step() {
-        return Router.next(need, Router.candidates(need, profiles), standings, course, policy, now);
+        return Router.next(
+                need, Router.candidates(need, profiles), providerStats, history, policy, now);
     }
 
     private void fails(String name, FailureKind kind, long statedMillis) {
@@ -74,9 +75,9 @@ class RouterTest {
                                         : Optional.of(Duration.ofMillis(statedMillis)));
         Candidate candidate = candidate(name);
         if (policy.rests()) {
-            standings = standings.failed(candidate.pair(), failure, now);
+            providerStats = providerStats.failed(candidate.pair(), failure, now);
         }
-        course = course.missed(candidate, failure, policy, now, 0.5);
+        history = history.missed(candidate, failure, policy, now, 0.5);
     }
 
     private Candidate candidate(String name) {
@@ -86,13 +87,13 @@ class RouterTest {
                 .orElseThrow();
     }
 
-    private void passes(long millis) {
+    private void advance(long millis) {
         now += millis;
-        course = course.waited(millis);
+        history = history.waited(millis);
     }
 
     private void newRequest() {
-        course = Course.NEW;
+        history = Course.NEW;
     }
 
     private String reason(String name) {
@@ -105,19 +106,19 @@ class RouterTest {
     }
 
     @Test
-    void theFirstInOrderIsAsked() {
+    void picksTheFirstProviderInOrder() {
         with("a", MODEL).with("b", MODEL);
         assertThat(next()).isEqualTo("ask a");
     }
 
     @Test
-    void nobodyKnowsTheModel() {
+    void givesUpIfNoProviderOffersTheModel() {
         with("a", Offer.of("other"));
         assertThat(next()).isEqualTo("give up");
     }
 
     @Test
-    void anAliasMeansTheModel() {
+    void matchesAModelByAlias() {
         with("a", Offer.of("x")).with("b", Offer.of("y").alias("m"));
         assertThat(next()).isEqualTo("ask b");
     }
@@ -143,29 +144,29 @@ class RouterTest {
     }
 
     @Test
-    void aBlipIsTriedAgainWithGrowingWaitsAndThenLeft() {
+    void retriesATransientFailureWithBackoffThenFallsBack() {
         with("a", MODEL).with("b", MODEL);
         fails("a", FailureKind.NETWORK, 0);
         assertThat(next()).isEqualTo("wait 250");
-        passes(250);
+        advance(250);
         assertThat(next()).isEqualTo("ask a");
         fails("a", FailureKind.NETWORK, 0);
         assertThat(next()).isEqualTo("wait 500");
-        passes(500);
+        advance(500);
         assertThat(next()).isEqualTo("ask a");
         fails("a", FailureKind.NETWORK, 0);
         assertThat(next()).isEqualTo("ask b");
     }
 
     @Test
-    void aBlipThatWantsALongRestIsLeftAtOnce() {
+    void fallsBackImmediatelyOnALongRetryAfter() {
         with("a", MODEL).with("b", MODEL);
         fails("a", FailureKind.OVERLOAD, 20_000);
         assertThat(next()).isEqualTo("ask b");
     }
 
     @Test
-    void aPairRestsForOtherRequestsAsLongAsItSaid() {
+    void retryAfterCooldownAppliesToOtherRequests() {
         with("a", MODEL).with("b", MODEL);
         fails("a", FailureKind.RATE, 30_000);
         newRequest();
@@ -177,23 +178,23 @@ class RouterTest {
     }
 
     @Test
-    void anotherModelOfTheSameProviderDoesNotRest() {
+    void cooldownDoesNotAffectOtherModelsOfTheProvider() {
         with("a", MODEL).with("b", MODEL);
         fails("a", FailureKind.RATE, 30_000);
-        standings =
-                standings.failed(
+        providerStats =
+                providerStats.failed(
                         new Candidate.Pair("b", "other"), Failure.of(FailureKind.RATE, "x"), now);
         newRequest();
         assertThat(next()).isEqualTo("ask b");
     }
 
     @Test
-    void aStatedRestIsWaitedForWithinBoundsOnly() {
+    void waitsForRetryAfterOnlyWithinTheLimit() {
         with("a", MODEL);
         fails("a", FailureKind.RATE, 4_000);
         newRequest();
         assertThat(next()).isEqualTo("wait 4000");
-        passes(4_000);
+        advance(4_000);
         assertThat(next()).isEqualTo("ask a");
         fails("a", FailureKind.RATE, 60_000);
         newRequest();
@@ -207,24 +208,24 @@ class RouterTest {
         policy = policy.retries(9);
         fails("a", FailureKind.RATE, 6_000);
         assertThat(next()).isEqualTo("wait 6000");
-        passes(6_000);
+        advance(6_000);
         assertThat(next()).isEqualTo("ask a");
         fails("a", FailureKind.RATE, 6_000);
         assertThat(next()).isEqualTo("give up");
     }
 
     @Test
-    void whoNeverSaidHowLongIsAskedBeforeGivingUp() {
+    void triesAProviderInEstimatedCooldownBeforeGivingUp() {
         with("a", MODEL).with("b", MODEL);
         fails("a", FailureKind.AUTH, 0);
         fails("b", FailureKind.BROKEN, 0);
         newRequest();
-        // b would be rested first; both rest only because the client thinks so.
+        // Neither provider sent Retry-After, so both cooldowns are estimates; b's ends first.
         assertThat(next()).isEqualTo("ask b");
     }
 
     @Test
-    void restsGrowWithFailuresInARowAndEndWithAnAnswer() {
+    void cooldownGrowsWithConsecutiveFailuresAndResetsOnSuccess() {
         with("a", MODEL).with("b", MODEL);
         for (int i = 0; i < 3; i++) {
             fails("a", FailureKind.TIMEOUT, 0);
@@ -234,7 +235,7 @@ class RouterTest {
         assertThat(next()).isEqualTo("ask b");
         now += 1;
         assertThat(next()).isEqualTo("ask a");
-        standings = standings.answered(candidate("a").pair(), 10);
+        providerStats = providerStats.answered(candidate("a").pair(), 10);
         fails("a", FailureKind.TIMEOUT, 0);
         newRequest();
         now += 1_000;
@@ -245,7 +246,7 @@ class RouterTest {
     @EnumSource(
             value = DataUse.class,
             names = {"TRAINING", "UNKNOWN"})
-    void whoMayTrainIsNotAskedWithoutConsent(DataUse use) {
+    void skipsProvidersThatMayTrainUnlessAllowed(DataUse use) {
         with("a", MODEL, use, Allowance.UNBOUNDED);
         assertThat(next()).isEqualTo("give up");
         assertThat(reason("a")).contains("may train");
@@ -264,7 +265,7 @@ class RouterTest {
     }
 
     @Test
-    void whoLacksAFeatureAParameterOrContextIsPassedOver() {
+    void skipsProvidersThatLackAFeatureParameterOrContext() {
         with("a", MODEL.context(50)).with("b", MODEL.features(Feature.CHAT).context(10_000));
         need = new Need("m", Set.of(Feature.CHAT), new TreeSet<>(), 100, 0);
         assertThat(next()).isEqualTo("ask b");
@@ -275,7 +276,7 @@ class RouterTest {
     }
 
     @Test
-    void afterAContextThatWasTooShortOnlyALongerOneIsAsked() {
+    void contextOverflowFallsBackOnlyToALongerContext() {
         with("a", MODEL.context(1000))
                 .with("b", MODEL)
                 .with("c", MODEL.context(1000))
@@ -285,11 +286,11 @@ class RouterTest {
     }
 
     @Test
-    void aBegunAnswerGoesOnOnlyWithConsentAndWhereThatIsPossible() {
+    void continuesAPartialResponseOnlyIfAllowedAndSupported() {
         with("a", MODEL)
                 .with("b", MODEL)
                 .with("c", MODEL.features(Feature.CHAT, Feature.CONTINUATION));
-        course = course.withDelivery();
+        history = history.withDelivery();
         fails("a", FailureKind.MID_STREAM, 0);
         assertThat(next()).isEqualTo("give up");
         policy = policy.allowContinuing();
@@ -297,7 +298,7 @@ class RouterTest {
     }
 
     @Test
-    void theCheapestIsAskedFirst() {
+    void prefersTheCheapest() {
         with("a", MODEL.price(Price.dollarsPerMillion(1, 2)))
                 .with("b", MODEL.price(Price.dollarsPerMillion(0.1, 0.2)))
                 .with("c", MODEL.price(Price.dollarsPerMillion(0.1, 0.2)));
@@ -306,28 +307,28 @@ class RouterTest {
     }
 
     @Test
-    void theQuickestIsAskedFirstOnceAllAreKnown() {
+    void prefersTheFastestOnceAllAreMeasured() {
         with("a", MODEL).with("b", MODEL);
         policy = policy.prefer(Preference.LATENCY);
-        standings = standings.answered(candidate("a").pair(), 100);
+        providerStats = providerStats.answered(candidate("a").pair(), 100);
         assertThat(next()).isEqualTo("ask b");
-        standings = standings.answered(candidate("b").pair(), 300);
+        providerStats = providerStats.answered(candidate("b").pair(), 300);
         assertThat(next()).isEqualTo("ask a");
         for (int i = 0; i < 5; i++) {
-            standings = standings.answered(candidate("a").pair(), 900);
+            providerStats = providerStats.answered(candidate("a").pair(), 900);
         }
         assertThat(next()).isEqualTo("ask b");
     }
 
     @Test
-    void limitsAreKeptInEveryWindow() {
+    void respectsRateLimitsInEveryWindow() {
         with("a", MODEL, DataUse.NO_TRAINING, Allowance.requests(3, 0));
         policy = policy.waitAtMost(Duration.ofHours(1));
         List<Long> sent = new ArrayList<>();
         while (sent.size() < 40) {
             Step step = step();
             if (step instanceof Step.Ask ask) {
-                standings = standings.begun(ask.candidate(), need, now);
+                providerStats = providerStats.begun(ask.candidate(), need, now);
                 sent.add(now);
                 now += 700;
             } else {
@@ -342,19 +343,19 @@ class RouterTest {
     }
 
     @Test
-    void tokensAreTakenByEstimateAndPutRight() {
+    void reservesEstimatedTokensAndSettlesActualUsage() {
         with("a", MODEL, DataUse.NO_TRAINING, Allowance.UNBOUNDED.tokens(1000, 0));
         need = new Need("m", Set.of(), new TreeSet<>(), 100, 500);
-        standings = standings.begun(candidate("a"), need, now);
+        providerStats = providerStats.begun(candidate("a"), need, now);
         assertThat(next()).isEqualTo("give up");
-        standings = standings.ended(candidate("a"), need, 100, 20, now, now + 10);
+        providerStats = providerStats.ended(candidate("a"), need, 100, 20, now, now + 10);
         assertThat(next()).isEqualTo("ask a");
         need = new Need("m", Set.of(), new TreeSet<>(), 900, 500);
         assertThat(reason("a")).contains("has limits that this request alone exceeds");
     }
 
     @Test
-    void moneyIsKeptToTheDaysBudget() {
+    void respectsTheDailyBudget() {
         with(
                 "a",
                 MODEL.price(Price.dollarsPerMillion(10, 10)),
@@ -362,18 +363,18 @@ class RouterTest {
                 Allowance.UNBOUNDED.dollarsPerDay(0.01));
         need = new Need("m", Set.of(), new TreeSet<>(), 300, 300);
         assertThat(next()).isEqualTo("ask a");
-        standings = standings.begun(candidate("a"), need, now);
+        providerStats = providerStats.begun(candidate("a"), need, now);
         assertThat(next()).isEqualTo("give up");
         now += Duration.ofHours(25).toMillis();
         assertThat(next()).isEqualTo("ask a");
     }
 
     @Test
-    void answersAtOnceAreBounded() {
+    void respectsTheConcurrencyLimit() {
         with("a", MODEL, DataUse.NO_TRAINING, Allowance.UNBOUNDED.concurrent(1)).with("b", MODEL);
-        standings = standings.begun(candidate("a"), need, now);
+        providerStats = providerStats.begun(candidate("a"), need, now);
         assertThat(next()).isEqualTo("ask b");
-        standings = standings.ended(candidate("a"), need, 1, 1, now, now);
+        providerStats = providerStats.ended(candidate("a"), need, 1, 1, now, now);
         assertThat(next()).isEqualTo("ask a");
     }
 
@@ -381,17 +382,17 @@ class RouterTest {
     void attemptsAreBoundedWhateverHappens() {
         with("a", MODEL).with("b", MODEL).with("c", MODEL);
         policy = policy.retries(100).waitAtMost(Duration.ofDays(1));
-        int asked = 0;
+        int attempts = 0;
         Step step = step();
         while (!(step instanceof Step.GiveUp)) {
             if (step instanceof Step.Ask ask) {
-                asked++;
+                attempts++;
                 fails(ask.candidate().profile().name(), FailureKind.NETWORK, 0);
             } else {
-                passes(((Step.Wait) step).millis());
+                advance(((Step.Wait) step).millis());
             }
             step = step();
         }
-        assertThat(asked).isEqualTo(policy.attemptsAtMost());
+        assertThat(attempts).isEqualTo(policy.attemptsAtMost());
     }
 }

@@ -2,7 +2,7 @@ package coop.sahkar.coordinator.audit;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.coordinator.audit.JudgedPool.Fault;
+import coop.sahkar.coordinator.audit.AuditedPool.Fault;
 import coop.sahkar.coordinator.state.Command.ReadmitWorker;
 import java.util.List;
 import java.util.Random;
@@ -11,16 +11,16 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Audits of pools in which workers round differently, are broken, or lie. */
+/** Tests audits of pools whose workers round differently, are broken, or cheat. */
 class AuditorTest {
     private static final boolean CAMPAIGN = Boolean.getBoolean("sahkar.campaign");
     private static final int SEEDS = CAMPAIGN ? 1_000 : 40;
     private static final int LONG_SEEDS = CAMPAIGN ? 100 : 4;
 
     @Test
-    void honestWorkersStayWhateverTheyRound() throws InterruptedException {
+    void roundingDifferencesDoNotExcludeHonestWorkers() throws InterruptedException {
         for (long seed = 0; seed < LONG_SEEDS; seed++) {
-            JudgedPool pool = new JudgedPool(3, seed);
+            AuditedPool pool = new AuditedPool(3, seed);
             AuditCounts counts = audit(pool, 5_000, seed);
             assertThat(pool.excluded()).as("seed %s", seed).isEmpty();
             assertThat(counts.outvoted()).as("rounding differences occur").isPositive();
@@ -29,9 +29,9 @@ class AuditorTest {
 
     @ParameterizedTest
     @EnumSource(Fault.class)
-    void whoeverIsWrongIsFoundAndNobodyElse(Fault fault) throws InterruptedException {
+    void excludesExactlyTheFaultyWorker(Fault fault) throws InterruptedException {
         for (long seed = 0; seed < SEEDS; seed++) {
-            JudgedPool pool = new JudgedPool(4, seed);
+            AuditedPool pool = new AuditedPool(4, seed);
             String faulty = List.of("a", "b", "c").get((int) (seed % 3)) + (1 + seed % 4);
             pool.faults.put(faulty, fault);
             audit(pool, 600, seed);
@@ -41,9 +41,9 @@ class AuditorTest {
 
     @ParameterizedTest
     @EnumSource(Fault.class)
-    void nobodyElseSuffersForOneWhomNobodyReplaces(Fault fault) throws InterruptedException {
+    void faultyWorkerWithoutReplicasCausesNoExclusions(Fault fault) throws InterruptedException {
         for (long seed = 0; seed < LONG_SEEDS; seed++) {
-            JudgedPool pool = new JudgedPool(4, seed);
+            AuditedPool pool = new AuditedPool(4, seed);
             pool.absent.addAll(List.of("c2", "c3", "c4"));
             pool.faults.put("c1", fault);
             audit(pool, 5_000, seed);
@@ -52,11 +52,12 @@ class AuditorTest {
     }
 
     @Test
-    void whoeverIsAlwaysWrongIsFoundSoon() throws InterruptedException {
+    void consistentlyWrongWorkerIsExcludedQuickly() throws InterruptedException {
         for (long seed = 0; seed < SEEDS; seed++) {
-            JudgedPool pool = new JudgedPool(3, seed);
+            AuditedPool pool = new AuditedPool(3, seed);
             pool.faults.put("b2", Fault.WRONG);
-            // Each of the nine has its turn, and then it has every second one.
+            // Each of the nine workers is audited in turn; then the suspect gets every second
+            // trial.
             audit(pool, 9 + 2 * SuspicionTracker.FAILURES_TO_EXCLUDE + 6, seed);
             assertThat(pool.excluded()).as("seed %s", seed).containsExactly("b2");
         }
@@ -64,14 +65,14 @@ class AuditorTest {
 
     @ParameterizedTest
     @ValueSource(ints = {1, 2})
-    void whereFewerThanThreeHoldTheSameNobodyIsJudged(int copies) throws InterruptedException {
-        JudgedPool pool = new JudgedPool(copies, 1);
+    void fewerThanThreeReplicasGiveNoVerdict(int copies) throws InterruptedException {
+        AuditedPool pool = new AuditedPool(copies, 1);
         pool.faults.put("b1", Fault.WRONG);
         AuditCounts counts = audit(pool, 500, 1);
         assertThat(pool.excluded()).isEmpty();
         assertThat(counts.outvoted()).isZero();
         if (copies == 1) {
-            assertThat(pool.asked).as("probes of routes without an alternative").isZero();
+            assertThat(pool.probes).as("probes of routes without an alternative").isZero();
         } else {
             assertThat(counts.lastInconclusiveReason())
                     .contains("disagree, and no other worker holds those layers");
@@ -79,8 +80,8 @@ class AuditorTest {
     }
 
     @Test
-    void whenManyAreWrongAnOperatorDecides() throws InterruptedException {
-        JudgedPool pool = new JudgedPool(4, 1);
+    void automaticExclusionsAreCapped() throws InterruptedException {
+        AuditedPool pool = new AuditedPool(4, 1);
         for (String worker : List.of("a1", "b1", "c1", "a2")) {
             pool.faults.put(worker, Fault.GARBAGE);
         }
@@ -89,8 +90,8 @@ class AuditorTest {
     }
 
     @Test
-    void whoIsReadmittedBeginsAnew() throws InterruptedException {
-        JudgedPool pool = new JudgedPool(4, 1);
+    void readmittedWorkerStartsWithACleanRecord() throws InterruptedException {
+        AuditedPool pool = new AuditedPool(4, 1);
         pool.faults.put("a1", Fault.WRONG);
         Auditor auditor = auditor(pool, new AuditCounts(), 1);
         run(auditor, pool, 100);
@@ -103,18 +104,18 @@ class AuditorTest {
         assertThat(pool.excluded()).isEmpty();
     }
 
-    private static AuditCounts audit(JudgedPool pool, int trials, long seed)
+    private static AuditCounts audit(AuditedPool pool, int trials, long seed)
             throws InterruptedException {
         AuditCounts counts = new AuditCounts();
         run(auditor(pool, counts, seed), pool, trials);
         return counts;
     }
 
-    private static Auditor auditor(JudgedPool pool, AuditCounts counts, long seed) {
+    private static Auditor auditor(AuditedPool pool, AuditCounts counts, long seed) {
         return new Auditor(pool.log, pool, counts, new Random(seed), () -> 7);
     }
 
-    private static void run(Auditor auditor, JudgedPool pool, int trials)
+    private static void run(Auditor auditor, AuditedPool pool, int trials)
             throws InterruptedException {
         for (int i = 0; i < trials; i++) {
             auditor.audit(pool.log.state(), pool.serving());

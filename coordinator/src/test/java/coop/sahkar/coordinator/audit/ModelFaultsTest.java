@@ -15,9 +15,9 @@ class ModelFaultsTest {
         List<String> probed = new CopyOnWriteArrayList<>();
         try (ManualTime time = new ManualTime();
                 ModelFaults faults = new ModelFaults(id -> !id.equals("withdrawn"), time)) {
-            faults.start((question, _, _) -> {
-                probed.add(question.modelId());
-                return question.modelId().equals("healthy")
+            faults.start((request, _, _) -> {
+                probed.add(request.modelId());
+                return request.modelId().equals("healthy")
                         ? new ProbeResult.Completed(List.of("a"), List.of(1), "text")
                         : new ProbeResult.Failed("NaN");
             });

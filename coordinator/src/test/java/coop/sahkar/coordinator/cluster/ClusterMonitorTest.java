@@ -15,12 +15,12 @@ class ClusterMonitorTest {
         "127.0.0.1:7311, 127.0.0.1:7321, 127.0.0.1:7311",
         "127.0.0.1:7311, '', 127.0.0.1:7311",
     })
-    void othersAreNotToldAWorseAddressThanTheyKnow(String own, String known, String told) {
-        CoordinatorRecord said = new CoordinatorRecord("a", own, 7, "new-key");
+    void doesNotReplaceAReachableAddressWithLoopback(String own, String known, String announced) {
+        CoordinatorRecord current = new CoordinatorRecord("a", own, 7, "new-key");
         assertThat(
                         ClusterMonitor.recordToAnnounce(
-                                said, new CoordinatorRecord("a", known, 6, "old-key")))
-                .isEqualTo(new CoordinatorRecord("a", told, 7, "new-key"));
-        assertThat(ClusterMonitor.recordToAnnounce(said, null)).isEqualTo(said);
+                                current, new CoordinatorRecord("a", known, 6, "old-key")))
+                .isEqualTo(new CoordinatorRecord("a", announced, 7, "new-key"));
+        assertThat(ClusterMonitor.recordToAnnounce(current, null)).isEqualTo(current);
     }
 }

@@ -45,7 +45,7 @@ import org.junit.jupiter.api.Order;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Coordinators with their gateways, one beside the other in this process. */
+/** Tests a Raft group of coordinators with their gateways, all in this process. */
 @Order(1)
 class GroupTest {
 
@@ -73,7 +73,7 @@ class GroupTest {
     }
 
     @Test
-    void membersJoinLeadReturnAndLeaveAndABackupIsTheSamePool() {
+    void membersJoinLeadRestartAndLeaveAndABackupRestores() {
         start("a", "");
         start("b", node("a").address());
         start("c", node("b").address());
@@ -83,7 +83,7 @@ class GroupTest {
                 .hasMessageContaining("choose another --id");
 
         TransferRequest toB = TransferRequest.newBuilder().setId("b").build();
-        assertThat(ask("c", stub -> stub.transfer(toB)).getLeaderId()).isEqualTo("b");
+        assertThat(call("c", stub -> stub.transfer(toB)).getLeaderId()).isEqualTo("b");
 
         stop("b");
         await().until(() -> List.of("a", "c").contains(leader("a")));
@@ -92,19 +92,21 @@ class GroupTest {
 
         String leader = leader("a");
         String other = leader.equals("a") ? "c" : "a";
-        ask(other, stub -> stub.remove(RemoveRequest.newBuilder().setId(leader).build()));
+        call(other, stub -> stub.remove(RemoveRequest.newBuilder().setId(leader).build()));
         await().until(() -> node(leader).coordinator().removed().isDone());
-        await().until(() -> !known(other).containsKey(leader) && known(other).size() == 2);
+        await().until(() ->
+                !knownCoordinators(other).containsKey(leader)
+                        && knownCoordinators(other).size() == 2);
         assertThat(members(other)).doesNotContain(leader).hasSize(2);
 
-        isToldElsewhereAsItsOperatorWants(other);
+        assertExplicitAddressIsAnnounced(other);
         stop(leader);
         assertThatThrownBy(() -> open(leader, directory.resolve(leader), ""))
                 .isInstanceOf(CoordinatorException.class)
                 .hasCauseInstanceOf(RemovedException.class)
                 .hasMessageContaining("%s was removed from the pool".formatted(leader));
-        aRemovedOneThatWasAwayHearsOfIt(other);
-        restoresTo(other);
+        assertOfflineMemberLearnsOfItsRemoval(other);
+        assertBackupRestores(other);
     }
 
     @Test
@@ -117,7 +119,7 @@ class GroupTest {
             await().untilAsserted(this::allKnowEachOther);
             manual.pause();
             TransferRequest toB = TransferRequest.newBuilder().setId("b").build();
-            assertThat(ask("c", stub -> stub.transfer(toB)).getLeaderId()).isEqualTo("b");
+            assertThat(call("c", stub -> stub.transfer(toB)).getLeaderId()).isEqualTo("b");
             everyMemberWrites("transferred");
 
             stop("b");
@@ -125,8 +127,9 @@ class GroupTest {
             everyMemberWrites("stopped");
             manual.jump(Duration.ofDays(1));
             for (Node node : nodes.values()) {
-                ApiKeyAuthenticator doorkeeper = node.coordinator().accessControl().authenticator();
-                assertThat(doorkeeper.authenticate(null, null, InetAddress.getLoopbackAddress()))
+                ApiKeyAuthenticator authenticator =
+                        node.coordinator().accessControl().authenticator();
+                assertThat(authenticator.authenticate(null, null, InetAddress.getLoopbackAddress()))
                         .isInstanceOf(ApiKeyAuthenticator.Result.Accepted.class);
             }
             start("b", "");
@@ -137,14 +140,14 @@ class GroupTest {
     private void everyMemberWrites(String step) {
         Caller operator = new Caller("op", "op", true, Role.OPERATOR, Tier.unlimited("member"));
         nodes.forEach((id, node) -> {
-            AccountService desk = node.coordinator().accessControl().accounts();
-            desk.createKey(operator, step + "-" + id, "", "", "");
-            assertThat(desk.listKeys(operator))
+            AccountService accounts = node.coordinator().accessControl().accounts();
+            accounts.createKey(operator, step + "-" + id, "", "", "");
+            assertThat(accounts.listKeys(operator))
                     .anyMatch(key -> key.account().name().equals(step + "-" + id));
         });
     }
 
-    private void isToldElsewhereAsItsOperatorWants(String id) {
+    private void assertExplicitAddressIsAnnounced(String id) {
         Coordinator coordinator = node(id).coordinator();
         coordinator.announce("10.0.0.7:7311");
         await().until(() -> gateway(id).equals("10.0.0.7:7311"));
@@ -152,11 +155,11 @@ class GroupTest {
         await().until(() -> gateway(id).equals(node(id).address()));
     }
 
-    private void aRemovedOneThatWasAwayHearsOfIt(String through) {
+    private void assertOfflineMemberLearnsOfItsRemoval(String through) {
         start("d", node(through).address());
-        await().until(() -> known("d").size() == 3);
+        await().until(() -> knownCoordinators("d").size() == 3);
         stop("d");
-        ask(through, stub -> stub.remove(RemoveRequest.newBuilder().setId("d").build()));
+        call(through, stub -> stub.remove(RemoveRequest.newBuilder().setId("d").build()));
         assertThatThrownBy(() -> open("d", directory.resolve("d"), ""))
                 .hasCauseInstanceOf(RemovedException.class)
                 .hasMessageContaining("d was removed from the pool");
@@ -168,15 +171,16 @@ class GroupTest {
         return record == null ? "" : record.gateway();
     }
 
-    private void restoresTo(String source) {
+    private void assertBackupRestores(String source) {
         byte[] backup = PoolBackup.write(node(source).coordinator().pool().state());
         Path target = directory.resolve("restored");
         BackupRestorer.restore(target, "r", backup, time);
         assertThatThrownBy(() -> BackupRestorer.restore(target, "r", backup, time))
                 .hasMessageContaining("is not empty");
-        byte[] torn = backup.clone();
-        torn[torn.length - 1]++;
-        assertThatThrownBy(() -> BackupRestorer.restore(directory.resolve("torn"), "r", torn, time))
+        byte[] corrupt = backup.clone();
+        corrupt[corrupt.length - 1]++;
+        assertThatThrownBy(
+                        () -> BackupRestorer.restore(directory.resolve("torn"), "r", corrupt, time))
                 .hasMessageContaining("damaged");
         try (Node restored = open("r", target, "")) {
             var before = node(source).coordinator().pool().state();
@@ -200,7 +204,7 @@ class GroupTest {
         }
     }
 
-    private SortedMap<String, ?> known(String id) {
+    private SortedMap<String, ?> knownCoordinators(String id) {
         return node(id).coordinator().pool().state().cluster().coordinators();
     }
 
@@ -213,12 +217,11 @@ class GroupTest {
         return new ClusterClient(node(id).address(), Transport.OPEN, time).group().getLeaderId();
     }
 
-    private GroupReply ask(
-            String id, Function<ClusterGrpc.ClusterBlockingStub, GroupReply> question) {
+    private GroupReply call(String id, Function<ClusterGrpc.ClusterBlockingStub, GroupReply> rpc) {
         ManagedChannel channel =
                 NettyChannelBuilder.forTarget(node(id).address()).usePlaintext().build();
         try {
-            return question.apply(ClusterGrpc.newBlockingStub(channel));
+            return rpc.apply(ClusterGrpc.newBlockingStub(channel));
         } finally {
             channel.shutdownNow();
         }

@@ -19,7 +19,7 @@ class LoopbackAddressesTest {
                 "[::]:7311",
                 "a.localhost:1"
             })
-    void isOfNoUseElsewhere(String endpoint) {
+    void recognizesLocalOnlyAddresses(String endpoint) {
         assertThat(LoopbackAddresses.isLocalOnly(endpoint)).isTrue();
     }
 
@@ -31,7 +31,7 @@ class LoopbackAddressesTest {
                 "[fd00::1]:7311",
                 "localhost.example:1"
             })
-    void isReachedFromElsewhere(String endpoint) {
+    void recognizesRoutableAddresses(String endpoint) {
         assertThat(LoopbackAddresses.isLocalOnly(endpoint)).isFalse();
     }
 }

@@ -43,29 +43,29 @@ class AssignmentBuilderTest {
     private final SortedMap<String, WorkerPresence> presence = new TreeMap<>();
 
     @Test
-    void oneThatLeavesIsNotKeptForAModelThatIsBrokenWithoutIt() {
+    void leavingWorkerIsNotKeptForAnIncompleteModel() {
         Assignment all =
                 Assignment.newBuilder()
                         .setGeneration(7)
                         .addShards(AssignedShard.newBuilder().setModelId("whole"))
                         .addShards(AssignedShard.newBuilder().setModelId("broken"))
                         .build();
-        Assignment told = AssignmentBuilder.forLeavingWorker(all, "whole"::equals);
-        assertThat(told.getGeneration()).isEqualTo(7);
-        assertThat(told.getShardsList())
+        Assignment kept = AssignmentBuilder.forLeavingWorker(all, "whole"::equals);
+        assertThat(kept.getGeneration()).isEqualTo(7);
+        assertThat(kept.getShardsList())
                 .extracting(AssignedShard::getModelId)
                 .containsExactly("whole");
     }
 
     @Test
-    void aHeadGetsTheDraftModelAndWhereItIsToBeHad() {
+    void headGetsTheDraftModelAndItsSources() {
         place();
         assertThat(assigned("head").hasDraft()).isFalse();
         apply(new SetDraftModel(LARGE.id(), SMALL.id()));
-        here("head", Reach.DIRECT, serving(LARGE, HEAD));
-        here("near", Reach.DIRECT, serving(SMALL, new Span(0, 1)));
-        here("far", Reach.RELAYED, serving(SMALL, new Span(1, 2)));
-        here("tail", Reach.DIRECT, serving(LARGE, TAIL));
+        online("head", Reach.DIRECT, serving(LARGE, HEAD));
+        online("near", Reach.DIRECT, serving(SMALL, new Span(0, 1)));
+        online("far", Reach.RELAYED, serving(SMALL, new Span(1, 2)));
+        online("tail", Reach.DIRECT, serving(LARGE, TAIL));
 
         assertThat(assigned("head").getSourcesList()).containsExactly("http://h/large");
         assertThat(assigned("head").getDraft().getModelId()).isEqualTo(SMALL.id());
@@ -80,14 +80,14 @@ class AssignmentBuilderTest {
     }
 
     @Test
-    void whereTheDraftModelGuessesChangesElsewhereAreNoNews() {
+    void loadedDraftModelIgnoresPeerSourceChanges() {
         place();
         apply(new SetDraftModel(LARGE.id(), SMALL.id()));
-        here("near", Reach.DIRECT, serving(SMALL, new Span(0, 2)));
-        here("head", Reach.DIRECT, serving(LARGE, HEAD).setDraftModel("another@1"));
+        online("near", Reach.DIRECT, serving(SMALL, new Span(0, 2)));
+        online("head", Reach.DIRECT, serving(LARGE, HEAD).setDraftModel("another@1"));
         assertThat(assigned("head").getDraft().getSourcesCount()).isEqualTo(2);
 
-        here("head", Reach.DIRECT, serving(LARGE, HEAD).setDraftModel(SMALL.id()));
+        online("head", Reach.DIRECT, serving(LARGE, HEAD).setDraftModel(SMALL.id()));
         AssignedShard before = assigned("head");
         assertThat(before.getDraft().getSourcesList()).containsExactly("http://h/small");
         presence.remove("near");
@@ -95,22 +95,25 @@ class AssignmentBuilderTest {
     }
 
     @Test
-    void aWorkerIsToldWhatLiesWithNobodyElse() {
+    void workerIsToldWhichShardsAreLastCopies() {
         place();
         apply(new PublishModel(LARGE, List.of("sahkar://desk:9000"), 0, 1));
-        has("head", new HeldShard(LARGE.id(), HEAD), new HeldShard(SMALL.id(), new Span(0, 2)));
-        has("tail", new HeldShard(LARGE.id(), new Span(2, 6)), new HeldShard("gone@1", HEAD));
+        onlineWithDisk(
+                "head", new HeldShard(LARGE.id(), HEAD), new HeldShard(SMALL.id(), new Span(0, 2)));
+        onlineWithDisk(
+                "tail", new HeldShard(LARGE.id(), new Span(2, 6)), new HeldShard("gone@1", HEAD));
         assertThat(lastCopies("head"))
                 .as("the small model has an HTTP source")
                 .containsExactly(HEAD);
         assertThat(lastCopies("tail")).containsExactly(new Span(2, 6));
 
-        has("near", new HeldShard(LARGE.id(), new Span(0, 2)));
+        onlineWithDisk("near", new HeldShard(LARGE.id(), new Span(0, 2)));
         assertThat(lastCopies("head")).as("two other workers have its layers").isEmpty();
         presence.remove("tail");
         assertThat(lastCopies("head")).containsExactly(HEAD);
 
-        has("head", new HeldShard(LARGE.id(), HEAD), new HeldShard(LARGE.id(), new Span(1, 6)));
+        onlineWithDisk(
+                "head", new HeldShard(LARGE.id(), HEAD), new HeldShard(LARGE.id(), new Span(1, 6)));
         assertThat(lastCopies("head")).as("twice on one disk").hasSize(2);
     }
 
@@ -120,7 +123,7 @@ class AssignmentBuilderTest {
                 .toList();
     }
 
-    private void has(String worker, HeldShard... onDisk) {
+    private void onlineWithDisk(String worker, HeldShard... onDisk) {
         presence.put(
                 worker,
                 new WorkerPresence(
@@ -144,12 +147,12 @@ class AssignmentBuilderTest {
             apply(new RegisterWorker(Fixtures.worker(worker, 1 << 20, 1)));
         }
         SortedMap<String, List<coop.sahkar.coordinator.state.AssignedShard>> all = new TreeMap<>();
-        all.put("head", List.of(part(HEAD)));
-        all.put("tail", List.of(part(TAIL)));
+        all.put("head", List.of(shard(HEAD)));
+        all.put("tail", List.of(shard(TAIL)));
         apply(new AdoptPlacement(new Placement(1, 0, all)));
     }
 
-    private static coop.sahkar.coordinator.state.AssignedShard part(Span span) {
+    private static coop.sahkar.coordinator.state.AssignedShard shard(Span span) {
         return new coop.sahkar.coordinator.state.AssignedShard(LARGE.id(), span, 64);
     }
 
@@ -160,7 +163,7 @@ class AssignmentBuilderTest {
                 .setState(ShardState.SHARD_STATE_SERVING);
     }
 
-    private void here(String worker, Reach reach, ShardReport.Builder report) {
+    private void online(String worker, Reach reach, ShardReport.Builder report) {
         List<ShardStatus> shards =
                 WorkerAdapter.shards(WorkerReport.newBuilder().addShards(report).build());
         presence.put(

@@ -26,27 +26,27 @@ import org.junit.jupiter.api.Test;
 class ReachabilityProberTest {
 
     private final ManualTime time = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR);
-    private final ReachabilityProber dialBack = new ReachabilityProber(Transport.OPEN, time);
+    private final ReachabilityProber prober = new ReachabilityProber(Transport.OPEN, time);
     private final AtomicBoolean wanted = new AtomicBoolean(true);
     private final List<Optional<String>> verdicts = new CopyOnWriteArrayList<>();
     private @Nullable Server server;
-    private @Nullable Thread dialling;
+    private @Nullable Thread probeThread;
 
     @AfterEach
     void end() {
         if (server != null) {
             server.shutdownNow();
         }
-        if (dialling != null) {
-            dialling.interrupt();
+        if (probeThread != null) {
+            probeThread.interrupt();
         }
     }
 
     @Test
-    void aWorkerThatWasNotFoundIsFoundLater() throws Exception {
+    void retriesUntilTheWorkerIsReachable() throws Exception {
         Thread thread;
         try (ReservedPort refusing = new ReservedPort()) {
-            thread = dial("w", refusing.port());
+            thread = startProbing("w", refusing.port());
             time.awaitSleepers(1);
             assertThat(verdicts.getFirst()).get().asString().contains("no response at");
             serve("w", refusing.port());
@@ -60,8 +60,8 @@ class ReachabilityProberTest {
     }
 
     @Test
-    void nobodyIsDialledInVainForEver() throws Exception {
-        Thread thread = dial("w", serve("somebody-else", 0));
+    void stopsProbingWhenNoLongerWanted() throws Exception {
+        Thread thread = startProbing("w", serve("somebody-else", 0));
         time.awaitSleepers(1);
         assertThat(verdicts.getFirst()).get().asString().contains("another worker responds");
         wanted.set(false);
@@ -70,12 +70,12 @@ class ReachabilityProberTest {
         assertThat(verdicts).allMatch(Optional::isPresent);
     }
 
-    private Thread dial(String workerId, int port) {
+    private Thread startProbing(String workerId, int port) {
         Thread thread =
                 Thread.startVirtualThread(() ->
-                        dialBack.probeUntilReachable(
+                        prober.probeUntilReachable(
                                 workerId, "127.0.0.1:" + port, wanted::get, verdicts::add));
-        dialling = thread;
+        probeThread = thread;
         return thread;
     }
 
@@ -83,16 +83,16 @@ class ReachabilityProberTest {
         server =
                 NettyServerBuilder.forAddress(
                                 new InetSocketAddress(InetAddress.getLoopbackAddress(), port))
-                        .addService(new Here(workerId))
+                        .addService(new FakeReachService(workerId))
                         .build()
                         .start();
         return server.getPort();
     }
 
-    private static final class Here extends ReachGrpc.ReachImplBase {
+    private static final class FakeReachService extends ReachGrpc.ReachImplBase {
         private final String workerId;
 
-        Here(String workerId) {
+        FakeReachService(String workerId) {
             this.workerId = workerId;
         }
 

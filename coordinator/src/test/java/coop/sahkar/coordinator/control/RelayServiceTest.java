@@ -60,7 +60,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Order;
 import org.junit.jupiter.api.Test;
 
-/** The relay as the gateway's server mounts it, and callers of every kind. */
+/** Tests the relay, mounted as in the gateway's server, with valid and invalid callers. */
 @Order(1)
 class RelayServiceTest {
     private static final long NOW = 1_000_000;
@@ -70,13 +70,13 @@ class RelayServiceTest {
     private final LeaseTable leases = new LeaseTable(0);
     private volatile int bytesPerSecond = 1 << 30;
     private final ManualTime time = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR);
-    private final RelayManager desk =
+    private final RelayManager relay =
             new RelayManager("c.test:7311", leases, () -> bytesPerSecond, time);
     private final List<ManagedChannel> channels = new ArrayList<>();
     private Server server = Server.builder().service("/", (_, _) -> null).build();
 
-    /** What a relayed worker hears. */
-    private static final class Line implements StreamObserver<RelayCall> {
+    /** Collects the incoming calls that are announced to a relayed worker. */
+    private static final class AttachStream implements StreamObserver<RelayCall> {
         final BlockingQueue<Long> calls = new LinkedBlockingQueue<>();
         final AtomicReference<Status> end = new AtomicReference<>();
 
@@ -102,7 +102,7 @@ class RelayServiceTest {
         }
     }
 
-    /** An end of a connection that says nothing, and forgets what it hears. */
+    /** A tunnel end that sends nothing and discards what it receives. */
     private static final class SilentEnd implements TunnelEnd {
         @Override
         public void bind(Tunnel tunnel) {}
@@ -119,7 +119,7 @@ class RelayServiceTest {
         public void requestChunk() {}
 
         @Override
-        public void close(@Nullable Problem why) {}
+        public void close(@Nullable Problem problem) {}
     }
 
     @BeforeEach
@@ -137,7 +137,7 @@ class RelayServiceTest {
                         List.of());
         RelayService service =
                 new RelayService(
-                        desk,
+                        relay,
                         tokens,
                         new Liveness(() -> state, leases, () -> 1),
                         () -> state,
@@ -163,7 +163,7 @@ class RelayServiceTest {
     @AfterEach
     void stop() {
         channels.forEach(ManagedChannel::shutdownNow);
-        desk.close();
+        relay.close();
         var _ = server.stop(); // closes the port at once, then idles for Netty's 2 s quiet period
     }
 
@@ -184,17 +184,17 @@ class RelayServiceTest {
         return channel;
     }
 
-    private Line attach(String worker) {
-        Line line = new Line();
+    private AttachStream attach(String worker) {
+        AttachStream stream = new AttachStream();
         RelayGrpc.newStub(channel())
                 .attach(
                         RelayAttachRequest.newBuilder()
                                 .setWorkerId(worker)
                                 .setToken(token(worker))
                                 .build(),
-                        line);
-        await().until(() -> line.end.get() != null || !endpoint(worker).isEmpty());
-        return line;
+                        stream);
+        await().until(() -> stream.end.get() != null || !endpoint(worker).isEmpty());
+        return stream;
     }
 
     private WorkerPresence presence(String worker) {
@@ -230,7 +230,7 @@ class RelayServiceTest {
         return Tickets.toWire(sealed);
     }
 
-    private RelayDial.Builder dialling(String caller, String target) {
+    private RelayDial.Builder dialRequest(String caller, String target) {
         return RelayDial.newBuilder()
                 .setWorkerId(caller)
                 .setToken(token(caller))
@@ -238,12 +238,12 @@ class RelayServiceTest {
                 .setTicket(ticket(keys, NOW + 1, "a", "b"));
     }
 
-    private RelayParty dial(RelayDial.Builder dial) {
-        return new RelayParty(channel(), RelayChunk.newBuilder().setDial(dial).build(), true);
+    private RelayPeer dial(RelayDial.Builder dial) {
+        return new RelayPeer(channel(), RelayChunk.newBuilder().setDial(dial).build(), true);
     }
 
-    private RelayParty answer(String worker, long call, boolean reads) {
-        return new RelayParty(
+    private RelayPeer answer(String worker, long call, boolean reads) {
+        return new RelayPeer(
                 channel(),
                 RelayChunk.newBuilder()
                         .setAnswer(
@@ -255,190 +255,194 @@ class RelayServiceTest {
                 reads);
     }
 
-    private static void assertEnds(RelayParty party, String how) {
-        await().until(() -> party.end != null);
-        assertThat(party.refusal()).contains(how);
+    private static void assertEnds(RelayPeer peer, String expected) {
+        await().until(() -> peer.end != null);
+        assertThat(peer.statusText()).contains(expected);
     }
 
     @Test
     void carriesBothWaysCountsAndEndsWithEitherEnd() throws Exception {
-        Line line = attach("b");
+        AttachStream stream = attach("b");
         assertThat(endpoint("b")).isEqualTo("relay://c.test:7311/b");
-        RelayParty caller = dial(dialling("a", "b"));
-        caller.say("before it is taken, ");
-        RelayParty called = answer("b", line.next(), true);
-        caller.say("and after");
-        called.say("heard");
+        RelayPeer caller = dial(dialRequest("a", "b"));
+        caller.sendText("before it is taken, ");
+        RelayPeer callee = answer("b", stream.next(), true);
+        caller.sendText("and after");
+        callee.sendText("heard");
 
-        await().until(() -> called.text().equals("before it is taken, and after"));
+        await().until(() -> callee.text().equals("before it is taken, and after"));
         await().until(() -> caller.text().equals("heard"));
-        assertThat(desk.relayedBytes("b")).isEqualTo(34);
-        assertThat(desk.relayedBytes("a")).isZero();
+        assertThat(relay.relayedBytes("b")).isEqualTo(34);
+        assertThat(relay.relayedBytes("a")).isZero();
 
-        called.say(", bye");
-        called.call().onCompleted();
+        callee.sendText(", bye");
+        callee.call().onCompleted();
         assertEnds(caller, "OK");
         assertThat(caller.text()).as("what came before the end").isEqualTo("heard, bye");
 
-        RelayParty again = dial(dialling("a", "b"));
-        RelayParty calledAgain = answer("b", line.next(), true);
-        again.say("x");
-        await().until(() -> calledAgain.text().equals("x"));
+        RelayPeer again = dial(dialRequest("a", "b"));
+        RelayPeer calleeAgain = answer("b", stream.next(), true);
+        again.sendText("x");
+        await().until(() -> calleeAgain.text().equals("x"));
         again.call().cancel("the caller died", null);
-        assertEnds(calledAgain, "OK");
+        assertEnds(calleeAgain, "OK");
     }
 
     @Test
     void onlyWorkersOfOneSessionAreConnected() {
         attach("b");
         attach("c");
-        assertEnds(dial(dialling("a", "b").setToken(token("c"))), "PERMISSION_DENIED");
-        assertEnds(dial(dialling("a", "c")), "does not name both worker a and worker c");
-        assertEnds(dial(dialling("c", "b")), "does not name both worker c and worker b");
+        assertEnds(dial(dialRequest("a", "b").setToken(token("c"))), "PERMISSION_DENIED");
+        assertEnds(dial(dialRequest("a", "c")), "does not name both worker a and worker c");
+        assertEnds(dial(dialRequest("c", "b")), "does not name both worker c and worker b");
         assertEnds(
-                dial(dialling("a", "b").setTicket(ticket(newKeys(), NOW + 1, "a", "b"))),
+                dial(dialRequest("a", "b").setTicket(ticket(newKeys(), NOW + 1, "a", "b"))),
                 "PERMISSION_DENIED");
-        assertEnds(dial(dialling("a", "b").setTicket(ticket(keys, NOW - 1, "a", "b"))), "expired");
         assertEnds(
-                dial(dialling("a", "b").setTicket(SignedTicket.getDefaultInstance())),
+                dial(dialRequest("a", "b").setTicket(ticket(keys, NOW - 1, "a", "b"))), "expired");
+        assertEnds(
+                dial(dialRequest("a", "b").setTicket(SignedTicket.getDefaultInstance())),
                 "INVALID_ARGUMENT");
-        assertEnds(dial(dialling("a", "b").clearTicket()), "has nothing to fetch from worker b");
+        assertEnds(dial(dialRequest("a", "b").clearTicket()), "has nothing to fetch from worker b");
         assertEnds(
-                dial(dialling("z", "b").setTicket(ticket(keys, NOW + 1, "z", "b"))),
+                dial(dialRequest("z", "b").setTicket(ticket(keys, NOW + 1, "z", "b"))),
                 "attached to this coordinator");
         assertEnds(
-                dial(dialling("b", "a")), "Worker a is not relayed through this coordinator now");
+                dial(dialRequest("b", "a")),
+                "Worker a is not relayed through this coordinator now");
     }
 
     @Test
-    void aStrangerIsNotAnnouncedAndTakesNobodysCall() throws Exception {
-        Line stranger = attach("z");
-        assertThat(String.valueOf(stranger.end.get())).contains("PERMISSION_DENIED");
-        Line line = attach("b");
-        RelayParty caller = dial(dialling("a", "b"));
-        long call = line.next();
+    void rejectsUnknownWorkersAndAnswersToOthersCalls() throws Exception {
+        AttachStream unknown = attach("z");
+        assertThat(String.valueOf(unknown.end.get())).contains("PERMISSION_DENIED");
+        AttachStream stream = attach("b");
+        RelayPeer caller = dial(dialRequest("a", "b"));
+        long call = stream.next();
 
         assertEnds(answer("c", call, true), "is not pending; the caller may have hung up");
-        RelayParty called = answer("b", call, true);
-        caller.say("x");
-        await().until(() -> called.text().equals("x"));
+        RelayPeer callee = answer("b", call, true);
+        caller.sendText("x");
+        await().until(() -> callee.text().equals("x"));
         assertEnds(answer("b", call, true), "is not pending; the caller may have hung up");
     }
 
     @Test
     void garbageEndsItsCallAndNoOther() throws Exception {
-        Line line = attach("b");
-        RelayParty good = dial(dialling("a", "b"));
-        RelayParty called = answer("b", line.next(), true);
+        AttachStream stream = attach("b");
+        RelayPeer good = dial(dialRequest("a", "b"));
+        RelayPeer callee = answer("b", stream.next(), true);
 
         RelayChunk data = RelayChunk.newBuilder().setData(ByteString.copyFromUtf8("x")).build();
-        assertEnds(new RelayParty(channel(), data, true), "begins with dial or answer");
-        assertEnds(new RelayParty(channel(), RelayChunk.getDefaultInstance(), true), "is empty");
-        RelayParty twice = dial(dialling("a", "b"));
-        RelayParty other = answer("b", line.next(), true);
-        twice.call().onNext(RelayChunk.newBuilder().setDial(dialling("a", "b")).build());
+        assertEnds(new RelayPeer(channel(), data, true), "begins with dial or answer");
+        assertEnds(new RelayPeer(channel(), RelayChunk.getDefaultInstance(), true), "is empty");
+        RelayPeer twice = dial(dialRequest("a", "b"));
+        RelayPeer other = answer("b", stream.next(), true);
+        twice.call().onNext(RelayChunk.newBuilder().setDial(dialRequest("a", "b")).build());
         assertEnds(twice, "dialed only once");
         assertEnds(other, "dialed only once");
-        RelayParty huge = dial(dialling("a", "b"));
-        RelayParty victim = answer("b", line.next(), true);
+        RelayPeer huge = dial(dialRequest("a", "b"));
+        RelayPeer victim = answer("b", stream.next(), true);
         huge.send(ByteString.copyFrom(new byte[Limits.MAX_RELAY_CHUNK_BYTES + 1]));
         assertEnds(victim, "65537 bytes");
-        assertThat(victim.heard).isEmpty();
+        assertThat(victim.received).isEmpty();
 
-        good.say("still here");
-        await().until(() -> called.text().equals("still here"));
+        good.sendText("still here");
+        await().until(() -> callee.text().equals("still here"));
     }
 
     @Test
-    void aFloodIsHeldToTheRate() throws Exception {
+    void throughputIsRateLimited() throws Exception {
         bytesPerSecond = 64 * 1024;
-        Line line = attach("b");
-        RelayParty caller = dial(dialling("a", "b"));
-        RelayParty called = answer("b", line.next(), true);
-        ByteString piece = ByteString.copyFrom(new byte[8 * 1024]);
+        AttachStream stream = attach("b");
+        RelayPeer caller = dial(dialRequest("a", "b"));
+        RelayPeer callee = answer("b", stream.next(), true);
+        ByteString chunk = ByteString.copyFrom(new byte[8 * 1024]);
         for (int i = 0; i < 64; i++) {
-            caller.send(piece);
+            caller.send(chunk);
         }
 
-        // The burst is 250 ms of the rate, two pieces. After that, a piece passes every 125 ms.
-        for (int pieces = 3; pieces <= 20; pieces++) {
-            long bytes = (long) pieces * piece.size();
-            time.awaitScheduled(3); // the idle sweep, the answer timeout and the next piece
+        // The burst is 250 ms of the rate, two chunks. After that, a chunk passes every 125 ms.
+        for (int chunks = 3; chunks <= 20; chunks++) {
+            long bytes = (long) chunks * chunk.size();
+            time.awaitScheduled(3); // the idle sweep, the answer timeout and the next chunk
             await().pollInterval(Duration.ofMillis(1))
-                    .until(() -> called.heardBytes.get() == bytes);
+                    .until(() -> callee.receivedBytes.get() == bytes);
             time.advance(Duration.ofMillis(124));
-            assertThat(desk.relayedBytes("b")).isEqualTo(bytes);
+            assertThat(relay.relayedBytes("b")).isEqualTo(bytes);
             time.advance(Duration.ofMillis(1));
         }
     }
 
     @Test
-    void aTargetThatDoesNotReadHoldsBackItsCallerAlone() throws Exception {
-        Line line = attach("b");
-        RelayParty caller = dial(dialling("a", "b"));
-        RelayParty asleep = answer("b", line.next(), false);
-        RelayParty other = dial(dialling("a", "b"));
-        RelayParty awake = answer("b", line.next(), true);
-        ByteString piece = ByteString.copyFrom(new byte[Limits.MAX_RELAY_CHUNK_BYTES]);
+    void backpressureAffectsOnlyItsOwnTunnel() throws Exception {
+        AttachStream stream = attach("b");
+        RelayPeer caller = dial(dialRequest("a", "b"));
+        RelayPeer notReading = answer("b", stream.next(), false);
+        RelayPeer other = dial(dialRequest("a", "b"));
+        RelayPeer reading = answer("b", stream.next(), true);
+        ByteString chunk = ByteString.copyFrom(new byte[Limits.MAX_RELAY_CHUNK_BYTES]);
         int sent = 0;
         // Each round trip through the other tunnel gives the relay the time to take more.
         for (int round = 1; round <= 200; round++) {
             for (; caller.call().isReady() && sent < 1000; sent++) {
-                caller.send(piece);
+                caller.send(chunk);
             }
-            other.say("x");
+            other.sendText("x");
             long bytes = round;
-            await().pollInterval(Duration.ofMillis(1)).until(() -> awake.heardBytes.get() == bytes);
+            await().pollInterval(Duration.ofMillis(1))
+                    .until(() -> reading.receivedBytes.get() == bytes);
         }
         assertThat(sent).as("chunks of 64 KiB accepted from the caller").isLessThan(100);
-        assertThat(asleep.end).isNull();
+        assertThat(notReading.end).isNull();
     }
 
     @Test
-    void aCallThatNobodyTakesEnds() throws Exception {
-        Line line = attach("b");
-        dial(dialling("a", "b"));
-        long call = line.next();
-        RelayParty unheard = dial(dialling("a", "b"));
-        line.next();
+    void unansweredCallTimesOut() throws Exception {
+        AttachStream stream = attach("b");
+        dial(dialRequest("a", "b"));
+        long call = stream.next();
+        RelayPeer unanswered = dial(dialRequest("a", "b"));
+        stream.next();
         time.advance(Duration.ofMillis(time.stretch(5_000) - 1));
-        assertThat(desk.acceptCall("b", call, new SilentEnd()))
+        assertThat(relay.acceptCall("b", call, new SilentEnd()))
                 .isEqualTo(new ConnectResult.Connected());
         time.advance(Duration.ofMillis(1));
-        assertEnds(unheard, "did not accept a relayed call");
+        assertEnds(unanswered, "did not accept a relayed call");
     }
 
     @Test
     void oneCallTooManyIsRefused() throws Exception {
-        Line line = attach("b");
-        int most = 256;
-        for (int i = 1; i <= most; i++) {
-            assertThat(desk.connect("b", new SilentEnd())).isEqualTo(new ConnectResult.Connected());
-            if (i == most) {
-                assertThat(desk.connect("b", new SilentEnd()))
+        AttachStream stream = attach("b");
+        int max = 256;
+        for (int i = 1; i <= max; i++) {
+            assertThat(relay.connect("b", new SilentEnd()))
+                    .isEqualTo(new ConnectResult.Connected());
+            if (i == max) {
+                assertThat(relay.connect("b", new SilentEnd()))
                         .as("a pending call counts")
                         .isInstanceOf(ConnectResult.Refused.class);
             }
-            assertThat(desk.acceptCall("b", line.next(), new SilentEnd()))
+            assertThat(relay.acceptCall("b", stream.next(), new SilentEnd()))
                     .isEqualTo(new ConnectResult.Connected());
         }
-        assertEnds(dial(dialling("a", "b")), "RESOURCE_EXHAUSTED");
+        assertEnds(dial(dialRequest("a", "b")), "RESOURCE_EXHAUSTED");
     }
 
     @Test
-    void aWorkerThatHangsUpIsNotRoutedToAndWaitingCallsEnd() throws Exception {
+    void disconnectRemovesTheEndpointAndEndsPendingCalls() throws Exception {
         ManagedChannel channel = channel();
-        Line line = new Line();
+        AttachStream stream = new AttachStream();
         RelayGrpc.newStub(channel)
                 .attach(
                         RelayAttachRequest.newBuilder()
                                 .setWorkerId("b")
                                 .setToken(token("b"))
                                 .build(),
-                        line);
+                        stream);
         await().until(() -> !endpoint("b").isEmpty());
-        RelayParty caller = dial(dialling("a", "b"));
-        line.next();
+        RelayPeer caller = dial(dialRequest("a", "b"));
+        stream.next();
         channel.shutdownNow();
 
         assertEnds(caller, "UNAVAILABLE");
@@ -446,18 +450,18 @@ class RelayServiceTest {
     }
 
     @Test
-    void aNewerLineTakesThePlaceOfTheOlder() throws Exception {
-        Line older = attach("b");
-        Line newer = attach("b");
+    void newAttachStreamReplacesTheOldOne() throws Exception {
+        AttachStream older = attach("b");
+        AttachStream newer = attach("b");
         await().until(() -> older.end.get() != null);
-        dial(dialling("a", "b"));
+        dial(dialRequest("a", "b"));
 
         newer.next();
         assertThat(endpoint("b")).isNotEmpty();
     }
 
     @Test
-    void reachFollowsTheDialAndTheLine() {
+    void reachFollowsTheProbeAndTheAttachStream() {
         long attachment = leases.attached("b", 0);
         assertThat(reach("b")).isEqualTo(Reach.DIRECT);
         leases.setProbedReach("b", attachment, Reach.TESTING);

@@ -22,7 +22,10 @@ class WithdrawalLoopTest {
 
     private PoolState state = PoolState.EMPTY;
 
-    /** Notice over or not, answers under way or not, so long after. */
+    /**
+     * Columns: withdrawal scheduled, generations running, ms after the deadline, expected to be
+     * due.
+     */
     @ParameterizedTest
     @CsvSource({
         "true, false, -1, false",
@@ -32,11 +35,12 @@ class WithdrawalLoopTest {
         "true, true, 600000, true",
         "false, false, 600000, false"
     })
-    void itGoesWhenItsAnswersHaveEnded(boolean noticed, boolean answers, long after, boolean goes) {
+    void modelIsWithdrawnOnceItsGenerationsHaveEnded(
+            boolean scheduled, boolean generating, long millisAfterDeadline, boolean due) {
         apply(new PublishModel(TINY, List.of("http://h/f"), 0, 1));
-        apply(new ScheduleWithdrawal(TINY.id(), 0, noticed ? WEEK : 0));
-        assertThat(WithdrawalLoop.dueModels(state, _ -> answers, WEEK + after))
-                .isEqualTo(goes ? List.of(TINY.id()) : List.of());
+        apply(new ScheduleWithdrawal(TINY.id(), 0, scheduled ? WEEK : 0));
+        assertThat(WithdrawalLoop.dueModels(state, _ -> generating, WEEK + millisAfterDeadline))
+                .isEqualTo(due ? List.of(TINY.id()) : List.of());
     }
 
     private void apply(Command command) {

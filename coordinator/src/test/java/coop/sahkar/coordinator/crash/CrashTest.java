@@ -5,12 +5,12 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.CoordinatorException;
-import coop.sahkar.coordinator.crash.Aftermath.Check;
-import coop.sahkar.coordinator.crash.Stepwise.Ended;
-import coop.sahkar.coordinator.crash.Stepwise.Remains;
+import coop.sahkar.coordinator.crash.CrashRunner.CrashState;
+import coop.sahkar.coordinator.crash.CrashRunner.FullDiskResult;
+import coop.sahkar.coordinator.crash.ParallelChecks.Check;
 import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.log.SnapshotCodec;
-import coop.sahkar.coordinator.raft.LogLife;
+import coop.sahkar.coordinator.raft.RaftLogScenario;
 import coop.sahkar.coordinator.raft.RatisLog;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -24,162 +24,173 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Whatever a coordinator does with files (its first start, log, snapshots, purged segments,
- * restore, backup), killed at any step of it, or with a disk that is full from any step on, it
- * comes back with all that was acknowledged. Looks at one moment of each kind, in the campaign at
- * all of them.
+ * Tests that a coordinator keeps every acknowledged command if it is killed, or its disk fills up,
+ * at any file operation: first start, log, snapshots, purged segments, restore and backup. Checks
+ * one crash point of each kind, or all of them with {@code -Dsahkar.campaign=true}.
  */
 @Order(1)
 class CrashTest {
-    /** A life, and what must be true of all that it may leave behind. */
-    private record Case(Class<?> life, Check<Remains> check) {}
+    /** A program, and the check that each of its crash states must pass. */
+    private record Case(Class<?> program, Check<CrashState> check) {}
 
     private static final List<Case> CASES =
             List.of(
-                    new Case(LogLife.class, CrashTest::logIsWhole),
-                    new Case(CoordinatorLives.Starts.class, CrashTest::startsAgain),
-                    new Case(CoordinatorLives.Restores.class, CrashTest::restoredOrRestorable),
-                    new Case(CoordinatorLives.Backups.class, CrashTest::backupIsWhole));
+                    new Case(RaftLogScenario.class, CrashTest::assertLogIsIntact),
+                    new Case(CoordinatorScenarios.FirstStart.class, CrashTest::assertRestarts),
+                    new Case(
+                            CoordinatorScenarios.Restore.class,
+                            CrashTest::assertRestoredOrRestorable),
+                    new Case(CoordinatorScenarios.Backup.class, CrashTest::assertBackupIsIntact));
 
-    private static final int FEWEST_STEPS = 4;
-    private static final int PROCESSES_AT_ONCE = 4;
+    private static final int MIN_STEPS = 4;
+    private static final int CONCURRENT_PROCESSES = 4;
     private static final int FULL_DISKS = 2;
-    private static final Map<Class<?>, List<Remains>> CRASHES = new ConcurrentHashMap<>();
+    private static final Map<Class<?>, List<CrashState>> CRASHES = new ConcurrentHashMap<>();
     private static final Map<Class<?>, List<Future<String>>> KILLED = new ConcurrentHashMap<>();
     private static final Map<Class<?>, List<Future<String>>> FULL = new ConcurrentHashMap<>();
 
     @TempDir private static Path scratch = Path.of("");
 
-    /** Begins all that is to be looked at: most of it is waiting for logs to open and close. */
+    /**
+     * Starts all checks up front, because most of their time is spent waiting for logs to open and
+     * close.
+     */
     @BeforeAll
-    static void live() throws Exception {
+    static void runScenarios() throws Exception {
         assumeTrue(
-                Stepwise.obstacle().isEmpty(),
-                () -> "crashes at each step: " + Stepwise.obstacle().orElseThrow());
-        Aftermath processes = new Aftermath(PROCESSES_AT_ONCE);
-        Aftermath starts = new Aftermath(Aftermath.STARTS_AT_ONCE);
-        List<Future<String>> lives =
-                processes.begin(
+                CrashRunner.unsupportedReason().isEmpty(),
+                () -> "crashes at each step: " + CrashRunner.unsupportedReason().orElseThrow());
+        ParallelChecks processes = new ParallelChecks(CONCURRENT_PROCESSES);
+        ParallelChecks starts = new ParallelChecks(ParallelChecks.CONCURRENT_STARTS);
+        List<Future<String>> runs =
+                processes.submit(
                         CASES,
-                        one -> CRASHES.put(one.life(), folderOf(one.life(), "").run(one.life())));
-        assertThat(Aftermath.failures(lives)).isEmpty();
+                        one ->
+                                CRASHES.put(
+                                        one.program(),
+                                        runnerFor(one.program(), "").run(one.program())));
+        assertThat(ParallelChecks.failures(runs)).isEmpty();
         for (Case one : CASES) {
-            List<Remains> all = CRASHES.getOrDefault(one.life(), List.of());
-            KILLED.put(one.life(), starts.begin(Sample.of(all), one.check()));
+            List<CrashState> all = CRASHES.getOrDefault(one.program(), List.of());
+            KILLED.put(one.program(), starts.submit(CrashSample.of(all), one.check()));
             FULL.put(
-                    one.life(),
-                    processes.begin(
-                            Sample.growing(all, FULL_DISKS),
-                            moment -> afterFullDisk(one, moment.step())));
+                    one.program(),
+                    processes.submit(
+                            CrashSample.needingSpace(all, FULL_DISKS),
+                            state -> afterFullDisk(one, state.step())));
         }
         processes.close();
         starts.close();
     }
 
-    private static Stepwise folderOf(Class<?> life, String which) throws Exception {
-        return new Stepwise(Files.createDirectories(scratch.resolve(life.getSimpleName() + which)));
+    private static CrashRunner runnerFor(Class<?> program, String suffix) throws Exception {
+        return new CrashRunner(
+                Files.createDirectories(scratch.resolve(program.getSimpleName() + suffix)));
     }
 
-    /** In a process that either does what it was to do, or says in a sentence why not. */
+    /** The process must either succeed or exit with a clear error message. */
     private static void afterFullDisk(Case one, int fullFrom) throws Exception {
-        Ended ended = folderOf(one.life(), "-full-" + fullFrom).fill(one.life(), fullFrom);
-        saysWhyItEnded(ended);
-        one.check().of(ended.remains());
+        FullDiskResult result =
+                runnerFor(one.program(), "-full-" + fullFrom)
+                        .runWithFullDisk(one.program(), fullFrom);
+        assertCleanExit(result);
+        one.check().verify(result.state());
     }
 
-    private static void survivesKills(Class<?> life) throws Exception {
-        List<Remains> all = CRASHES.getOrDefault(life, List.of());
-        assertThat(all).hasSizeGreaterThan(FEWEST_STEPS);
+    private static void survivesKills(Class<?> program) throws Exception {
+        List<CrashState> all = CRASHES.getOrDefault(program, List.of());
+        assertThat(all).hasSizeGreaterThan(MIN_STEPS);
         assertThat(all.getLast().acknowledged()).isPositive();
-        allWell(KILLED.getOrDefault(life, List.of()));
+        assertAllPassed(KILLED.getOrDefault(program, List.of()));
     }
 
-    private static void survivesFullDisks(Class<?> life) throws Exception {
-        allWell(FULL.getOrDefault(life, List.of()));
+    private static void survivesFullDisks(Class<?> program) throws Exception {
+        assertAllPassed(FULL.getOrDefault(program, List.of()));
     }
 
-    private static void allWell(List<Future<String>> looked) throws Exception {
-        assertThat(looked).isNotEmpty();
-        assertThat(Aftermath.failures(looked)).as(Sample.seed()).isEmpty();
+    private static void assertAllPassed(List<Future<String>> results) throws Exception {
+        assertThat(results).isNotEmpty();
+        assertThat(ParallelChecks.failures(results)).as(CrashSample.seed()).isEmpty();
     }
 
-    private static void saysWhyItEnded(Ended ended) {
-        assertThat(ended.exitCode()).as(ended.said()).isIn(0, Ending.SAID);
-        if (ended.exitCode() == Ending.SAID) {
-            String sentence = ended.said().lines().toList().getLast();
-            assertThat(sentence).contains("No space left");
+    private static void assertCleanExit(FullDiskResult result) {
+        assertThat(result.exitCode()).as(result.stderr()).isIn(0, ScenarioMain.REPORTED_FAILURE);
+        if (result.exitCode() == ScenarioMain.REPORTED_FAILURE) {
+            String message = result.stderr().lines().toList().getLast();
+            assertThat(message).contains("No space left");
         }
     }
 
     @Test
-    void aLogComesBackWholeFromEveryStepOfItsLife() throws Exception {
-        assertThat(CRASHES.getOrDefault(LogLife.class, List.of()))
-                .extracting(Remains::before)
+    void logRecoversFromAKillAtEveryStep() throws Exception {
+        assertThat(CRASHES.getOrDefault(RaftLogScenario.class, List.of()))
+                .extracting(CrashState::before)
                 .contains("rename", "truncate", "unlink");
-        survivesKills(LogLife.class);
+        survivesKills(RaftLogScenario.class);
     }
 
     @Test
-    void aLogComesBackWholeFromAFullDisk() throws Exception {
-        survivesFullDisks(LogLife.class);
+    void logRecoversFromAFullDisk() throws Exception {
+        survivesFullDisks(RaftLogScenario.class);
     }
 
-    private static void logIsWhole(Remains remains) throws Exception {
+    private static void assertLogIsIntact(CrashState state) throws Exception {
         int known;
-        try (RatisLog log = LogLife.open(remains.folder())) {
+        try (RatisLog log = RaftLogScenario.open(state.folder())) {
             known = log.state().workers().size();
-            assertThat(known).isBetween(remains.acknowledged(), remains.attempted());
+            assertThat(known).isBetween(state.acknowledged(), state.attempted());
             assertThat(SnapshotCodec.write(log.state()))
-                    .isEqualTo(SnapshotCodec.write(LogLife.after(known)));
-            LogLife.register(log, known + 1);
+                    .isEqualTo(SnapshotCodec.write(RaftLogScenario.stateAfter(known)));
+            RaftLogScenario.register(log, known + 1);
         }
-        try (RatisLog log = LogLife.open(remains.folder())) {
+        try (RatisLog log = RaftLogScenario.open(state.folder())) {
             assertThat(SnapshotCodec.write(log.state()))
-                    .isEqualTo(SnapshotCodec.write(LogLife.after(known + 1)));
+                    .isEqualTo(SnapshotCodec.write(RaftLogScenario.stateAfter(known + 1)));
         }
     }
 
     @Test
     void aCoordinatorStartsAgainFromEveryStepOfItsFirstStart() throws Exception {
-        survivesKills(CoordinatorLives.Starts.class);
+        survivesKills(CoordinatorScenarios.FirstStart.class);
     }
 
     @Test
-    void aCoordinatorStartsAgainOnceThereIsRoom() throws Exception {
-        survivesFullDisks(CoordinatorLives.Starts.class);
+    void coordinatorRestartsAfterAFullDisk() throws Exception {
+        survivesFullDisks(CoordinatorScenarios.FirstStart.class);
     }
 
-    private static void startsAgain(Remains remains) {
-        try (Coordinator coordinator = CoordinatorLives.start(remains.folder())) {
-            List<String> keyed = CoordinatorLives.keyed(coordinator);
-            assertThat(keyed).hasSizeBetween(remains.acknowledged(), remains.attempted());
-            CoordinatorLives.makeKey(coordinator, keyed.size() + 1);
-            assertThat(CoordinatorLives.keyed(coordinator)).hasSize(keyed.size() + 1);
+    private static void assertRestarts(CrashState state) {
+        try (Coordinator coordinator = CoordinatorScenarios.start(state.folder())) {
+            List<String> accounts = CoordinatorScenarios.accountsWithKeys(coordinator);
+            assertThat(accounts).hasSizeBetween(state.acknowledged(), state.attempted());
+            CoordinatorScenarios.createKey(coordinator, accounts.size() + 1);
+            assertThat(CoordinatorScenarios.accountsWithKeys(coordinator))
+                    .hasSize(accounts.size() + 1);
         }
     }
 
     @Test
-    void aRestoredPoolIsThereWholeOrNotAtAll() throws Exception {
-        survivesKills(CoordinatorLives.Restores.class);
+    void restoreIsAtomic() throws Exception {
+        survivesKills(CoordinatorScenarios.Restore.class);
     }
 
     @Test
     void aRestoreOntoAFullDiskCanBeDoneAgain() throws Exception {
-        survivesFullDisks(CoordinatorLives.Restores.class);
+        survivesFullDisks(CoordinatorScenarios.Restore.class);
     }
 
-    private static void restoredOrRestorable(Remains remains) {
-        boolean again = restored(remains);
-        assertThat(again && remains.acknowledged() > 0).isFalse();
-        try (Coordinator coordinator = CoordinatorLives.start(remains.folder())) {
+    private static void assertRestoredOrRestorable(CrashState state) {
+        boolean again = tryRestore(state);
+        assertThat(again && state.acknowledged() > 0).isFalse();
+        try (Coordinator coordinator = CoordinatorScenarios.start(state.folder())) {
             assertThat(coordinator.pool().state().workers())
-                    .isEqualTo(CoordinatorLives.backedUp(2).workers());
+                    .isEqualTo(CoordinatorScenarios.stateWithWorkers(2).workers());
         }
     }
 
-    private static boolean restored(Remains remains) {
+    private static boolean tryRestore(CrashState state) {
         try {
-            CoordinatorLives.restore(remains.folder());
+            CoordinatorScenarios.restore(state.folder());
             return true;
         } catch (CoordinatorException e) {
             assertThat(e).hasMessageContaining("is not empty");
@@ -189,18 +200,18 @@ class CrashTest {
 
     @Test
     void aBackupIsTheOldOneOrTheNewOne() throws Exception {
-        survivesKills(CoordinatorLives.Backups.class);
+        survivesKills(CoordinatorScenarios.Backup.class);
     }
 
     @Test
     void aBackupOntoAFullDiskLeavesTheOldOne() throws Exception {
-        survivesFullDisks(CoordinatorLives.Backups.class);
+        survivesFullDisks(CoordinatorScenarios.Backup.class);
     }
 
-    private static void backupIsWhole(Remains remains) throws Exception {
-        Path file = remains.folder().resolve(CoordinatorLives.BACKUP);
+    private static void assertBackupIsIntact(CrashState state) throws Exception {
+        Path file = state.folder().resolve(CoordinatorScenarios.BACKUP);
         int workers =
                 Files.exists(file) ? PoolBackup.read(Files.readAllBytes(file)).workers().size() : 0;
-        assertThat(workers).isBetween(remains.acknowledged(), remains.attempted());
+        assertThat(workers).isBetween(state.acknowledged(), state.attempted());
     }
 }

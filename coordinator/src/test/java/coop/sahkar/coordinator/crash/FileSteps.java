@@ -9,12 +9,12 @@ import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
 
 /**
- * Called in a process under test before each change to the file system: says so to the process that
- * started it, on standard output, and waits for a byte on standard input, which may say that the
- * disk is full from there on. Loaded by the boot loader, since classes of the JDK call it.
+ * Hooks that run in a process under test before each file system change. Each hook reports the step
+ * to the parent process on stdout and waits for a byte on stdin, which may declare the disk full
+ * from then on. Loaded by the boot class loader, because JDK classes call it.
  */
 public final class FileSteps {
-    /** The answer that the disk is full. */
+    /** The reply that declares the disk full. */
     public static final int FULL = 2;
 
     private static final int CREATE = 0x40;
@@ -23,42 +23,42 @@ public final class FileSteps {
     private static final String NO_SPACE = "No space left on device";
     private static final FileOutputStream OUT = new FileOutputStream(FileDescriptor.out);
     private static final FileInputStream IN = new FileInputStream(FileDescriptor.in);
-    private static final ThreadLocal<Boolean> INSIDE = ThreadLocal.withInitial(() -> false);
+    private static final ThreadLocal<Boolean> REPORTING = ThreadLocal.withInitial(() -> false);
     private static volatile boolean armed;
     private static volatile boolean full;
     private static volatile int attempted;
-    private static volatile int done;
+    private static volatile int acknowledged;
 
     private FileSteps() {}
 
-    /** From here on steps are told. */
+    /** Starts reporting steps. */
     public static void arm() {
         armed = true;
     }
 
-    /** From here on they are not. */
+    /** Stops reporting steps. */
     public static void disarm() {
         armed = false;
     }
 
-    /** How many commands were sent to the log. */
+    /** Records how many commands were sent to the log. */
     public static void attempt(int commands) {
         attempted = commands;
     }
 
-    /** How many of them were acknowledged. */
+    /** Records how many commands were acknowledged. */
     public static void acknowledge(int commands) {
-        done = commands;
+        acknowledged = commands;
     }
 
-    /** The program has come to its end. */
+    /** Reports the end of the program. */
     public static void end() {
         full = false;
         step("end");
         disarm();
     }
 
-    /** A file is opened by the system's flags. */
+    /** Called before a file is opened with these open(2) flags. */
     public static void open(int flags) throws IOException {
         if ((flags & CREATE) != 0) {
             grow("open");
@@ -67,21 +67,23 @@ public final class FileSteps {
         }
     }
 
-    /** A file is opened where only this kind of failure is known. */
-    public static void stream(String what) throws FileNotFoundException {
-        if (full() || !go(what)) {
+    /**
+     * Called before a file is opened by a method that can only throw {@link FileNotFoundException}.
+     */
+    public static void stream(String operation) throws FileNotFoundException {
+        if (full() || !proceed(operation)) {
             throw new FileNotFoundException(NO_SPACE);
         }
     }
 
-    /** A file is opened for random access by the mode that the JDK makes of its letters. */
+    /** Called before a random access file is opened, with the JDK's numeric mode. */
     public static void random(int mode) throws FileNotFoundException {
         if (mode != READ_ONLY) {
             stream("open");
         }
     }
 
-    /** Bytes are about to be written. */
+    /** Called before bytes are written to a stream. */
     public static void output(FileOutputStream stream) throws IOException {
         FileDescriptor to = stream.getFD();
         if (to != FileDescriptor.out && to != FileDescriptor.err) {
@@ -89,48 +91,48 @@ public final class FileSteps {
         }
     }
 
-    /** Something is about to change that takes room. */
-    public static void grow(String what) throws IOException {
-        if (full() || !go(what)) {
+    /** Called before a change that needs disk space. */
+    public static void grow(String operation) throws IOException {
+        if (full() || !proceed(operation)) {
             throw new IOException(NO_SPACE);
         }
     }
 
-    /** Something is about to change. */
-    public static void step(String what) {
+    /** Called before a change that needs no disk space. */
+    public static void step(String operation) {
         if (!full()) {
-            var _ = go(what);
+            var _ = proceed(operation);
         }
     }
 
     private static boolean full() {
-        return full && !INSIDE.get();
+        return full && !REPORTING.get();
     }
 
-    /** Tells the step; false if there is no more room. */
-    private static boolean go(String what) {
-        if (!armed || INSIDE.get()) {
+    /** Reports the step; returns false if the disk is full. */
+    private static boolean proceed(String operation) {
+        if (!armed || REPORTING.get()) {
             return true;
         }
-        INSIDE.set(true);
+        REPORTING.set(true);
         try {
-            return tell(what);
+            return report(operation);
         } finally {
-            INSIDE.set(false);
+            REPORTING.set(false);
         }
     }
 
-    /** Threads stand in line, as they would for a disk. */
-    private static synchronized boolean tell(String what) {
+    /** Synchronized so that threads report one step at a time. */
+    private static synchronized boolean report(String operation) {
         try {
-            String line = what + " " + done + " " + attempted + "\n";
+            String line = operation + " " + acknowledged + " " + attempted + "\n";
             OUT.write(line.getBytes(StandardCharsets.US_ASCII));
-            int answer = IN.read();
-            if (answer < 0) {
-                Runtime.getRuntime().halt(3); // nobody listens any more
+            int reply = IN.read();
+            if (reply < 0) {
+                Runtime.getRuntime().halt(3); // the parent process is gone
             }
-            full = answer == FULL;
-            return answer != FULL;
+            full = reply == FULL;
+            return reply != FULL;
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }

@@ -27,12 +27,12 @@ import java.util.jar.JarOutputStream;
 import java.util.jar.Manifest;
 import org.jspecify.annotations.Nullable;
 
-/** Has the JDK's classes call {@link FileSteps} before each change they make to files. */
+/** A Java agent that makes JDK classes call {@link FileSteps} before each file system change. */
 public final class FileStepsAgent {
     private static final ClassDesc STEPS = ClassDesc.of(FileSteps.class.getName());
     private static final ClassDesc OUTPUT_STREAM = ClassDesc.of(FileOutputStream.class.getName());
 
-    /** Where files are changed: class, method, and which of {@link FileSteps} is called for it. */
+    /** The methods that change files: class name to method name to the {@link FileSteps} hook. */
     private static final Map<String, Map<String, Call>> CHANGES =
             Map.of(
                     "sun/nio/fs/UnixNativeDispatcher",
@@ -61,7 +61,7 @@ public final class FileStepsAgent {
                             "force", Call.STEP,
                             "transferFrom", Call.GROW));
 
-    /** How a change is told. */
+    /** A hook; its lowercase name is that of a {@link FileSteps} method. */
     private enum Call {
         STEP,
         GROW,
@@ -85,8 +85,8 @@ public final class FileStepsAgent {
                 case RANDOM -> code.iload(2); // its mode
                 case OUTPUT -> code.aload(0); // the stream itself
             }
-            MethodTypeDesc takes = MethodTypeDesc.of(ConstantDescs.CD_void, argument());
-            code.invokestatic(STEPS, name().toLowerCase(Locale.ROOT), takes);
+            MethodTypeDesc signature = MethodTypeDesc.of(ConstantDescs.CD_void, argument());
+            code.invokestatic(STEPS, name().toLowerCase(Locale.ROOT), signature);
         }
     }
 
@@ -111,11 +111,11 @@ public final class FileStepsAgent {
                 @Nullable ProtectionDomain domain,
                 byte[] bytes) {
             Map<String, Call> methods = CHANGES.get(name);
-            return methods == null ? null : woven(methods, bytes);
+            return methods == null ? null : instrument(methods, bytes);
         }
     }
 
-    private static byte[] woven(Map<String, Call> methods, byte[] bytes) {
+    private static byte[] instrument(Map<String, Call> methods, byte[] bytes) {
         ClassFile classes = ClassFile.of();
         ClassTransform all = ClassTransform.ACCEPT_ALL;
         for (Map.Entry<String, Call> change : methods.entrySet()) {
@@ -123,12 +123,12 @@ public final class FileStepsAgent {
             all =
                     all.andThen(
                             ClassTransform.transformingMethodBodies(
-                                    of -> called(of, method), before(method, change.getValue())));
+                                    of -> isNamed(of, method), before(method, change.getValue())));
         }
         return classes.transformClass(classes.parse(bytes), all);
     }
 
-    private static boolean called(MethodModel method, String name) {
+    private static boolean isNamed(MethodModel method, String name) {
         return method.methodName().equalsString(name) && method.code().isPresent();
     }
 

@@ -17,7 +17,7 @@ class AdmissionQueueTest {
     private final AdmissionQueue<String> queue = new AdmissionQueue<>(_ -> 1);
     private long nowMillis;
 
-    /** Accounts' requests as they come; who is served, in order. */
+    /** Columns: requests in arrival order (the letter is the account), and in admission order. */
     @ParameterizedTest
     @CsvSource({
         "a1 a2 a3,          a1 a2 a3",
@@ -25,15 +25,15 @@ class AdmissionQueueTest {
         "a1 a2 a3 b1 b2 c1, a1 b1 c1 a2 b2 a3",
         "b1 a1 b2 a2,       b1 a1 b2 a2",
     })
-    void accountsTakeTurns(String come, String served) {
-        for (String who : come.split(" ", -1)) {
-            add(who, "m");
+    void accountsTakeTurns(String arrivals, String served) {
+        for (String request : arrivals.split(" ", -1)) {
+            add(request, "m");
         }
         List<String> order = List.of(served.split(" ", -1));
-        for (String who : order) {
-            assertThat(queue.position(waiter -> waiter.item().equals(who)))
-                    .as("queue position of %s", who)
-                    .isEqualTo(order.indexOf(who) + 1);
+        for (String request : order) {
+            assertThat(queue.position(waiter -> waiter.item().equals(request)))
+                    .as("queue position of %s", request)
+                    .isEqualTo(order.indexOf(request) + 1);
         }
         assertThat(serveAll(Set.of())).isEqualTo(served);
         assertThat(queue.size()).isZero();
@@ -41,7 +41,7 @@ class AdmissionQueueTest {
     }
 
     @Test
-    void whoWasServedGoesBehindWhoeverWaits() {
+    void servedAccountMovesBehindWaitingOnes() {
         add("a1", "m");
         add("b1", "m");
         add("a2", "m");
@@ -51,7 +51,7 @@ class AdmissionQueueTest {
     }
 
     @Test
-    void aFullModelHoldsUpNoOther() {
+    void fullModelDoesNotBlockOthers() {
         add("a1", "full");
         add("a2", "free");
         add("b1", "full");
@@ -60,7 +60,7 @@ class AdmissionQueueTest {
     }
 
     @Test
-    void whoGotNothingForItsTurnComesFirstAgain() {
+    void requeuedRequestGoesFirst() {
         add("a1", "m");
         Waiter<String> first = queue.next(Set.of()).orElseThrow();
         queue.markServed(first, nowMillis);
@@ -84,7 +84,7 @@ class AdmissionQueueTest {
     }
 
     @Test
-    void lettingGoKeepsTheRest() {
+    void removeIfKeepsOtherWaiters() {
         add("a1", "m");
         add("a2", "n");
         add("b1", "m");
@@ -99,7 +99,7 @@ class AdmissionQueueTest {
     }
 
     @Test
-    void saysWhenToComeBackFromTheRateOfLate() {
+    void retryAfterFollowsTheRecentAdmissionRate() {
         assertThat(queue.retryAfterMillis(0)).as("no admissions yet").isEqualTo(1_000);
         for (int i = 0; i < 10; i++) {
             add("a" + i, "m");
@@ -116,7 +116,10 @@ class AdmissionQueueTest {
                 .isEqualTo(60_000);
     }
 
-    /** Weights of the accounts a, b and c; turns of each among the first of many. */
+    /**
+     * Columns: the weights of accounts a, b and c, the total turns, and each account's expected
+     * turns.
+     */
     @ParameterizedTest
     @CsvSource({
         "1, 1, 1,     30,  10, 10, 10",
@@ -149,9 +152,9 @@ class AdmissionQueueTest {
         assertThat(served[2]).isBetween(ofC - 2, ofC + 2);
     }
 
-    /** Many who gave much keep coming, each time as somebody who was not there before. */
+    /** Heavy contributors keep returning, each time as an account that is new to the queue. */
     @Test
-    void whoGivesNothingHasItsTurnHoweverManyGiversCome() {
+    void nonContributorIsNotStarved() {
         AdmissionQueue<String> weighted =
                 new AdmissionQueue<>(account -> account.equals("poor") ? 16 : 128);
         weighted.add(new Waiter<>("poor", "poor", "m", 0));
@@ -160,16 +163,16 @@ class AdmissionQueueTest {
             weighted.add(new Waiter<>("g", "giver" + i, "m", 0));
         }
         while (!weighted.next(Set.of()).orElseThrow().item().equals("poor")) {
-            Waiter<String> giver = weighted.next(Set.of()).orElseThrow();
-            weighted.markServed(giver, 0);
-            weighted.add(giver);
+            Waiter<String> contributor = weighted.next(Set.of()).orElseThrow();
+            weighted.markServed(contributor, 0);
+            weighted.add(contributor);
             before++;
         }
         assertThat(before).isBetween(20, 8 * 20);
     }
 
-    private void add(String who, String model) {
-        queue.add(new Waiter<>(who, who.substring(0, 1), model, nowMillis));
+    private void add(String request, String model) {
+        queue.add(new Waiter<>(request, request.substring(0, 1), model, nowMillis));
     }
 
     private void serve(Optional<Waiter<String>> waiter) {

@@ -37,15 +37,15 @@ class AnthropicTest {
                 .formatted(ScriptedPool.NAME, more);
     }
 
-    /** The data of events stands behind their names. */
+    /** Sends a streaming request and asserts that it succeeds. */
     private Caller.Reply stream(String more) {
         Caller.Reply reply = caller.post(PATH + "?beta=true", body(",\"stream\":true" + more));
         assertThat(reply.status()).as(reply.body()).isEqualTo(200);
         return reply;
     }
 
-    /** What a stream says; the pings among it depend on how long a busy machine takes. */
-    private static List<JsonNode> told(Caller.Reply reply) {
+    /** The events of a stream, without pings, whose number depends on timing. */
+    private static List<JsonNode> parseEvents(Caller.Reply reply) {
         return reply.body()
                 .lines()
                 .filter(line -> line.startsWith("data: "))
@@ -58,15 +58,15 @@ class AnthropicTest {
         return events.stream().map(event -> event.get("type").stringValue()).toList();
     }
 
-    private static List<String> said(GenerateRequest request) {
+    private static List<String> transcript(GenerateRequest request) {
         return request.getChat().getMessagesList().stream()
                 .map((ChatMessage message) -> message.getRole() + ": " + message.getContent())
                 .toList();
     }
 
     @Test
-    void anAnswerIsAMessage() {
-        fixture.head("a", ScriptedHead.saying("A ", "worker"));
+    void completionIsReturnedAsAMessage() {
+        fixture.head("a", ScriptedHead.replying("A ", "worker"));
         Caller.Reply reply = caller.post(PATH, body(""));
         JsonNode json = reply.json();
         assertThat(json.get("type").stringValue()).isEqualTo("message");
@@ -82,8 +82,8 @@ class AnthropicTest {
 
     @Test
     void aStreamHasAnthropicsEventsInOrder() {
-        fixture.head("a", ScriptedHead.saying("A ", "worker"));
-        List<JsonNode> events = told(stream(""));
+        fixture.head("a", ScriptedHead.replying("A ", "worker"));
+        List<JsonNode> events = parseEvents(stream(""));
         assertThat(types(events))
                 .containsExactly(
                         "message_start",
@@ -99,11 +99,11 @@ class AnthropicTest {
         assertThat(events.get(5).at("/usage/output_tokens").intValue()).isEqualTo(2);
     }
 
-    /** Claude Code puts the names of a plugin, a server and a tool together. */
+    /** Claude Code concatenates the plugin, server and tool names. */
     @Test
     void aToolMayHaveALongName() {
         String name = "mcp__plugin_" + "x".repeat(40) + "__list_the_files_of_a_folder";
-        ScriptedHead head = fixture.head("a", ScriptedHead.saying(CALL.replace("Read", name)));
+        ScriptedHead head = fixture.head("a", ScriptedHead.replying(CALL.replace("Read", name)));
         String more =
                 """
                 ,"tools":[%s],"tool_choice":{"type":"tool","name":"Read"},
@@ -123,8 +123,8 @@ class AnthropicTest {
     }
 
     @Test
-    void aCallIsABlockWhoseInputIsAnObject() {
-        fixture.head("a", ScriptedHead.saying("I look.", "\n\n" + CALL, "\n\n"));
+    void toolCallBecomesAToolUseBlock() {
+        fixture.head("a", ScriptedHead.replying("I look.", "\n\n" + CALL, "\n\n"));
         String tools =
                 ",\"tools\":[" + READ + ",{\"type\":\"web_search_20250305\",\"name\":\"w\"}]";
         Caller.Reply reply = caller.post(PATH, body(tools));
@@ -136,7 +136,7 @@ class AnthropicTest {
         assertThat(json.at("/content/1/input/limit").intValue()).isEqualTo(5);
         assertThat(reply.header(CompletionHeaders.ADJUSTED)).isEqualTo("tools");
 
-        List<JsonNode> events = told(stream(tools));
+        List<JsonNode> events = parseEvents(stream(tools));
         assertThat(types(events))
                 .containsSubsequence(
                         "content_block_stop",
@@ -155,7 +155,7 @@ class AnthropicTest {
 
     @Test
     void aTurnOfClaudeCodeReachesTheHeadAsAChat() {
-        ScriptedHead head = fixture.head("a", ScriptedHead.saying("Fine"));
+        ScriptedHead head = fixture.head("a", ScriptedHead.replying("Fine"));
         String turns =
                 """
                 {"model":"%s","max_tokens":32000,"thinking":{"type":"enabled","budget_tokens":31999},
@@ -174,23 +174,23 @@ class AnthropicTest {
                         .formatted(ScriptedPool.NAME, READ);
         Caller.Reply reply = caller.post(PATH, turns);
         assertThat(reply.status()).as(reply.body()).isEqualTo(200);
-        GenerateRequest asked = head.requests.getFirst().getRequest();
-        assertThat(said(asked))
+        GenerateRequest sent = head.requests.getFirst().getRequest();
+        assertThat(transcript(sent))
                 .containsExactly(
                         "system: Be kind.",
                         "user: Read it.",
                         "assistant: I do.",
                         "tool: A",
                         "user: What is it?");
-        assertThat(asked.getChat().getMessages(2).getCalls(0).getArguments())
+        assertThat(sent.getChat().getMessages(2).getCalls(0).getArguments())
                 .isEqualTo("{\"limit\":1}");
-        assertThat(asked.getChat().getMessages(2).getThought()).isEqualTo("Hm");
-        assertThat(asked.getChat().getMessages(3).getCallId()).isEqualTo("t1");
-        assertThat(asked.getStopList()).containsExactly("END");
+        assertThat(sent.getChat().getMessages(2).getThought()).isEqualTo("Hm");
+        assertThat(sent.getChat().getMessages(3).getCallId()).isEqualTo("t1");
+        assertThat(sent.getStopList()).containsExactly("END");
     }
 
     @Test
-    void whyAnAnswerEndedIsTold() {
+    void stopSequenceIsReported() {
         fixture.head(
                 "a",
                 (_, call) -> {
@@ -204,7 +204,7 @@ class AnthropicTest {
     }
 
     @Test
-    void anAnswerThatRanOutOfTokensSaysSo() {
+    void tokenLimitIsReportedAsMaxTokens() {
         fixture.head(
                 "a",
                 (_, call) -> {
@@ -218,7 +218,7 @@ class AnthropicTest {
 
     @Test
     void tokensAreCounted() {
-        fixture.head("a", ScriptedHead.saying("A"));
+        fixture.head("a", ScriptedHead.replying("A"));
         Caller.Reply reply = caller.post(PATH + "/count_tokens?beta=true", body(""));
         assertThat(reply.json().get("input_tokens").intValue())
                 .isEqualTo("What is a worker?".length());
@@ -231,11 +231,12 @@ class AnthropicTest {
                 (_, call) -> {
                     call.started();
                     call.token(0, "A");
-                    call.withoutSpare("a");
+                    call.failWithoutSpare("a");
                 });
         Caller.Reply reply = stream("");
         assertThat(reply.body()).contains("event: error\n");
-        assertThat(told(reply).getLast().at("/error/type").stringValue()).isEqualTo("api_error");
+        assertThat(parseEvents(reply).getLast().at("/error/type").stringValue())
+                .isEqualTo("api_error");
     }
 
     @ParameterizedTest
@@ -255,8 +256,8 @@ class AnthropicTest {
                 "{\"model\":\"tiny-Q8_0\",\"stop_sequences\":\"x\",\"messages\":[{\"role\":\"user\",\"content\":\"x\"}]}|400|invalid_request_error|stop_sequences",
                 "not JSON                                               | 400 | invalid_request_error | JSON",
             })
-    void whatIsWrongIsSaidInAnthropicsShape(String body, int status, String type, String named) {
-        fixture.head("a", ScriptedHead.saying("A"));
+    void errorsUseAnthropicsFormat(String body, int status, String type, String named) {
+        fixture.head("a", ScriptedHead.replying("A"));
         Caller.Reply reply = caller.post(PATH, body);
         assertThat(reply.status()).as(reply.body()).isEqualTo(status);
         assertThat(reply.json().get("type").stringValue()).isEqualTo("error");
@@ -265,7 +266,7 @@ class AnthropicTest {
     }
 
     @Test
-    void whatHttpAloneRefusesHasTheShapeOfItsPath() {
+    void httpLevelErrorsUseTheFormatOfThePathsApi() {
         HttpRequest get = caller.request(PATH).GET().build();
         assertThat(caller.send(get).json().get("type").stringValue()).isEqualTo("error");
         assertThat(caller.get("/api/chat").json().get("error").isString()).isTrue();

@@ -8,14 +8,14 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** Answers whose beginning their callers give. */
+/** Assistant prefill: the request supplies the start of the completion. */
 class AssistantPrefillTest {
     @RegisterExtension static final GatewayFixture.Shared SERVER = new GatewayFixture.Shared();
 
     private final GatewayFixture fixture = SERVER.get();
-    private final ScriptedHead head = fixture.head("a", ScriptedHead.saying(" is"));
+    private final ScriptedHead head = fixture.head("a", ScriptedHead.replying(" is"));
 
-    private Caller.Reply ask(String path, String last, String more) {
+    private Caller.Reply post(String path, String last, String more) {
         return fixture.caller.post(
                 path,
                 """
@@ -37,17 +37,17 @@ class AssistantPrefillTest {
                 "/v1/chat/completions | ,\"prefix\":true |                                 | true",
                 "/v1/chat/completions |                 | ,\"continue_final_message\":true | true",
             })
-    void aLastMessageOfTheAssistantIsContinuedWhereThatIsMeant(
+    void finalAssistantMessageIsContinuedWhenTheRequestIsAPrefill(
             String path, @Nullable String inMessage, @Nullable String more, boolean continued) {
-        for (String said : List.of("\"A\"", "[{\"type\":\"text\",\"text\":\"A\"}]")) {
-            if (path.startsWith("/api") && said.startsWith("[")) {
+        for (String content : List.of("\"A\"", "[{\"type\":\"text\",\"text\":\"A\"}]")) {
+            if (path.startsWith("/api") && content.startsWith("[")) {
                 continue; // Ollama's messages have no parts
             }
             Caller.Reply reply =
-                    ask(
+                    post(
                             path,
                             "{\"role\":\"assistant\",\"content\":%s%s}"
-                                    .formatted(said, inMessage == null ? "" : inMessage),
+                                    .formatted(content, inMessage == null ? "" : inMessage),
                             more == null ? "" : more);
             assertThat(reply.status()).as(reply.body()).isEqualTo(200);
             assertThat(head.requests.getLast().getRequest().getChat().getContinuesLast())
@@ -63,9 +63,9 @@ class AssistantPrefillTest {
                 "user      | ''",
                 "assistant | ',\"response_format\":{\"type\":\"json_object\"}'",
             })
-    void whatCannotBeContinuedIsRefused(String role, String more) {
+    void invalidPrefillIsRejected(String role, String more) {
         Caller.Reply reply =
-                ask(
+                post(
                         "/v1/chat/completions",
                         "{\"role\":\"%s\",\"content\":\"x\"}".formatted(role),
                         ",\"continue_final_message\":true" + more);

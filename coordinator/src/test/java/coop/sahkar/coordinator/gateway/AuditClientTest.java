@@ -15,9 +15,9 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
-/** Questions of audits on their way to heads. */
+/** Tests how audit probes are sent to heads. */
 class AuditClientTest {
-    private static final ProbeRequest QUESTION =
+    private static final ProbeRequest PROBE =
             new ProbeRequest(ScriptedPool.MODEL, "What is a worker?", true, 16, 0);
 
     @RegisterExtension static final GatewayFixture.Shared SERVER = new GatewayFixture.Shared();
@@ -28,26 +28,26 @@ class AuditClientTest {
     private final AuditClient audits = new AuditClient(runner, new Random(1));
 
     @AfterEach
-    void end() {
+    void close() {
         runner.close();
     }
 
     @Test
-    void aHeadCannotTellThemFromAUsersQuestion() throws InterruptedException {
-        fixture.pool.restMillis = 60_000;
-        ScriptedHead head = fixture.head("w1", ScriptedHead.saying("A", " computer."));
+    void probeIsIndistinguishableFromAUserRequest() throws InterruptedException {
+        fixture.pool.sessionCacheMillis = 60_000;
+        ScriptedHead head = fixture.head("w1", ScriptedHead.replying("A", " computer."));
         fixture.caller.chat(GatewayFixture.chat(",\"temperature\":0,\"max_tokens\":16"));
-        audits.run(QUESTION, List.of(), List.of());
+        audits.run(PROBE, List.of(), List.of());
         assertThat(head.requests).hasSize(2);
-        assertThat(general(head.requests.get(1))).isEqualTo(general(head.requests.get(0)));
+        assertThat(normalized(head.requests.get(1))).isEqualTo(normalized(head.requests.get(0)));
         assertThat(id(head.requests.get(1))).hasSameSizeAs(id(head.requests.get(0)));
     }
 
-    /** Without what is another one in each request. */
-    private static RunRequest general(RunRequest run) {
-        RunRequest.Builder general = run.toBuilder().clearTicket().clearAskedAtMillis();
-        general.getRequestBuilder().clearRequestId().getSamplingBuilder().clearSeed();
-        return general.build();
+    /** Clears the fields that differ in every request. */
+    private static RunRequest normalized(RunRequest run) {
+        RunRequest.Builder normalized = run.toBuilder().clearTicket().clearAskedAtMillis();
+        normalized.getRequestBuilder().clearRequestId().getSamplingBuilder().clearSeed();
+        return normalized.build();
     }
 
     private static String id(RunRequest run) {
@@ -55,46 +55,46 @@ class AuditClientTest {
     }
 
     @Test
-    void anAnswerIsWhatWasSaidAndByWhom() throws InterruptedException {
-        fixture.head("w1", ScriptedHead.saying("No."));
-        fixture.head("w2", ScriptedHead.saying("A", " computer."));
-        assertThat(audits.run(QUESTION, List.of("w1"), List.of()))
+    void resultHasTheOutputAndItsWorkers() throws InterruptedException {
+        fixture.head("w1", ScriptedHead.replying("No."));
+        fixture.head("w2", ScriptedHead.replying("A", " computer."));
+        assertThat(audits.run(PROBE, List.of("w1"), List.of()))
                 .isEqualTo(
                         new ProbeResult.Completed(List.of("w2"), List.of(100, 101), "A computer."));
         assertThat(fixture.pool.released).hasSize(1);
-        assertThat(audits.run(QUESTION, List.of("w1", "w2"), List.of()))
+        assertThat(audits.run(PROBE, List.of("w1", "w2"), List.of()))
                 .isEqualTo(new ProbeResult.NoRoute());
     }
 
     @Test
-    void whatDoesNotComeToItsEndCountsForNothing() throws InterruptedException {
+    void abortedProbeFails() throws InterruptedException {
         ScriptedHead head =
                 fixture.head(
                         "w1",
                         (_, call) -> call.out.onError(Status.UNAVAILABLE.asRuntimeException()));
-        assertSilence("w1 aborted the call");
-        head.now((_, call) -> {
+        assertProbeFails("w1 aborted the call");
+        head.setScript((_, call) -> {
             call.started();
             call.out.onNext(
                     GenerationEvent.newBuilder()
                             .setRerouted(Rerouted.getDefaultInstance())
                             .build());
         });
-        assertSilence("its route was repaired");
-        head.now((_, call) -> {
-            for (int i = 0; i <= QUESTION.maxTokens(); i++) {
+        assertProbeFails("its route was repaired");
+        head.setScript((_, call) -> {
+            for (int i = 0; i <= PROBE.maxTokens(); i++) {
                 call.token(i, "more");
             }
-            call.finished(FinishReason.FINISH_REASON_LENGTH, QUESTION.maxTokens());
+            call.finished(FinishReason.FINISH_REASON_LENGTH, PROBE.maxTokens());
         });
-        assertSilence("more tokens than requested");
+        assertProbeFails("more tokens than requested");
         assertThat(fixture.pool.released).hasSize(3);
     }
 
-    private void assertSilence(String why) throws InterruptedException {
-        assertThat(audits.run(QUESTION, List.of(), List.of()))
+    private void assertProbeFails(String reason) throws InterruptedException {
+        assertThat(audits.run(PROBE, List.of(), List.of()))
                 .isInstanceOfSatisfying(
                         ProbeResult.Failed.class,
-                        silence -> assertThat(silence.reason()).contains(why));
+                        failed -> assertThat(failed.reason()).contains(reason));
     }
 }

@@ -19,22 +19,21 @@ import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
 /**
- * Good requests to every endpoint, spoilt: every value at every place by everything odd, and bytes
- * at random. Whatever comes of it is an answer or a refusal in the right shape, never a failure of
- * ours.
+ * Mutates valid requests to every endpoint: replaces each JSON value with edge values, and corrupts
+ * random bytes. The result must be a success or a well-formed client error, never a 5xx.
  */
 class BadInputFuzzTest {
     private static final boolean CAMPAIGN = Boolean.getBoolean("sahkar.campaign");
     private static final int BYTE_ROUNDS = CAMPAIGN ? 6_000 : 150;
     private static final int NAME_ROUNDS = CAMPAIGN ? 3_000 : 100;
 
-    /** At each place one of so many odd values is tried, at the next place the next one. */
-    private static final int ONE_OF = CAMPAIGN ? 1 : 4;
+    /** Every n-th edge value is tried for each JSON value, at an offset that rotates. */
+    private static final int STRIDE = CAMPAIGN ? 1 : 4;
 
-    private static final Map<String, String> GOOD = new LinkedHashMap<>();
+    private static final Map<String, String> VALID_REQUESTS = new LinkedHashMap<>();
 
     static {
-        GOOD.put(
+        VALID_REQUESTS.put(
                 "/v1/chat/completions",
                 """
                 {"model":"tiny-Q8_0","messages":[{"role":"user","content":[{"type":"text","text":"x"}]},
@@ -57,7 +56,7 @@ class BadInputFuzzTest {
                    "f":{"anyOf":[{"type":"null"},{"const":5}]}},
                    "required":["a"],"additionalProperties":false,"$defs":{"c":{"type":"boolean"}}}}}}\
                 """);
-        GOOD.put(
+        VALID_REQUESTS.put(
                 "/v1/responses",
                 """
                 {"model":"tiny-Q8_0","input":[{"type":"message","role":"user","content":[{"type":"input_text",
@@ -65,7 +64,7 @@ class BadInputFuzzTest {
                  "stream":true,"text":{"format":{"type":"json_schema","name":"n","schema":{"enum":[1]}}},
                  "metadata":{"a":"b"},"tools":[],"tool_choice":"auto","include":[],"truncation":"disabled"}\
                 """);
-        GOOD.put(
+        VALID_REQUESTS.put(
                 "/v1/responses?tools",
                 """
                 {"model":"tiny-Q8_0","input":[{"role":"user","content":"x"},
@@ -75,20 +74,20 @@ class BadInputFuzzTest {
                   "properties":{"a":{"type":"integer"}},"required":["a"]}}],
                  "tool_choice":{"type":"function","name":"f"},"parallel_tool_calls":false}\
                 """);
-        GOOD.put(
+        VALID_REQUESTS.put(
                 "/v1/embeddings",
                 "{\"model\":\"tiny-Q8_0\",\"input\":[\"x\",\"y\"],\"encoding_format\":\"base64\",\"user\":\"u\",\"dimensions\":null}");
-        GOOD.put(
+        VALID_REQUESTS.put(
                 "/api/embed",
                 "{\"model\":\"tiny-Q8_0\",\"input\":\"x\",\"truncate\":false,\"options\":{}}");
-        GOOD.put(
+        VALID_REQUESTS.put(
                 "/v1/completions",
                 "{\"model\":\"tiny-Q8_0\",\"prompt\":[\"x\"],\"logprobs\":1,\"max_tokens\":3,\"echo\":false,\"suffix\":\"\"}");
-        GOOD.put(
+        VALID_REQUESTS.put(
                 "/tokenize",
                 "{\"model\":\"tiny-Q8_0\",\"prompt\":\"x\",\"add_special_tokens\":true,\"with_pieces\":false}");
-        GOOD.put("/detokenize", "{\"model\":\"tiny-Q8_0\",\"tokens\":[104,105]}");
-        GOOD.put(
+        VALID_REQUESTS.put("/detokenize", "{\"model\":\"tiny-Q8_0\",\"tokens\":[104,105]}");
+        VALID_REQUESTS.put(
                 "/api/chat",
                 """
                 {"model":"tiny-Q8_0","messages":[{"role":"user","content":"x","images":[]},
@@ -100,13 +99,13 @@ class BadInputFuzzTest {
                  "keep_alive":"5m","options":{"temperature":1,"num_predict":5,"repeat_last_n":64,"stop":["x"],
                  "top_k":4,"mirostat":0}}\
                 """);
-        GOOD.put(
+        VALID_REQUESTS.put(
                 "/api/generate",
                 "{\"model\":\"tiny-Q8_0\",\"prompt\":\"x\",\"system\":\"s\",\"raw\":false,\"format\":\"json\",\"options\":{\"seed\":1}}");
-        GOOD.put("/api/show", "{\"model\":\"tiny-Q8_0\"}");
+        VALID_REQUESTS.put("/api/show", "{\"model\":\"tiny-Q8_0\"}");
     }
 
-    private static final List<String> ODD =
+    private static final List<String> EDGE_VALUES =
             List.of(
                     "null",
                     "true",
@@ -155,31 +154,31 @@ class BadInputFuzzTest {
     }
 
     @Test
-    void everyValueAtEveryPlaceByEverythingOdd() {
+    void everyValueReplacedByEdgeValues() {
         int refused = 0;
-        for (Map.Entry<String, String> good : GOOD.entrySet()) {
-            JsonNode body = Caller.JSON.readTree(good.getValue());
-            assertThat(post(good.getKey(), good.getValue()).status())
-                    .as(good.getKey())
+        for (Map.Entry<String, String> valid : VALID_REQUESTS.entrySet()) {
+            JsonNode body = Caller.JSON.readTree(valid.getValue());
+            assertThat(post(valid.getKey(), valid.getValue()).status())
+                    .as(valid.getKey())
                     .isEqualTo(200);
-            int places = places(body);
-            for (int place = 0; place < places; place++) {
-                for (int odd = place % ONE_OF; odd < ODD.size(); odd += ONE_OF) {
-                    String spoilt = spoilt(body, place, ODD.get(odd));
-                    refused += judge(good.getKey(), spoilt) ? 1 : 0;
+            int valueCount = countValues(body);
+            for (int index = 0; index < valueCount; index++) {
+                for (int odd = index % STRIDE; odd < EDGE_VALUES.size(); odd += STRIDE) {
+                    String mutated = mutate(body, index, EDGE_VALUES.get(odd));
+                    refused += isRejected(valid.getKey(), mutated) ? 1 : 0;
                 }
             }
         }
-        assertThat(refused).as("requests refused").isGreaterThan(500 / ONE_OF);
+        assertThat(refused).as("requests refused").isGreaterThan(500 / STRIDE);
     }
 
     @Test
-    void bytesAtRandom() {
+    void randomByteCorruption() {
         Random random = new Random(4);
-        List<String> paths = List.copyOf(GOOD.keySet());
+        List<String> paths = List.copyOf(VALID_REQUESTS.keySet());
         for (int round = 0; round < BYTE_ROUNDS; round++) {
             String path = paths.get(random.nextInt(paths.size()));
-            byte[] body = GOOD.getOrDefault(path, "").getBytes(StandardCharsets.UTF_8);
+            byte[] body = VALID_REQUESTS.getOrDefault(path, "").getBytes(StandardCharsets.UTF_8);
             for (int i = 1 + random.nextInt(4); i > 0; i--) {
                 body[random.nextInt(body.length)] = (byte) random.nextInt(256);
             }
@@ -194,9 +193,9 @@ class BadInputFuzzTest {
         }
     }
 
-    /** Names of models and responses as nobody would choose them, under methods that fit or not. */
+    /** Random model names and response ids, with supported and unsupported HTTP methods. */
     @Test
-    void namesAndMethodsAtRandom() {
+    void randomPathsAndMethods() {
         Random random = new Random(9);
         List<String> paths =
                 List.of("/v1/models/", "/v1/responses/", "/v1/", "/api/", "/v1/chat/", "/status/");
@@ -217,8 +216,8 @@ class BadInputFuzzTest {
             assertThat(reply.body()).doesNotContain("Exception").doesNotContain("\tat ");
             if (reply.status() >= 400 && !method.equals("HEAD")) {
                 JsonNode error = reply.json().get("error");
-                JsonNode sentence = error.isString() ? error : error.path("message");
-                assertThat(sentence.asString("")).as(reply.body()).isNotBlank();
+                JsonNode message = error.isString() ? error : error.path("message");
+                assertThat(message.asString("")).as(reply.body()).isNotBlank();
             }
         }
     }
@@ -227,14 +226,14 @@ class BadInputFuzzTest {
         return fixture.caller.post(path, body);
     }
 
-    private static boolean judge(String path, String body) {
+    private static boolean isRejected(String path, String body) {
         Caller.Reply reply = post(path, body);
         check(path, reply, body);
         return reply.status() != 200;
     }
 
-    private static void check(String path, Caller.Reply reply, String what) {
-        assertThat(reply.status()).as("%s %s: %s", path, what, reply.body()).isLessThan(500);
+    private static void check(String path, Caller.Reply reply, String description) {
+        assertThat(reply.status()).as("%s %s: %s", path, description, reply.body()).isLessThan(500);
         assertThat(reply.body()).doesNotContain("Exception").doesNotContain("\tat ");
         if (reply.status() == 200) {
             return;
@@ -248,38 +247,38 @@ class BadInputFuzzTest {
         }
     }
 
-    /** Values in a document, itself not counted. */
-    private static int places(JsonNode node) {
+    /** The number of values in a document, excluding the root. */
+    private static int countValues(JsonNode node) {
         int count = 0;
         for (JsonNode child : node.values()) {
-            count += 1 + places(child);
+            count += 1 + countValues(child);
         }
         return count;
     }
 
-    private static String spoilt(JsonNode good, int place, String odd) {
-        JsonNode copy = good.deepCopy();
-        replace(copy, new int[] {place});
+    private static String mutate(JsonNode valid, int index, String odd) {
+        JsonNode copy = valid.deepCopy();
+        replace(copy, new int[] {index});
         return copy.toString().replace("\"@odd@\"", odd);
     }
 
-    /** Puts a mark at the place counted down to, depth first. */
-    private static void replace(JsonNode node, int[] left) {
+    /** Counts down depth first and replaces the value reached at zero with a placeholder. */
+    private static void replace(JsonNode node, int[] remaining) {
         if (node instanceof ObjectNode object) {
             for (String name : List.copyOf(object.propertyNames())) {
-                if (left[0]-- == 0) {
+                if (remaining[0]-- == 0) {
                     object.put(name, "@odd@");
                     return;
                 }
-                replace(object.get(name), left);
+                replace(object.get(name), remaining);
             }
         } else if (node instanceof ArrayNode array) {
             for (int i = 0; i < array.size(); i++) {
-                if (left[0]-- == 0) {
+                if (remaining[0]-- == 0) {
                     array.set(i, Json.stringNode("@odd@"));
                     return;
                 }
-                replace(array.get(i), left);
+                replace(array.get(i), remaining);
             }
         }
     }

@@ -18,7 +18,7 @@ import java.util.concurrent.TimeoutException;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.ObjectMapper;
 
-/** Calls a gateway as a client would, over HTTP/1.1. */
+/** An HTTP/1.1 test client for a gateway. */
 final class Caller implements AutoCloseable {
     static final ObjectMapper JSON = new ObjectMapper();
 
@@ -36,7 +36,7 @@ final class Caller implements AutoCloseable {
             return raw.headers().firstValue(name).orElse("");
         }
 
-        /** What stands behind {@code data: } in each frame. */
+        /** The payload of each {@code data:} frame. */
         List<String> frames() {
             List<String> frames = new ArrayList<>();
             for (String frame : raw.body().split("\n\n", -1)) {

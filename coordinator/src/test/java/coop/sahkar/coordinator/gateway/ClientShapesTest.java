@@ -18,7 +18,9 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import tools.jackson.databind.JsonNode;
 
-/** Requests that are right, though other programs write them than the APIs' own. */
+/**
+ * Valid requests in the forms that third-party clients send, which differ from the official SDKs'.
+ */
 class ClientShapesTest {
     private static final String CHAT = "/v1/chat/completions";
     private static GatewayFixture fixture;
@@ -27,7 +29,7 @@ class ClientShapesTest {
     @BeforeAll
     static void open() {
         fixture = new GatewayFixture();
-        head = fixture.head("a", ScriptedHead.saying("fine"));
+        head = fixture.head("a", ScriptedHead.replying("fine"));
     }
 
     @AfterAll
@@ -35,7 +37,7 @@ class ClientShapesTest {
         fixture.close();
     }
 
-    private static Chat asked() {
+    private static Chat lastChat() {
         return head.requests.getLast().getRequest().getChat();
     }
 
@@ -51,14 +53,14 @@ class ClientShapesTest {
                 "/api/chat/",
                 "/v1/api/chat"
             })
-    void toolsThatPutPathsTogetherOtherwiseFindTheirWay(String path) {
+    void pathVariantsAreAccepted(String path) {
         Caller.Reply reply = fixture.caller.post(path, GatewayFixture.chat(""));
         assertThat(reply.status()).as(reply.body()).isEqualTo(200);
         assertThat(reply.body()).contains("fine");
     }
 
     @Test
-    void modelsAreListedAtEachOfThesePathsAndFaultsHaveTheirShape() {
+    void pathVariantsListModelsAndKeepTheirErrorFormat() {
         for (String path : List.of("/models", "/v1/models/", "/v1/v1/models")) {
             assertThat(fixture.caller.get(path).json().get("data")).as(path).hasSize(1);
         }
@@ -78,29 +80,29 @@ class ClientShapesTest {
     }
 
     @Test
-    void aBodyMayBePacked() throws IOException {
+    void bodyMayBeGzipped() throws IOException {
         byte[] plain = GatewayFixture.chat("").getBytes(StandardCharsets.UTF_8);
-        ByteArrayOutputStream packed = new ByteArrayOutputStream();
-        try (GZIPOutputStream gzip = new GZIPOutputStream(packed)) {
+        ByteArrayOutputStream compressed = new ByteArrayOutputStream();
+        try (GZIPOutputStream gzip = new GZIPOutputStream(compressed)) {
             gzip.write(plain);
         }
         String encoding = "content-encoding";
-        assertThat(send(packed.toByteArray(), encoding, "gzip").status()).isEqualTo(200);
+        assertThat(send(compressed.toByteArray(), encoding, "gzip").status()).isEqualTo(200);
         assertThat(send(plain, encoding, "identity").status()).isEqualTo(200);
         assertThat(send(plain, encoding, "gzip").status()).isEqualTo(400);
         assertThat(send(plain, encoding, "br").status()).isEqualTo(415);
     }
 
     @Test
-    void aPackedBodyIsNoLargerThanAnother() throws IOException {
-        ByteArrayOutputStream packed = new ByteArrayOutputStream();
-        try (GZIPOutputStream gzip = new GZIPOutputStream(packed)) {
+    void sizeLimitAppliesAfterDecompression() throws IOException {
+        ByteArrayOutputStream compressed = new ByteArrayOutputStream();
+        try (GZIPOutputStream gzip = new GZIPOutputStream(compressed)) {
             byte[] blanks = " ".repeat(1 << 20).getBytes(StandardCharsets.UTF_8);
             for (int i = 0; i <= GatewayLimits.MAX_REQUEST_BYTES >> 20; i++) {
                 gzip.write(blanks);
             }
         }
-        Caller.Reply reply = send(packed.toByteArray(), "content-encoding", "gzip");
+        Caller.Reply reply = send(compressed.toByteArray(), "content-encoding", "gzip");
         assertThat(reply.status()).isEqualTo(413);
         assertThat(reply.json().at("/error/message").isString()).isTrue();
     }
@@ -112,12 +114,12 @@ class ClientShapesTest {
                 "application/json;charset=UTF8",
                 "application/vnd.api+json"
             })
-    void aBodyMayBeginWithAMarkAndNameItsCharacters(String type) {
+    void bodyMayHaveAByteOrderMarkAndACharset(String type) {
         byte[] body = ("\uFEFF" + GatewayFixture.chat("")).getBytes(StandardCharsets.UTF_8);
         assertThat(send(body, "content-type", type).status()).isEqualTo(200);
     }
 
-    /** Messages behind a question, and what the model reads of the last one. */
+    /** Columns: a message that follows a user message, and the content that reaches the model. */
     @ParameterizedTest
     @CsvSource(
             delimiter = '|',
@@ -130,16 +132,16 @@ class ClientShapesTest {
                 "{\"role\":\"user\",\"content\":[]}                                                 | ''",
                 "{\"role\":\"developer\",\"content\":\"Be kind.\",\"name\":\"x\",\"cache_control\":{}}    | Be kind.",
             })
-    void aMessageMayHoldWhatOtherServicesPutThere(String message, String read) {
+    void messageMayHaveContentFromOtherProviders(String message, String expected) {
         String body =
                 "{\"model\":\"%s\",\"messages\":[{\"role\":\"user\",\"content\":\"?\"},%s]}"
                         .formatted(ScriptedPool.NAME, message);
         Caller.Reply reply = fixture.caller.chat(body);
         assertThat(reply.status()).as(reply.body()).isEqualTo(200);
-        assertThat(asked().getMessages(1).getContent()).isEqualTo(read);
+        assertThat(lastChat().getMessages(1).getContent()).isEqualTo(expected);
     }
 
-    /** An agent that looks at a picture, in each API's words. */
+    /** A tool result that contains an image, in each API's format. */
     @ParameterizedTest
     @CsvSource(
             delimiter = '|',
@@ -161,7 +163,7 @@ class ClientShapesTest {
                 {"type":"input_image","image_url":"data:x"}]}\
                 """
             })
-    void aToolMayReturnAPictureThatNobodyHereSees(String path, String field, String turn) {
+    void imageInAToolResultBecomesAPlaceholder(String path, String field, String turn) {
         Caller.Reply reply =
                 fixture.caller.post(
                         path,
@@ -169,13 +171,13 @@ class ClientShapesTest {
                                 .formatted(ScriptedPool.NAME, field, turn));
         assertThat(reply.status()).as(reply.body()).isEqualTo(200);
         assertThat(reply.header(CompletionHeaders.ADJUSTED)).isEqualTo(field);
-        ChatMessage said = asked().getMessages(2);
-        assertThat(said.getRole()).isEqualTo("tool");
-        assertThat(said.getContent()).isEqualTo("Here:\n" + ChatReader.NON_TEXT_PLACEHOLDER);
+        ChatMessage message = lastChat().getMessages(2);
+        assertThat(message.getRole()).isEqualTo("tool");
+        assertThat(message.getContent()).isEqualTo("Here:\n" + ChatReader.NON_TEXT_PLACEHOLDER);
     }
 
     @Test
-    void aChatMayHaveBegunWithToolsOfAnotherService() {
+    void historyMayHaveAnotherProvidersServerTools() {
         String anthropic =
                 """
                 {"model":"%s","max_tokens":9,"messages":[{"role":"user","content":"Look it up."},
@@ -197,15 +199,15 @@ class ClientShapesTest {
             Caller.Reply reply = fixture.caller.post(path, body.formatted(ScriptedPool.NAME));
             assertThat(reply.status()).as(reply.body()).isEqualTo(200);
             assertThat(reply.header(CompletionHeaders.ADJUSTED)).isIn("messages", "input");
-            assertThat(asked().getMessagesList())
+            assertThat(lastChat().getMessagesList())
                     .extracting(ChatMessage::getContent)
                     .containsExactly("Look it up.", "Found.", "And?");
         }
     }
 
-    /** Claude Code looks for tools that it has not told the model of. */
+    /** Claude Code searches for tools that it has not yet offered to the model. */
     @Test
-    void aSearchForToolsNamesThem() {
+    void toolReferenceBecomesTheToolName() {
         String turns =
                 """
                 {"model":"%s","max_tokens":9,"messages":[{"role":"user","content":"Buy it."},
@@ -216,12 +218,12 @@ class ClientShapesTest {
                         .formatted(ScriptedPool.NAME);
         Caller.Reply reply = fixture.caller.post("/v1/messages", turns);
         assertThat(reply.status()).as(reply.body()).isEqualTo(200);
-        assertThat(asked().getMessages(2).getContent()).isEqualTo("buy");
+        assertThat(lastChat().getMessages(2).getContent()).isEqualTo("buy");
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"", "\"id\":null,", "\"id\":\"\","})
-    void callsWithoutIdsAreAnsweredInTheirOrder(String id) {
+    void callsWithoutIdsAreMatchedToResultsInOrder(String id) {
         String call = "{%s\"type\":\"function\",\"function\":{\"name\":\"%s\"}}";
         String messages =
                 "{\"role\":\"assistant\",\"tool_calls\":[%s,%s]},"
@@ -230,10 +232,10 @@ class ClientShapesTest {
                         + "{\"role\":\"tool\",\"tool_call_id\":\"\",\"content\":\"of g\"}";
         Caller.Reply reply = fixture.caller.post(CHAT, "{\"messages\":[%s]}".formatted(messages));
         assertThat(reply.status()).as(reply.body()).isEqualTo(200);
-        ChatMessage calls = asked().getMessages(0);
+        ChatMessage calls = lastChat().getMessages(0);
         assertThat(calls.getCalls(0).getId()).hasSize(9);
-        assertThat(calls.getCalls(0).getId()).isEqualTo(asked().getMessages(1).getCallId());
-        assertThat(calls.getCalls(1).getId()).isEqualTo(asked().getMessages(2).getCallId());
+        assertThat(calls.getCalls(0).getId()).isEqualTo(lastChat().getMessages(1).getCallId());
+        assertThat(calls.getCalls(1).getId()).isEqualTo(lastChat().getMessages(2).getCallId());
         assertThat(calls.getCalls(0).getId()).isNotEqualTo(calls.getCalls(1).getId());
     }
 
@@ -245,13 +247,13 @@ class ClientShapesTest {
                 "/v1/chat/completions | messages | {\"type\":\"file\",\"file\":{%s}}",
                 "/v1/responses        | input    | {\"type\":\"input_file\",%s}"
             })
-    void filesOfTextAreRead(String path, String field, String part) {
+    void textFilesAreRead(String path, String field, String part) {
         String body = "{\"%s\":[{\"role\":\"user\",\"content\":[%s]}]}".formatted(field, part);
         String file = "\"filename\":\"a.csv\",\"file_data\":\"data:text/csv;base64,%s\"";
         Caller.Reply reply =
                 fixture.caller.post(path, body.formatted(file.formatted("YSxiCjEsMgo=")));
         assertThat(reply.status()).as(reply.body()).isEqualTo(200);
-        assertThat(asked().getMessages(0).getContent()).isEqualTo("a.csv:\na,b\n1,2\n");
+        assertThat(lastChat().getMessages(0).getContent()).isEqualTo("a.csv:\na,b\n1,2\n");
         for (String noText : new String[] {"JVBERi0xLjQ=", "AAEC", "/w==", "?"}) {
             Caller.Reply refused =
                     fixture.caller.post(path, body.formatted(file.formatted(noText)));
@@ -261,7 +263,7 @@ class ClientShapesTest {
     }
 
     @Test
-    void ollamasChatsMayBeginWithAToolsAnswer() {
+    void ollamaChatMayBeginWithAToolResult() {
         JsonNode json =
                 fixture.caller
                         .post(
@@ -274,8 +276,8 @@ class ClientShapesTest {
                                         .formatted(ScriptedPool.NAME))
                         .json();
         assertThat(json.at("/message/content").stringValue()).isEqualTo("fine");
-        assertThat(asked().getMessages(0).getCalls(0).getName()).isEqualTo("now");
-        assertThat(asked().getMessages(2).getThought()).isEqualTo("Hm");
+        assertThat(lastChat().getMessages(0).getCalls(0).getName()).isEqualTo("now");
+        assertThat(lastChat().getMessages(2).getThought()).isEqualTo("Hm");
     }
 
     @ParameterizedTest
@@ -287,7 +289,7 @@ class ClientShapesTest {
                 "{\"type\":\"json_schema\",\"schema\":{\"const\":5}}",
                 "{\"type\":\"json_schema\",\"json_schema\":{\"schema\":{\"const\":5}}}"
             })
-    void aSchemaMayStandWhereOtherServersHaveIt(String format) {
+    void schemaIsAcceptedWhereOtherServersExpectIt(String format) {
         fixture.caller.chat(GatewayFixture.chat(",\"response_format\":" + format));
         assertThat(head.requests.getLast().getRequest().getSampling().getGrammar())
                 .contains("\"5\"");

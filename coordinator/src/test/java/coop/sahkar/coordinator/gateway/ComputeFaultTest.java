@@ -50,7 +50,7 @@ class ComputeFaultTest {
     @MethodSource("faults")
     void oneBadWorkerIsRoutedAround(Problem fault) {
         failing("a", fault);
-        fixture.head("b", ScriptedHead.saying("fine"));
+        fixture.head("b", ScriptedHead.replying("fine"));
         assertThat(chat().body()).contains("fine");
         assertThat(fixture.pool.modelFailures).isEmpty();
     }
@@ -58,7 +58,7 @@ class ComputeFaultTest {
     @ParameterizedTest
     @MethodSource("faults")
     void aFaultOnEveryRouteFailsWithoutWaiting(Problem fault) {
-        fixture.pool.prospect = RouteOutlook.HEALING;
+        fixture.pool.outlook = RouteOutlook.HEALING;
         failing("a", fault);
         failing("b", fault);
         Caller.Reply reply = chat();
@@ -71,13 +71,13 @@ class ComputeFaultTest {
     void aLargePoolIsNotTriedWorkerByWorker() {
         List.of("a", "b", "c", "d", "e").forEach(worker -> failing(worker, FAULT));
         assertThat(chat().status()).isEqualTo(500);
-        assertThat(fixture.pool.draws).hasSize(ResumePlan.MAX_ATTEMPTS);
+        assertThat(fixture.pool.selections).hasSize(ResumePlan.MAX_ATTEMPTS);
     }
 
     @Test
     void aFailureOfTheRequestItselfIsNeitherRetriedNorBlamedOnTheModel() {
         failing("a", Problem.of(Problem.Kind.INTERNAL, "nothing to choose from"));
-        fixture.head("b", ScriptedHead.saying("fine"));
+        fixture.head("b", ScriptedHead.replying("fine"));
         assertThat(chat().body()).contains("nothing to choose from");
         assertThat(fixture.pool.modelFailures).isEmpty();
     }

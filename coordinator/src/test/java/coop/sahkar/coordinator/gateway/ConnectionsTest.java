@@ -11,12 +11,12 @@ import java.net.InetAddress;
 import java.net.Socket;
 import org.junit.jupiter.api.Test;
 
-/** Connections of programs that are older than most, or look elsewhere first. */
+/** Clients that use HTTP/1.0, or resolve localhost to IPv6 first. */
 class ConnectionsTest {
     @Test
-    void anAnswerInHttp10HasNoChunksAndEndsWithTheConnection() throws IOException {
+    void http10ResponseIsNotChunkedAndClosesTheConnection() throws IOException {
         try (GatewayFixture fixture = new GatewayFixture()) {
-            fixture.head("a", ScriptedHead.saying("A ", "worker"));
+            fixture.head("a", ScriptedHead.replying("A ", "worker"));
             String streamed = http10(fixture, GatewayFixture.chat(",\"stream\":true"));
             assertThat(streamed).contains(" 200 ").doesNotContainIgnoringCase("chunked");
             String body = streamed.substring(streamed.indexOf("\r\n\r\n") + 4);
@@ -26,9 +26,9 @@ class ConnectionsTest {
     }
 
     private static String http10(GatewayFixture fixture, String body) throws IOException {
-        try (Socket link = new Socket(InetAddress.getLoopbackAddress(), fixture.gateway.port())) {
-            link.setSoTimeout(Math.toIntExact(TestDefaults.HANG.toMillis()));
-            link.getOutputStream()
+        try (Socket socket = new Socket(InetAddress.getLoopbackAddress(), fixture.gateway.port())) {
+            socket.setSoTimeout(Math.toIntExact(TestDefaults.HANG.toMillis()));
+            socket.getOutputStream()
                     .write(
                             """
                             POST /v1/chat/completions HTTP/1.0\r
@@ -40,13 +40,13 @@ class ConnectionsTest {
                             """
                                     .formatted(body.length(), body)
                                     .getBytes(UTF_8));
-            return new String(link.getInputStream().readAllBytes(), UTF_8);
+            return new String(socket.getInputStream().readAllBytes(), UTF_8);
         }
     }
 
     @Test
     @SystemStage // needs ::1
-    void whoeverLooksForLocalhostInIpv6FindsIt() throws IOException {
+    void loopbackGatewayAlsoListensOnIpv6() throws IOException {
         int port = FreePort.pick();
         GatewayOptions options = GatewayFixture.OPTIONS.withAddress("127.0.0.1", port);
         try (GatewayFixture fixture = new GatewayFixture(options);

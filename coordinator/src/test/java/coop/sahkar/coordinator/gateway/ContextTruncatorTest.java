@@ -15,13 +15,16 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** What is too long for a model, at Ollama's paths. A character is a token here. */
+/**
+ * Truncation of requests that exceed the model's context, mainly on Ollama's endpoints. One
+ * character is one token here.
+ */
 class ContextTruncatorTest {
     @RegisterExtension static final GatewayFixture.Shared SERVER = new GatewayFixture.Shared();
 
     private final GatewayFixture fixture = SERVER.get();
     private final Caller caller = fixture.caller;
-    private final ScriptedHead head = fixture.head("a", ScriptedHead.saying("Fine"));
+    private final ScriptedHead head = fixture.head("a", ScriptedHead.replying("Fine"));
 
     private static String chat(int turns, String more) {
         StringBuilder messages =
@@ -38,20 +41,20 @@ class ContextTruncatorTest {
                 .formatted(ScriptedPool.NAME, messages, more);
     }
 
-    private List<String> asked() {
+    private List<String> sentContents() {
         return head.requests.getLast().getRequest().getChat().getMessagesList().stream()
                 .map(ChatMessage::getContent)
                 .toList();
     }
 
     @Test
-    void theOldestMessagesOfAChatGo() {
+    void oldestMessagesAreDropped() {
         Caller.Reply reply = caller.post("/api/chat", chat(9, ""));
         assertThat(reply.status()).as(reply.body()).isEqualTo(200);
         assertThat(reply.header(CompletionHeaders.ADJUSTED)).isEqualTo("messages");
-        // 384 positions are a quarter less than the context: four turns and the last message.
-        assertThat(asked()).hasSize(10).startsWith("Be kind.").endsWith("Last");
-        assertThat(asked().get(1)).startsWith("5x");
+        // Three quarters of the context are 384 tokens: four turns and the last message.
+        assertThat(sentContents()).hasSize(10).startsWith("Be kind.").endsWith("Last");
+        assertThat(sentContents().get(1)).startsWith("5x");
     }
 
     @Test
@@ -61,15 +64,15 @@ class ContextTruncatorTest {
         assertThat(reply.status()).as(reply.body()).isEqualTo(200);
         assertThat(reply.header(CompletionHeaders.ADJUSTED)).isEqualTo("input");
         assertThat(reply.json().get("truncation").stringValue()).isEqualTo("auto");
-        assertThat(asked()).hasSize(10).startsWith("Be kind.").endsWith("Last");
+        assertThat(sentContents()).hasSize(10).startsWith("Be kind.").endsWith("Last");
     }
 
     @Test
     void aChatThatFitsStaysWhole() {
         caller.post("/api/chat", chat(3, ""));
-        assertThat(asked()).hasSize(8);
+        assertThat(sentContents()).hasSize(8);
         caller.post("/api/chat", chat(9, ",\"truncate\":false"));
-        assertThat(asked()).hasSize(20);
+        assertThat(sentContents()).hasSize(20);
     }
 
     private static String message(String role, String content) {
@@ -108,8 +111,8 @@ class ContextTruncatorTest {
         truncated(
                 message("system", "Be kind."),
                 message("user", "Sum up:" + "x".repeat(chars) + "Thanks."));
-        assertThat(asked().getFirst()).isEqualTo("Be kind.");
-        assertThat(asked().getLast())
+        assertThat(sentContents().getFirst()).isEqualTo("Be kind.");
+        assertThat(sentContents().getLast())
                 .startsWith("Sum up:")
                 .contains(Truncation.OMITTED)
                 .endsWith("Thanks.");
@@ -118,8 +121,8 @@ class ContextTruncatorTest {
     @Test
     void aHugeSystemMessageIsCutBetweenCharacters() {
         truncated(message("system", "a" + "\uD83D\uDE00".repeat(600)), message("user", "Hi"));
-        assertThat(asked().getFirst()).matches("a\\x{1F600}+\\n\\[\\.\\.\\.]\\n\\x{1F600}+");
-        assertThat(asked().getLast()).isEqualTo("Hi");
+        assertThat(sentContents().getFirst()).matches("a\\x{1F600}+\\n\\[\\.\\.\\.]\\n\\x{1F600}+");
+        assertThat(sentContents().getLast()).isEqualTo("Hi");
     }
 
     /** The second has more messages than a chat may hold. */
@@ -132,7 +135,10 @@ class ContextTruncatorTest {
                         IntStream.range(0, rounds)
                                 .mapToObj(i -> toolRound(1, "%040d".formatted(i)))
                                 .collect(Collectors.joining(",")));
-        assertThat(asked()).hasSize(19).startsWith("Task").endsWith("%040d".formatted(rounds - 1));
+        assertThat(sentContents())
+                .hasSize(19)
+                .startsWith("Task")
+                .endsWith("%040d".formatted(rounds - 1));
         assertThat(chat.getMessages(1).getCalls(0).getId())
                 .isEqualTo(chat.getMessages(2).getCallId());
     }
@@ -140,8 +146,8 @@ class ContextTruncatorTest {
     @Test
     void aHugeToolResultIsCutAndTheTaskIsNot() {
         truncated(message("user", "t".repeat(100)), toolRound(1, "r".repeat(9_000)));
-        assertThat(asked().getFirst()).isEqualTo("t".repeat(100));
-        assertThat(asked().getLast()).contains(Truncation.OMITTED);
+        assertThat(sentContents().getFirst()).isEqualTo("t".repeat(100));
+        assertThat(sentContents().getLast()).contains(Truncation.OMITTED);
     }
 
     @Test
@@ -151,7 +157,7 @@ class ContextTruncatorTest {
                         (message("system", "s".repeat(50)) + ",").repeat(20)
                                 + message("user", "Task"),
                         toolRound(20, "r".repeat(50)));
-        assertThat(asked()).hasSize(9).startsWith("Task");
+        assertThat(sentContents()).hasSize(9).startsWith("Task");
         assertThat(chat.getMessages(1).getCallsCount()).isEqualTo(7);
     }
 
@@ -159,14 +165,14 @@ class ContextTruncatorTest {
     void aPrefillIsStillContinued() {
         Chat chat = truncated(message("user", "x".repeat(900)), message("assistant", "Well,"));
         assertThat(chat.getContinuesLast()).isTrue();
-        assertThat(asked()).hasSize(2).endsWith("Well,");
+        assertThat(sentContents()).hasSize(2).endsWith("Well,");
     }
 
     @Test
     void theTemplatesOwnPromptCounts() {
         head.builtInPrompt = "s".repeat(450);
         caller.post("/api/chat", chat(1, ""));
-        assertThat(asked()).containsExactly("Be kind.", "Last");
+        assertThat(sentContents()).containsExactly("Be kind.", "Last");
     }
 
     @Test
@@ -178,7 +184,10 @@ class ContextTruncatorTest {
                             "{\"model\":\"%s\",\"raw\":%s,\"prompt\":\"<s>%sEnd\"}"
                                     .formatted(ScriptedPool.NAME, raw, "x".repeat(900)));
             assertThat(reply.header(CompletionHeaders.ADJUSTED)).isEqualTo("prompt");
-            assertThat(raw ? head.requests.getLast().getRequest().getPrompt() : asked().getLast())
+            assertThat(
+                            raw
+                                    ? head.requests.getLast().getRequest().getPrompt()
+                                    : sentContents().getLast())
                     .hasSizeBetween(300, 384)
                     .startsWith("<s>x")
                     .endsWith("xEnd");
@@ -187,7 +196,7 @@ class ContextTruncatorTest {
 
     @Test
     void fillInKeepsTheTextAroundTheCursor() {
-        head.markup = List.of("<|fim_prefix|>", "<|fim_suffix|>", "<|fim_middle|>");
+        head.controlTokens = List.of("<|fim_prefix|>", "<|fim_suffix|>", "<|fim_middle|>");
         Caller.Reply reply =
                 caller.post(
                         "/api/generate",
@@ -202,7 +211,7 @@ class ContextTruncatorTest {
 
     @Test
     void aFullPoolDelaysTruncationAndDropsNothingMore() {
-        fixture.pool.mostWaiting = 1;
+        fixture.pool.maxWaiting = 1;
         fixture.pool.refusal = Problem.of(Problem.Kind.OVERLOADED, "Full.");
         CompletableFuture<Caller.Reply> reply =
                 CompletableFuture.supplyAsync(
@@ -211,7 +220,7 @@ class ContextTruncatorTest {
         fixture.pool.refusal = null;
         fixture.advanceUntil(AdmissionController.POLL_MILLIS, () -> !head.tokenized.isEmpty());
         assertThat(reply.join().status()).isEqualTo(200);
-        assertThat(asked()).hasSize(10);
+        assertThat(sentContents()).hasSize(10);
     }
 
     @Test
@@ -228,14 +237,14 @@ class ContextTruncatorTest {
                         "/v1/responses",
                         body.formatted("More", ",\"previous_response_id\":\"" + id + "\""));
         assertThat(next.status()).as(next.body()).isEqualTo(200);
-        assertThat(asked()).containsExactly("Fine", "More");
+        assertThat(sentContents()).containsExactly("Fine", "More");
     }
 
     @Test
-    void aTextToEmbedIsCut() {
+    void embeddingInputIsTruncated() {
         String body = "{\"model\":\"%s\",\"input\":[\"short\",\"%s\"]%s}";
         String text = "z".repeat(1_100_000);
-        head.now(EmbeddingsTest.measuring());
+        head.setScript(EmbeddingsTest.embeddingTextLength());
         Caller.Reply cut = caller.post("/api/embed", body.formatted(ScriptedPool.NAME, text, ""));
         assertThat(cut.status()).as(cut.body()).isEqualTo(200);
         assertThat(head.requests)
@@ -250,7 +259,7 @@ class ContextTruncatorTest {
     }
 
     @Test
-    void toolsAndTheBeginningOfAnAnswerCountAsTheCallerSays() {
+    void tokenizeHonorsToolsAndAddGenerationPrompt() {
         String body =
                 """
                 {"model":"%s","messages":[{"role":"user","content":"x"}],"add_generation_prompt":false,

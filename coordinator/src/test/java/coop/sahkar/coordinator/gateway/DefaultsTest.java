@@ -10,7 +10,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import tools.jackson.databind.JsonNode;
 
-/** What clients send without being asked is no error. */
+/** Fields that clients send by default must not cause errors. */
 class DefaultsTest {
     private static final String RESPONSES = "/v1/responses";
 
@@ -18,9 +18,9 @@ class DefaultsTest {
 
     private final GatewayFixture fixture = SERVER.get();
     private final Caller caller = fixture.caller;
-    private final ScriptedHead head = fixture.head("a", ScriptedHead.saying("Fine"));
+    private final ScriptedHead head = fixture.head("a", ScriptedHead.replying("Fine"));
 
-    private GenerateRequest asked() {
+    private GenerateRequest lastRequest() {
         return head.requests.getLast().getRequest();
     }
 
@@ -38,81 +38,81 @@ class DefaultsTest {
                 "\"max_tokens\":-1                  | ''",
                 "\"max_tokens\":null,\"seed\":null  | ''",
             })
-    void aChatSaysWhatHasLessEffect(String field, String adjusted) {
+    void adjustedFieldsAreReportedInAHeader(String field, String adjusted) {
         Caller.Reply reply = caller.chat(GatewayFixture.chat("," + field));
         assertThat(reply.status()).as(reply.body()).isEqualTo(200);
         assertThat(reply.header(CompletionHeaders.ADJUSTED)).isEqualTo(adjusted);
     }
 
     @Test
-    void anAnswerIsNoLongerThanTheContext() {
+    void maxTokensIsCappedAtTheContextLength() {
         caller.chat(GatewayFixture.chat(",\"max_tokens\":32000"));
-        assertThat(asked().getMaxTokens())
+        assertThat(lastRequest().getMaxTokens())
                 .isEqualTo(fixture.pool.contextLength(ScriptedPool.MODEL));
     }
 
     @Test
-    void aSeedOfMinusOneIsAnySeed() {
+    void seedMinusOneMeansRandom() {
         caller.chat(GatewayFixture.chat(",\"seed\":-1"));
-        long first = asked().getSampling().getSeed();
+        long first = lastRequest().getSampling().getSeed();
         caller.chat(GatewayFixture.chat(",\"seed\":-1"));
-        assertThat(asked().getSampling().getSeed()).isNotEqualTo(first).isNotEqualTo(-1);
+        assertThat(lastRequest().getSampling().getSeed()).isNotEqualTo(first).isNotEqualTo(-1);
     }
 
-    /** Pydantic writes sets so; Ollama, vLLM and llama-server take them. */
+    /** Pydantic emits {@code uniqueItems} for sets; Ollama, vLLM and llama-server accept it. */
     @Test
-    void aSchemaIsHeldToAsFarAsPossibleUnlessItIsStrict() {
+    void schemaIsRelaxedUnlessStrict() {
         String schema =
                 "{\"type\":\"object\",\"required\":[\"a\"],\"properties\":{\"a\":{\"type\":\"array\",\"items\":{\"type\":\"boolean\"},\"uniqueItems\":true}}}";
-        String form =
+        String format =
                 ",\"response_format\":{\"type\":\"json_schema\",\"json_schema\":{\"name\":\"n\",\"strict\":%s,\"schema\":%s}}";
-        Caller.Reply reply = caller.chat(GatewayFixture.chat(form.formatted("false", schema)));
+        Caller.Reply reply = caller.chat(GatewayFixture.chat(format.formatted("false", schema)));
         assertThat(reply.status()).as(reply.body()).isEqualTo(200);
         assertThat(reply.header(CompletionHeaders.ADJUSTED)).isEqualTo("response_format");
-        assertThat(asked().getSampling().getGrammar()).contains("\\\"a\\\"", "boolean");
+        assertThat(lastRequest().getSampling().getGrammar()).contains("\\\"a\\\"", "boolean");
         Caller.Reply ofResponses =
                 caller.post(
                         RESPONSES,
                         "{\"model\":\"%s\",\"input\":\"x\",\"text\":{\"format\":{\"type\":\"json_schema\",\"name\":\"n\",\"schema\":%s}}}"
                                 .formatted(ScriptedPool.NAME, schema));
         assertThat(ofResponses.header(CompletionHeaders.ADJUSTED)).isEqualTo("text");
-        assertThat(caller.chat(GatewayFixture.chat(form.formatted("true", schema))).status())
+        assertThat(caller.chat(GatewayFixture.chat(format.formatted("true", schema))).status())
                 .isEqualTo(400);
     }
 
-    /** Programs for pictures draw them from 64 bits without a sign. */
+    /** Image generation front ends send unsigned 64-bit seeds. */
     @Test
     void seedsMayUseAllBits() {
         Caller.Reply reply =
                 caller.chat(GatewayFixture.chat(",\"seed\":" + Long.toUnsignedString(-5)));
         assertThat(reply.status()).as(reply.body()).isEqualTo(200);
-        assertThat(asked().getSampling().getSeed()).isEqualTo(-5);
+        assertThat(lastRequest().getSampling().getSeed()).isEqualTo(-5);
     }
 
     @Test
-    void stopsThatWereLeftEmptyAskForNothing() {
+    void emptyStopSequencesAreIgnored() {
         for (String stop : List.of("\"\"", "[\"\"]", "[\"\",\"END\"]")) {
             Caller.Reply reply = caller.chat(GatewayFixture.chat(",\"stop\":" + stop));
             assertThat(reply.status()).as(reply.body()).isEqualTo(200);
         }
-        assertThat(asked().getStopList()).containsExactly("END");
+        assertThat(lastRequest().getStopList()).containsExactly("END");
         assertThat(head.requests.getFirst().getRequest().getStopList()).isEmpty();
     }
 
-    /** Clients in Go leave out what is empty. */
+    /** Go clients omit empty fields. */
     @Test
-    void anAnswerThatWasEmptyMayComeBackWithoutContent() {
+    void assistantMessageMayOmitContent() {
         Caller.Reply reply =
                 caller.chat(
                         "{\"model\":\"%s\",\"messages\":[{\"role\":\"user\",\"content\":\"?\"},{\"role\":\"assistant\"},{\"role\":\"user\",\"content\":\"!\"}]}"
                                 .formatted(ScriptedPool.NAME));
         assertThat(reply.status()).as(reply.body()).isEqualTo(200);
-        assertThat(asked().getChat().getMessages(1).getContent()).isEmpty();
+        assertThat(lastRequest().getChat().getMessages(1).getContent()).isEmpty();
     }
 
-    /** Another model was offered them; the chat goes on here. */
+    /** The history comes from another model, which was offered custom tools. */
     @Test
-    void callsOfToolsThatAreNoFunctionsAreTold() {
+    void customToolCallsReachTheModel() {
         Caller.Reply reply =
                 caller.chat(
                         """
@@ -123,12 +123,12 @@ class DefaultsTest {
                         """
                                 .formatted(ScriptedPool.NAME));
         assertThat(reply.status()).as(reply.body()).isEqualTo(200);
-        assertThat(asked().getChat().getMessages(1).getCalls(0).getArguments())
+        assertThat(lastRequest().getChat().getMessages(1).getCalls(0).getArguments())
                 .isEqualTo("{\"input\":\"*** Begin\"}");
     }
 
     @Test
-    void callsMayComeWithoutArgumentsAndWithIdsOfEarlierOnes() {
+    void toolCallsMayHaveEmptyArgumentsAndRepeatedIds() {
         String turn =
                 """
                 {"role":"assistant","tool_calls":[{"id":"call_0","type":"function",
@@ -140,11 +140,12 @@ class DefaultsTest {
                         "{\"model\":\"%s\",\"messages\":[{\"role\":\"user\",\"content\":\"?\"},%s,%s]}"
                                 .formatted(ScriptedPool.NAME, turn, turn));
         assertThat(reply.status()).as(reply.body()).isEqualTo(200);
-        assertThat(asked().getChat().getMessages(3).getCalls(0).getArguments()).isEqualTo("{}");
+        assertThat(lastRequest().getChat().getMessages(3).getCalls(0).getArguments())
+                .isEqualTo("{}");
     }
 
     @Test
-    void agentsMaySendToolsAndThoughtsThatNobodyHereKnows() {
+    void unsupportedToolsAndReasoningAreIgnored() {
         Caller.Reply reply =
                 caller.post(
                         RESPONSES,
@@ -159,13 +160,13 @@ class DefaultsTest {
                                 .formatted(ScriptedPool.NAME));
         assertThat(reply.status()).as(reply.body()).isEqualTo(200);
         assertThat(reply.header(CompletionHeaders.ADJUSTED)).isEqualTo("include, reasoning, tools");
-        assertThat(asked().getChat().getToolsList())
+        assertThat(lastRequest().getChat().getToolsList())
                 .extracting(tool -> tool.getName())
                 .containsExactly("read", "run");
     }
 
     @Test
-    void anEarlierItemMayBeNamedByItsId() {
+    void earlierItemMayBeReferencedById() {
         JsonNode first =
                 caller.post(
                                 RESPONSES,
@@ -178,10 +179,10 @@ class DefaultsTest {
         String id = first.at("/output/0/id").stringValue();
         assertThat(caller.post(RESPONSES, next.formatted(ScriptedPool.NAME, id)).status())
                 .isEqualTo(200);
-        assertThat(asked().getChat().getMessages(0).getContent()).isEqualTo("Fine");
+        assertThat(lastRequest().getChat().getMessages(0).getContent()).isEqualTo("Fine");
         Caller.Reply expired = caller.post(RESPONSES, next.formatted(ScriptedPool.NAME, "msg_0"));
         assertThat(expired.header(CompletionHeaders.ADJUSTED)).isEqualTo("input");
-        assertThat(asked().getChat().getMessages(0).getContent()).isEqualTo("And you?");
+        assertThat(lastRequest().getChat().getMessages(0).getContent()).isEqualTo("And you?");
         Caller.Reply gone =
                 caller.post(
                         RESPONSES, "{\"input\":[{\"type\":\"item_reference\",\"id\":\"msg_0\"}]}");
@@ -189,7 +190,7 @@ class DefaultsTest {
         assertThat(gone.body()).contains("msg_0");
     }
 
-    /** The harness does all else by {@code /tokenize} and {@code /v1/completions}. */
+    /** The harness otherwise uses only {@code /tokenize} and {@code /v1/completions}. */
     @Test
     void anEvaluationHarnessFindsATokenizer() {
         assertThat(caller.get("/tokenizer_info").json().isObject()).isTrue();
@@ -225,7 +226,7 @@ class DefaultsTest {
     }
 
     @Test
-    void ollamasClientsFindTheirWay() {
+    void ollamaDiscoveryEndpointsWork() {
         assertThat(caller.get("/api/version").json().get("version").stringValue())
                 .isGreaterThanOrEqualTo("0.1");
         String name = caller.get("/api/tags").json().at("/models/0/name").stringValue();

@@ -20,7 +20,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
-/** Who may say which model guesses for another, and how it is named. */
+/** Who may set a draft model for speculative decoding, and how models are named in that request. */
 class DraftModelTest {
     private static final ModelManifest LARGE = Fixtures.model("large", 6);
     private static final ModelManifest SMALL = Fixtures.model("small", 2);
@@ -46,8 +46,8 @@ class DraftModelTest {
     }
 
     @Test
-    void anOperatorNamesItAndTakesItAway() {
-        fixture.pool.log.raise();
+    void operatorSetsAndClearsTheDraftModel() {
+        fixture.pool.log.raiseFeatureLevel();
         SetDraftModelReply set = set(ScriptedPool.HOST_KEY, "large", "small");
         assertThat(set.getModelId()).isEqualTo(LARGE.id());
         assertThat(set.getDraftModelId()).isEqualTo(SMALL.id());
@@ -61,10 +61,10 @@ class DraftModelTest {
     }
 
     @Test
-    void othersAndOlderCoordinatorsKeepItFromBeingSaid() {
+    void settingItRequiresAnOperatorAndUpgradedCoordinators() {
         assertThatThrownBy(() -> set(ScriptedPool.HOST_KEY, "large", "small"))
                 .hasMessageContaining("Not every coordinator of the pool supports this yet");
-        fixture.pool.log.raise();
+        fixture.pool.log.raiseFeatureLevel();
         assertThatThrownBy(() -> set("none", "large", "small"))
                 .hasMessageStartingWith("PERMISSION_DENIED: Only an operator sets a draft model");
         assertThat(drafts()).containsExactly("", "");
@@ -84,7 +84,7 @@ class DraftModelTest {
                                 .build());
     }
 
-    /** Those of the large model and of the small one. */
+    /** The draft model ids of the large and the small model. */
     private List<String> drafts() {
         return fixture.pool.log.state().models().values().stream()
                 .map(ModelRecord::draftModelId)

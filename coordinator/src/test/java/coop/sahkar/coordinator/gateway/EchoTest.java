@@ -11,7 +11,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import tools.jackson.databind.JsonNode;
 
-/** Prompts of {@code /v1/completions}, several at once, and told before their answers. */
+/** Prompt batches and the {@code echo} parameter of {@code /v1/completions}. */
 class EchoTest {
     @RegisterExtension static final GatewayFixture.Shared SERVER = new GatewayFixture.Shared();
 
@@ -25,8 +25,8 @@ class EchoTest {
     }
 
     @Test
-    void eachPromptHasItsAnswer() {
-        ScriptedHead head = fixture.head("a", ScriptedHead.saying("A"));
+    void eachPromptGetsAChoice() {
+        ScriptedHead head = fixture.head("a", ScriptedHead.replying("A"));
         JsonNode json = complete("[\"x\",[5,6]]", "").json();
         assertThat(json.get("choices")).hasSize(2);
         assertThat(json.at("/usage/prompt_tokens").intValue()).isEqualTo(14);
@@ -40,8 +40,8 @@ class EchoTest {
     }
 
     @Test
-    void anEchoIsThePromptBeforeItsAnswer() {
-        fixture.head("a", ScriptedHead.saying(" is", " it"));
+    void echoPrependsThePrompt() {
+        fixture.head("a", ScriptedHead.replying(" is", " it"));
         assertThat(
                         complete("\"This\"", ",\"echo\":true")
                                 .json()
@@ -52,24 +52,24 @@ class EchoTest {
                 .contains("This is");
     }
 
-    /** A character is a token here; with the one that begins a text the prompt has three. */
+    /** One character is one token here, so the prompt has three tokens including BOS. */
     @Test
-    void howLikelyAPromptIsTheModelSaysByRepeatingIt() {
+    void promptLogprobsAreComputedByForcingItsTokens() {
         ScriptedHead head =
                 fixture.head(
                         "a",
                         (_, call) -> {
                             call.started();
                             for (int i = 0; i < 3; i++) {
-                                call.likelyToken(i, "ab!".substring(i, i + 1));
+                                call.tokenWithLogprobs(i, "ab!".substring(i, i + 1));
                             }
                             call.finished(FinishReason.FINISH_REASON_LENGTH, 3);
                         });
         JsonNode json = complete("\"ab\"", ",\"echo\":true,\"logprobs\":1,\"max_tokens\":1").json();
-        GenerateRequest asked = head.requests.getFirst().getRequest();
-        assertThat(asked.getTokens().getTokensList()).containsExactly((int) '^');
-        assertThat(asked.getSampling().getForcedList()).containsExactly((int) 'a', (int) 'b');
-        assertThat(asked.getMaxTokens()).isEqualTo(3);
+        GenerateRequest sent = head.requests.getFirst().getRequest();
+        assertThat(sent.getTokens().getTokensList()).containsExactly((int) '^');
+        assertThat(sent.getSampling().getForcedList()).containsExactly((int) 'a', (int) 'b');
+        assertThat(sent.getMaxTokens()).isEqualTo(3);
         JsonNode logprobs = json.at("/choices/0/logprobs");
         assertThat(json.at("/choices/0/text").stringValue()).isEqualTo("^ab!");
         assertThat(logprobs.get("tokens")).hasSize(4);
@@ -81,16 +81,16 @@ class EchoTest {
                 .isEqualTo(ScriptedHead.PROMPT_TOKENS + 2);
     }
 
-    /** Evaluations of models do so, for many texts at once. */
+    /** Evaluation harnesses do this for many texts at once. */
     @Test
-    void whoWantsNoAnswerHearsOfThePromptAlone() {
+    void zeroMaxTokensReturnsOnlyThePrompt() {
         ScriptedHead head =
                 fixture.head(
                         "a",
                         (_, call) -> {
                             call.started();
-                            call.likelyToken(0, "a");
-                            call.likelyToken(1, "b");
+                            call.tokenWithLogprobs(0, "a");
+                            call.tokenWithLogprobs(1, "b");
                             call.finished(FinishReason.FINISH_REASON_LENGTH, 2);
                         });
         JsonNode json =
@@ -102,20 +102,20 @@ class EchoTest {
         assertThat(json.at("/choices/1/logprobs/tokens")).hasSize(3);
         assertThat(json.at("/usage/completion_tokens").intValue()).isZero();
 
-        head.now(ScriptedHead.saying("A"));
-        JsonNode silent = complete("\"This\"", ",\"max_tokens\":0").json();
-        assertThat(silent.at("/choices/0/text").stringValue()).isEmpty();
-        assertThat(silent.at("/choices/0/finish_reason").stringValue()).isEqualTo("length");
+        head.setScript(ScriptedHead.replying("A"));
+        JsonNode empty = complete("\"This\"", ",\"max_tokens\":0").json();
+        assertThat(empty.at("/choices/0/text").stringValue()).isEmpty();
+        assertThat(empty.at("/choices/0/finish_reason").stringValue()).isEqualTo("length");
     }
 
     @Test
-    void aHundredPromptsTakeTurns() {
+    void largeBatchRunsWithBoundedConcurrency() {
         AtomicInteger running = new AtomicInteger();
-        AtomicInteger most = new AtomicInteger();
+        AtomicInteger maxRunning = new AtomicInteger();
         fixture.head(
                 "a",
                 (request, call) -> {
-                    most.accumulateAndGet(running.incrementAndGet(), Math::max);
+                    maxRunning.accumulateAndGet(running.incrementAndGet(), Math::max);
                     call.started();
                     call.token(0, request.getRequest().getPrompt());
                     running.decrementAndGet();
@@ -128,12 +128,12 @@ class EchoTest {
         JsonNode choices = complete(prompts, "").json().get("choices");
         assertThat(choices).hasSize(100);
         assertThat(choices.get(99).get("text").stringValue()).isEqualTo("99");
-        assertThat(most.get()).isLessThanOrEqualTo(GatewayLimits.MAX_CONCURRENT_RUNS);
+        assertThat(maxRunning.get()).isLessThanOrEqualTo(GatewayLimits.MAX_CONCURRENT_RUNS);
     }
 
     @Test
-    void whatIsNoPromptIsRefused() {
-        fixture.head("a", ScriptedHead.saying("A"));
+    void invalidPromptsAreRejected() {
+        fixture.head("a", ScriptedHead.replying("A"));
         for (String wrong :
                 new String[] {"[]", "5", "[[]]", "[1,\"a\"]", "[[-1]]", "[null]", "[1.5]"}) {
             Caller.Reply reply = complete(wrong, "");

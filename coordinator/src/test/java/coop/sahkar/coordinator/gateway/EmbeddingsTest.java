@@ -32,8 +32,8 @@ class EmbeddingsTest {
         return "{\"model\":\"" + ScriptedPool.NAME + "\"," + more + "}";
     }
 
-    /** A head whose states are (length of the text, 1). */
-    static ScriptedHead.Script measuring() {
+    /** A head whose embedding is the vector (text length, 1). */
+    static ScriptedHead.Script embeddingTextLength() {
         return (run, call) -> {
             call.started();
             call.out.onNext(
@@ -51,8 +51,8 @@ class EmbeddingsTest {
     }
 
     @Test
-    void eachTextHasAVectorOfLengthOne() {
-        ScriptedHead head = fixture.head("a", measuring());
+    void eachTextGetsAUnitVector() {
+        ScriptedHead head = fixture.head("a", embeddingTextLength());
         JsonNode json = caller.post(PATH, body("\"input\":[\"abc\",\"\\n\"]")).json();
         assertThat(json.get("object")).hasToString("\"list\"");
         assertThat(json.get("model").stringValue()).isEqualTo(ScriptedPool.MODEL);
@@ -71,8 +71,8 @@ class EmbeddingsTest {
     }
 
     @Test
-    void manyTextsComeInTheirOrder() {
-        fixture.head("a", measuring());
+    void batchKeepsItsOrder() {
+        fixture.head("a", embeddingTextLength());
         List<String> texts =
                 IntStream.rangeClosed(1, 300).mapToObj(i -> "\"" + "x".repeat(i) + "\"").toList();
         JsonNode data =
@@ -88,8 +88,8 @@ class EmbeddingsTest {
     }
 
     @Test
-    void bytesAreTheSameNumbers() {
-        fixture.head("a", measuring());
+    void base64EncodesTheSameFloats() {
+        fixture.head("a", embeddingTextLength());
         String input = "\"input\":\"abc\"";
         JsonNode floats = caller.post(PATH, body(input)).json().at("/data/0/embedding");
         String bytes =
@@ -105,8 +105,8 @@ class EmbeddingsTest {
     }
 
     @Test
-    void ollamaAsksInItsOwnShape() {
-        fixture.head("a", measuring());
+    void ollamaFormatIsSupported() {
+        fixture.head("a", embeddingTextLength());
         JsonNode json = caller.post("/api/embed", body("\"input\":[\"a\",\"b\"]")).json();
         assertThat(json.get("embeddings").size()).isEqualTo(2);
         assertThat(json.at("/embeddings/0/1").floatValue())
@@ -125,8 +125,8 @@ class EmbeddingsTest {
 
     @ParameterizedTest
     @CsvSource({"/embedding,input", "/embeddings,content"})
-    void llamaServersOwnShapeIsAnArray(String path, String field) {
-        fixture.head("a", measuring());
+    void llamaServerFormatIsAnArray(String path, String field) {
+        fixture.head("a", embeddingTextLength());
         JsonNode json = caller.post(path, body("\"%s\":[\"a\",\"b\"]".formatted(field))).json();
         assertThat(json).hasSize(2);
         assertThat(json.at("/1/index").intValue()).isEqualTo(1);
@@ -136,8 +136,8 @@ class EmbeddingsTest {
 
     @ParameterizedTest
     @ValueSource(strings = {PATH, "/api/embed"})
-    void anEmptyTextDoesNotSpoilTheOthers(String path) {
-        ScriptedHead head = fixture.head("a", measuring());
+    void emptyTextDoesNotFailTheBatch(String path) {
+        ScriptedHead head = fixture.head("a", embeddingTextLength());
         Caller.Reply reply = caller.post(path, body("\"input\":[\"abc\",\"\"]"));
         assertThat(reply.status()).as(reply.body()).isEqualTo(200);
         assertThat(head.requests)
@@ -146,8 +146,8 @@ class EmbeddingsTest {
     }
 
     @Test
-    void fewerDimensionsAreTheFirstOnesOfLengthOneAgain() {
-        fixture.head("a", measuring());
+    void dimensionsTruncatesAndRenormalizes() {
+        fixture.head("a", embeddingTextLength());
         JsonNode json = caller.post(PATH, body("\"input\":\"abc\",\"dimensions\":1")).json();
         assertThat(json.at("/data/0/embedding")).hasSize(1);
         assertThat(json.at("/data/0/embedding/0").doubleValue()).isEqualTo(1);
@@ -158,7 +158,7 @@ class EmbeddingsTest {
 
     @Test
     void aModelWithoutEmbeddingsIsRefusedByName() {
-        fixture.head("a", ScriptedHead.saying("x"));
+        fixture.head("a", ScriptedHead.replying("x"));
         Caller.Reply reply = caller.post(PATH, body("\"input\":[\"a\",\"b\",\"c\"]"));
         assertThat(reply.status()).isEqualTo(400);
         assertThat(reply.json().at("/error/param")).hasToString("\"model\"");
@@ -167,9 +167,9 @@ class EmbeddingsTest {
 
     @Test
     void aTextThatIsTooLongIsRefused() {
-        fixture.head("a", measuring());
-        String long1 = "\"" + "x".repeat(Limits.MAX_PROMPT_BYTES + 1) + "\"";
-        Caller.Reply reply = caller.post(PATH, body("\"input\":" + long1));
+        fixture.head("a", embeddingTextLength());
+        String tooLong = "\"" + "x".repeat(Limits.MAX_PROMPT_BYTES + 1) + "\"";
+        Caller.Reply reply = caller.post(PATH, body("\"input\":" + tooLong));
         assertThat(reply.status()).as(reply.body()).isEqualTo(400);
         assertThat(reply.json().at("/error/param")).hasToString("\"input\"");
     }

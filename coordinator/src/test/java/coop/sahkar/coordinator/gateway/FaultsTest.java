@@ -19,7 +19,7 @@ import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
-/** What a reader sees when workers, readers or the pool misbehave. */
+/** What a client sees when workers, clients or the pool misbehave. */
 class FaultsTest {
     private static final String STREAM = GatewayFixture.chat(",\"stream\":true");
 
@@ -47,17 +47,17 @@ class FaultsTest {
                     call.token(1, "two ");
                     call.out.onError(Status.UNAVAILABLE.asRuntimeException());
                 });
-        ScriptedHead second = fixture.head("b", ScriptedHead.saying("one ", "two ", "three"));
+        ScriptedHead second = fixture.head("b", ScriptedHead.replying("one ", "two ", "three"));
         Caller.Reply reply = caller.chat(STREAM);
         assertThat(text(reply)).isEqualTo("one two three");
         assertThat(reply.frames()).last().isEqualTo("[DONE]");
         RunRequest resumed = second.requests.getFirst();
         assertThat(resumed.getCommittedList()).containsExactly(100, 101);
         assertThat(resumed.getDeliveredBytes()).isEqualTo(8);
-        ScriptedPool.Draw draw = fixture.pool.draws.get(1);
-        assertThat(draw.avoid()).containsExactly("a");
-        assertThat(draw.epoch()).isEqualTo(ResumePlan.UNSEEN_REPAIRS);
-        assertThat(draw.session()).isNotNull();
+        ScriptedPool.Selection routeRequest = fixture.pool.selections.get(1);
+        assertThat(routeRequest.avoid()).containsExactly("a");
+        assertThat(routeRequest.epoch()).isEqualTo(ResumePlan.UNSEEN_REPAIRS);
+        assertThat(routeRequest.session()).isNotNull();
         await().untilAsserted(() ->
                 assertThat(fixture.pool.released)
                         .as("epochs")
@@ -80,26 +80,26 @@ class FaultsTest {
     }
 
     @Test
-    void aHeadThatCannotBeReachedIsPassedOver() throws IOException {
+    void unreachableHeadIsSkipped() throws IOException {
         try (ReservedPort closed = new ReservedPort()) {
             fixture.pool.add("gone", closed.address());
             fixture.pool.add("nonsense", "no endpoint");
-            fixture.head("b", ScriptedHead.saying("fine"));
+            fixture.head("b", ScriptedHead.replying("fine"));
             assertThat(caller.chat(GatewayFixture.chat("")).body()).contains("fine");
         }
     }
 
     @Test
-    void aFullHeadIsPassedOver() {
+    void fullHeadIsSkipped() {
         fixture.head(
                 "full",
                 (_, call) -> call.out.onError(Status.RESOURCE_EXHAUSTED.asRuntimeException()));
-        fixture.head("b", ScriptedHead.saying("fine"));
+        fixture.head("b", ScriptedHead.replying("fine"));
         assertThat(caller.chat(GatewayFixture.chat("")).body()).contains("fine");
     }
 
     @Test
-    void fullHeadsOnlyAreRefusedAtOnce() {
+    void requestIsRejectedAtOnceWhenAllHeadsAreFull() {
         fixture.head(
                 "full",
                 (_, call) -> call.out.onError(Status.RESOURCE_EXHAUSTED.asRuntimeException()));
@@ -122,7 +122,7 @@ class FaultsTest {
     }
 
     @Test
-    void aHeadThatKeepsFailingIsRetriedUntilTheHealingTimeout() {
+    void failingHeadIsRetriedUntilTheRecoveryTimeout() {
         ScriptedHead head = fixture.head("a", FAILS_AFTER_ONE_TOKEN);
         CompletableFuture<Caller.Reply> reply = caller.chatAsync(STREAM);
         fixture.awaitRetry();
@@ -145,8 +145,8 @@ class FaultsTest {
     }
 
     @Test
-    void whileThePoolHealsTheReaderWaitsLongerThanForASpare() {
-        fixture.pool.prospect = RouteOutlook.HEALING;
+    void clientWaitsBeyondTheRerouteTimeoutWhileThePoolRecovers() {
+        fixture.pool.outlook = RouteOutlook.HEALING;
         fixture.head(
                 "a",
                 (_, call) -> {
@@ -160,26 +160,26 @@ class FaultsTest {
         fixture.jump(TIMEOUTS.recoveryMillis() - 1);
         fixture.awaitRetry();
         assertThat(reply).isNotDone();
-        fixture.head("b", ScriptedHead.saying("one ", "two"));
+        fixture.head("b", ScriptedHead.replying("one ", "two"));
         fixture.jump(ResumePlan.MAX_BACKOFF_MILLIS);
         assertThat(text(Caller.result(reply))).isEqualTo("one two");
     }
 
     @Test
-    void whereAHeadFindsNobodyToGoOnWithAnotherIsTriedAndThenItself() {
+    void headWithoutASpareIsReplacedOrElseRetried() {
         ScriptedHead.Script alone =
                 (_, call) -> {
                     call.started();
                     call.token(0, "one ");
-                    call.withoutSpare("w9");
+                    call.failWithoutSpare("w9");
                 };
         ScriptedHead first = fixture.head("a", alone);
-        ScriptedHead second = fixture.head("b", ScriptedHead.saying("one ", "two"));
+        ScriptedHead second = fixture.head("b", ScriptedHead.replying("one ", "two"));
         assertThat(text(caller.chat(STREAM))).isEqualTo("one two");
         assertThat(second.requests).hasSize(1);
         fixture.pool.remove("b");
-        first.now((request, call) -> {
-            first.now(ScriptedHead.saying("one ", "two"));
+        first.setScript((request, call) -> {
+            first.setScript(ScriptedHead.replying("one ", "two"));
             alone.play(request, call);
         });
         assertThat(text(caller.chat(STREAM))).isEqualTo("one two");
@@ -187,12 +187,12 @@ class FaultsTest {
 
     @Test
     void aWorkerThatComesBackInTimeIsUsedAgain() {
-        ScriptedHead.Script good = ScriptedHead.saying("one ", "two");
+        ScriptedHead.Script good = ScriptedHead.replying("one ", "two");
         ScriptedHead head = fixture.head("a", good);
-        head.now((_, call) -> {
+        head.setScript((_, call) -> {
             call.started();
             call.token(0, "one ");
-            head.now(good);
+            head.setScript(good);
             call.out.onError(Status.UNAVAILABLE.asRuntimeException());
         });
         CompletableFuture<Caller.Reply> reply = caller.chatAsync(STREAM);
@@ -211,7 +211,7 @@ class FaultsTest {
         await().until(() -> head.calls.size() == 1);
         fixture.pool.remove("a");
         fixture.jump(fixture.time.stretch(TIMEOUTS.firstTokenMillis()));
-        assertThat(fixture.pool.draws).hasSize(1);
+        assertThat(fixture.pool.selections).hasSize(1);
         fixture.time.advance(GatewayFixture.TICK);
         fixture.advanceUntil(
                 TIMEOUTS.rerouteMillis() + ResumePlan.MAX_BACKOFF_MILLIS, pending::isDone);
@@ -227,8 +227,8 @@ class FaultsTest {
     }
 
     @Test
-    void aHeadThatRepeatsATokenIsHungUpOn() {
-        ScriptedHead liar =
+    void headThatRepeatsATokenIsCancelled() {
+        ScriptedHead faulty =
                 fixture.head(
                         "a",
                         (_, call) -> {
@@ -236,13 +236,13 @@ class FaultsTest {
                             call.token(0, "one ");
                             call.token(0, "one ");
                         });
-        fixture.head("b", ScriptedHead.saying("one ", "two"));
+        fixture.head("b", ScriptedHead.replying("one ", "two"));
         assertThat(text(caller.chat(STREAM))).isEqualTo("one two");
-        assertCancelled(liar);
+        assertCancelled(faulty);
     }
 
     @Test
-    void aReaderThatHangsUpCancelsTheHead() throws Exception {
+    void streamingClientDisconnectCancelsTheHead() throws Exception {
         CountDownLatch first = new CountDownLatch(1);
         ScriptedHead head =
                 fixture.head(
@@ -264,7 +264,7 @@ class FaultsTest {
     }
 
     @Test
-    void aReaderOfAWholeAnswerThatHangsUpCancelsTheHead() {
+    void nonStreamingClientDisconnectCancelsTheHead() {
         ScriptedHead head = fixture.head("a", (_, call) -> call.started());
         CompletableFuture<HttpResponse<String>> pending =
                 caller.http()
@@ -277,7 +277,7 @@ class FaultsTest {
     }
 
     @Test
-    void aSlowReaderHoldsTheHeadBackAndIsHungUpOnInTheEnd() throws Exception {
+    void slowClientAppliesBackpressureAndTimesOut() throws Exception {
         String word = "x".repeat(50_000);
         CountDownLatch full = new CountDownLatch(1);
         ScriptedHead head =
@@ -285,8 +285,8 @@ class FaultsTest {
                         "a",
                         (_, call) -> {
                             call.started();
-                            call.out.setOnReadyHandler(() -> pour(call, word, full));
-                            pour(call, word, full);
+                            call.out.setOnReadyHandler(() -> flood(call, word, full));
+                            flood(call, word, full);
                         });
         HttpResponse<InputStream> unread =
                 caller.http()
@@ -299,8 +299,8 @@ class FaultsTest {
         unread.body().close();
     }
 
-    /** Sends while gRPC says it may; for ever, if nobody holds it back. */
-    private static void pour(ScriptedHead.Call call, String word, CountDownLatch full) {
+    /** Sends tokens for as long as gRPC flow control allows, up to 5,000. */
+    private static void flood(ScriptedHead.Call call, String word, CountDownLatch full) {
         synchronized (call) {
             while (call.out.isReady() && call.sent.get() < 5_000) {
                 call.token(call.sent.get(), word);
@@ -313,7 +313,7 @@ class FaultsTest {
     void overTheLimitIsRefusedAtOnce() {
         // Not shared: Retry-After depends on earlier admissions.
         try (GatewayFixture fresh = new GatewayFixture()) {
-            fresh.pool.most = 1;
+            fresh.pool.maxConcurrent = 1;
             CountDownLatch go = new CountDownLatch(1);
             ScriptedHead head =
                     fresh.head(
@@ -349,7 +349,7 @@ class FaultsTest {
     }
 
     @Test
-    void commentsKeepTheReaderCompanyWhileThePromptIsComputed() {
+    void keepAliveCommentsAreSentDuringPrefill() {
         ScriptedHead head = fixture.head("a", (_, call) -> call.started());
         Caller.Streaming stream = caller.stream(caller.postRequest("/v1/chat/completions", STREAM));
         await().until(() -> !stream.lines().isEmpty());
@@ -366,7 +366,7 @@ class FaultsTest {
     }
 
     @Test
-    void closingTellsRunningReaders() {
+    void closingSendsAnErrorToActiveStreams() {
         try (GatewayFixture closing = new GatewayFixture()) {
             ScriptedHead head =
                     closing.head(

@@ -91,7 +91,7 @@ final class GatewayFixture implements AutoCloseable {
     GatewayFixture(GatewayOptions options) {
         gateway = Gateway.start(pool, options);
         caller = new Caller(gateway.url());
-        time.awaitScheduled(1); // PoolWatch has taken its first snapshot
+        time.awaitScheduled(1); // PoolMonitor has taken its first snapshot
     }
 
     /** The default timeouts with another drain time, which is real time. */
@@ -117,7 +117,7 @@ final class GatewayFixture implements AutoCloseable {
         return head;
     }
 
-    /** A chat request with more fields after the usual ones, each led by a comma. */
+    /** A chat request body; {@code more} holds extra fields, each preceded by a comma. */
     static String chat(String more) {
         return """
         {"model":"%s","messages":[{"role":"user","content":"What is a worker?"}]%s}\
@@ -147,7 +147,7 @@ final class GatewayFixture implements AutoCloseable {
 
     /** Waits until the only generation, which has sent no probe, has scheduled a retry. */
     void awaitRetry() {
-        time.awaitScheduled(3); // PoolWatch's tick, the generation's tick and the retry
+        time.awaitScheduled(3); // PoolMonitor's tick, the generation's tick and the retry
     }
 
     /** Lets the head fill all buffers, then runs out the timeout of a client that does not read. */

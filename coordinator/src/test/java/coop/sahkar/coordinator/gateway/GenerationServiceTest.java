@@ -70,7 +70,7 @@ class GenerationServiceTest {
 
     @Test
     void eventsComeInOrder() {
-        ScriptedHead head = fixture.head("a", ScriptedHead.saying("one ", "two"));
+        ScriptedHead head = fixture.head("a", ScriptedHead.replying("one ", "two"));
         List<GenerationEvent> events = all(stub.generate(request()));
         assertThat(events.stream().map(GenerationEvent::getEventCase))
                 .containsExactly(
@@ -108,8 +108,8 @@ class GenerationServiceTest {
 
     /** The same grammar as over HTTP, from the same schemas. */
     @Test
-    void aFormAndFunctionsBecomeTheGrammarThatCallersOverHttpGet() {
-        ScriptedHead head = fixture.head("a", ScriptedHead.saying("{}"));
+    void responseFormatAndToolsYieldTheSameGrammarAsOverHttp() {
+        ScriptedHead head = fixture.head("a", ScriptedHead.replying("{}"));
         String schema = "{\"type\":\"object\",\"properties\":{\"a\":{\"type\":\"integer\"}}}";
         String tools =
                 ",\"tools\":[{\"type\":\"function\",\"function\":{\"name\":\"look\",\"description\":\"d\",\"parameters\":%s}}]"
@@ -124,7 +124,7 @@ class GenerationServiceTest {
                         .setDescription("d")
                         .setParameters(schema)
                         .build();
-        GenerateRequest offering =
+        GenerateRequest withTools =
                 request().toBuilder()
                         .setChat(request().getChat().toBuilder().addTools(tool))
                         .build();
@@ -133,8 +133,8 @@ class GenerationServiceTest {
         }
         all(stub.generate(request().toBuilder().setJsonSchema(schema).build()));
         all(stub.generate(request().toBuilder().setJsonObject(true).build()));
-        all(stub.generate(offering));
-        all(stub.generate(offering.toBuilder().setJsonSchema(schema).build()));
+        all(stub.generate(withTools));
+        all(stub.generate(withTools.toBuilder().setJsonSchema(schema).build()));
 
         List<String> grammars =
                 head.requests.stream()
@@ -153,7 +153,7 @@ class GenerationServiceTest {
                 "tools[0].name | {} | {} | lo ok",
                 "tools[0].parameters | {} | [] | look",
             })
-    void aFormOrFunctionThatCannotBeHadIsRefusedByName(
+    void invalidSchemaOrToolIsRejectedByField(
             String field, String schema, String parameters, String name) {
         ChatTool tool = ChatTool.newBuilder().setName(name).setParameters(parameters).build();
         GenerateRequest bad =
@@ -167,20 +167,20 @@ class GenerationServiceTest {
 
     @Test
     void tokensOfAPromptAreCountedByAHead() {
-        fixture.head("a", ScriptedHead.saying("x"));
+        fixture.head("a", ScriptedHead.replying("x"));
         GenerateRequest prompt =
                 GenerateRequest.newBuilder().setModel(ScriptedPool.NAME).setPrompt("abc").build();
         assertThat(stub.countTokens(prompt).getTokens()).as("including BOS").isEqualTo(4);
-        GenerateRequest nobody = prompt.toBuilder().setModel("nobody").build();
-        assertThat(stub.countTokens(nobody).getProblem().getCode())
+        GenerateRequest unknownModel = prompt.toBuilder().setModel("nobody").build();
+        assertThat(stub.countTokens(unknownModel).getProblem().getCode())
                 .isEqualTo(ProblemCode.PROBLEM_CODE_MODEL_NOT_FOUND);
-        GenerateRequest nothing = prompt.toBuilder().setPrompt("").build();
-        assertThat(stub.countTokens(nothing).getProblem().getField()).isEqualTo("prompt");
+        GenerateRequest emptyPrompt = prompt.toBuilder().setPrompt("").build();
+        assertThat(stub.countTokens(emptyPrompt).getProblem().getField()).isEqualTo("prompt");
     }
 
     @Test
     void aResultWhoseCallWasTrimmedGetsACall() {
-        ScriptedHead head = fixture.head("a", ScriptedHead.saying("x"));
+        ScriptedHead head = fixture.head("a", ScriptedHead.replying("x"));
         GenerateRequest trimmed =
                 request().toBuilder()
                         .setChat(
@@ -209,7 +209,7 @@ class GenerationServiceTest {
     }
 
     @Test
-    void theCallersDeadlineEndsIt() {
+    void callersDeadlineEndsTheGeneration() {
         ScriptedHead head = fixture.head("a", (_, call) -> call.started());
         Duration deadline = TestDefaults.HANG.multipliedBy(2);
         Iterator<GenerationEvent> events = stub.withDeadlineAfter(deadline).generate(request());
@@ -223,20 +223,20 @@ class GenerationServiceTest {
     }
 
     @Test
-    void aReaderThatReadsNothingHoldsTheHeadBack() {
+    void stalledClientAppliesBackpressure() {
         String word = "x".repeat(50_000);
         ScriptedHead head =
                 fixture.head(
                         "a",
                         (_, call) -> {
                             call.started();
-                            Runnable pour =
+                            Runnable flood =
                                     () -> {
                                         while (call.out.isReady() && call.sent.get() < 1_000) {
                                             call.token(call.sent.get(), word);
                                         }
                                     };
-                            call.out.setOnReadyHandler(pour);
+                            call.out.setOnReadyHandler(flood);
                         });
         Iterator<GenerationEvent> events = stub.generate(request());
         assertThat(events.next().hasStarted()).isTrue();

@@ -34,7 +34,7 @@ class GenerationTimeoutsTest {
     private final ScriptedPool pool;
     private final GenerationRunner runner;
     private final ScriptedHead head = new ScriptedHead((_, call) -> call.started());
-    private final ScriptedHead spare = new ScriptedHead(ScriptedHead.saying("one ", "two"));
+    private final ScriptedHead spare = new ScriptedHead(ScriptedHead.replying("one ", "two"));
     private final Client client = new Client();
 
     GenerationTimeoutsTest(int factor) {
@@ -115,7 +115,7 @@ class GenerationTimeoutsTest {
         time.awaitScheduled(2); // the tick and the probe's timeout
         tick(time.stretch(HeadMonitor.PROBE_TIMEOUT_MILLIS) - 1);
         time.awaitScheduled(2);
-        assertThat(pool.draws).hasSize(1);
+        assertThat(pool.selections).hasSize(1);
         time.advance(Duration.ofMillis(1));
         assertSpareFinishes("one two");
     }
@@ -156,7 +156,7 @@ class GenerationTimeoutsTest {
         // The first tick after a long silence only sends a probe.
         tick(millis - requestEvent() - TICK);
         assertThat(tick(TICK)).isEqualTo(millis);
-        assertThat(pool.draws).hasSize(1);
+        assertThat(pool.selections).hasSize(1);
     }
 
     /** Requests an event and returns for how long the generation has waited for it. */
@@ -212,7 +212,7 @@ class GenerationTimeoutsTest {
         }
 
         @Override
-        public void onWaiting(long millis, String why) {
+        public void onWaiting(long millis, String reason) {
             waits.add(millis);
         }
     }

@@ -7,49 +7,49 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 class HeadMonitorTest {
-    private final HeadMonitor watch = new HeadMonitor();
+    private final HeadMonitor monitor = new HeadMonitor();
 
     @ParameterizedTest
     @CsvSource({"0, 2000", "10, 300", "70, 420", "3000, 10000"})
-    void theDeadlineIsLearntFromThePauses(long pause, long deadline) {
-        watch.onNewHead(0);
+    void silenceThresholdAdaptsToEventGaps(long pause, long deadline) {
+        monitor.onNewHead(0);
         if (pause > 0) {
-            watch.onEvent(pause, 0);
+            monitor.onEvent(pause, 0);
         }
-        assertThat(watch.tryStartProbe(0, deadline - 1)).isFalse();
-        assertThat(watch.tryStartProbe(0, deadline)).isTrue();
-        assertThat(watch.tryStartProbe(0, deadline + 1)).as("only one probe at a time").isFalse();
+        assertThat(monitor.tryStartProbe(0, deadline - 1)).isFalse();
+        assertThat(monitor.tryStartProbe(0, deadline)).isTrue();
+        assertThat(monitor.tryStartProbe(0, deadline + 1)).as("only one probe at a time").isFalse();
     }
 
     @Test
-    void aReaderThatDidNotWaitIsNoReasonToSuspect() {
-        watch.onNewHead(0);
-        watch.onEvent(10, 100);
-        assertThat(watch.tryStartProbe(5_000, 5_299)).isFalse();
-        assertThat(watch.tryStartProbe(5_000, 5_300)).isTrue();
+    void silenceCountsOnlyWhileTheClientWaits() {
+        monitor.onNewHead(0);
+        monitor.onEvent(10, 100);
+        assertThat(monitor.tryStartProbe(5_000, 5_299)).isFalse();
+        assertThat(monitor.tryStartProbe(5_000, 5_300)).isTrue();
     }
 
     @Test
-    void aHeadThatAnswersIsAskedAgainLater() {
-        watch.onNewHead(0);
-        watch.onEvent(10, 0);
-        assertThat(watch.tryStartProbe(0, 300)).isTrue();
-        watch.onProbeSucceeded(320);
-        assertThat(watch.tryStartProbe(0, 919)).isFalse();
-        assertThat(watch.tryStartProbe(0, 920)).isTrue();
-        watch.onProbeSucceeded(920);
-        watch.onEvent(10, 1_000);
-        assertThat(watch.silenceThresholdMillis()).isEqualTo(300);
+    void responsiveHeadIsProbedAgainLater() {
+        monitor.onNewHead(0);
+        monitor.onEvent(10, 0);
+        assertThat(monitor.tryStartProbe(0, 300)).isTrue();
+        monitor.onProbeSucceeded(320);
+        assertThat(monitor.tryStartProbe(0, 919)).isFalse();
+        assertThat(monitor.tryStartProbe(0, 920)).isTrue();
+        monitor.onProbeSucceeded(920);
+        monitor.onEvent(10, 1_000);
+        assertThat(monitor.silenceThresholdMillis()).isEqualTo(300);
     }
 
     @Test
-    void withEachHeadLostTheNextIsGivenMoreTime() {
-        assertThat(watch.probeTimeoutMillis()).isEqualTo(400);
-        watch.onProbeFailed();
-        assertThat(watch.probeTimeoutMillis()).isEqualTo(800);
+    void probeTimeoutDoublesAfterEachFailure() {
+        assertThat(monitor.probeTimeoutMillis()).isEqualTo(400);
+        monitor.onProbeFailed();
+        assertThat(monitor.probeTimeoutMillis()).isEqualTo(800);
         for (int i = 0; i < 10; i++) {
-            watch.onProbeFailed();
+            monitor.onProbeFailed();
         }
-        assertThat(watch.probeTimeoutMillis()).isEqualTo(6_400);
+        assertThat(monitor.probeTimeoutMillis()).isEqualTo(6_400);
     }
 }

@@ -28,7 +28,7 @@ class HistoryRepairsTest {
     @BeforeAll
     static void open() {
         fixture = new GatewayFixture();
-        head = fixture.head("a", ScriptedHead.saying("fine"));
+        head = fixture.head("a", ScriptedHead.replying("fine"));
     }
 
     @AfterAll
@@ -187,7 +187,7 @@ class HistoryRepairsTest {
                     anthropic | {'role':'assistant','content':[{'type':'compaction','content':'Summary'}]},USER | assistant:Summary user:Q
                     ollama    | {'role':'assistant','tool_calls':[{'function':{'name':'f'}},{'function':{'name':'g'}}]},{'role':'tool','tool_name':'g','content':'G'},{'role':'tool','content':'F'} | assistant:<call00000=f{}><call00001=g{}> tool@call00001:G tool@call00000:F
                     """)
-    void whatIsReadFaithfullyIsNotReported(String api, String messages, String expected) {
+    void losslessConversionsAreNotReported(String api, String messages, String expected) {
         Caller.Reply reply = post(api, expand(messages));
         assertThat(reply.status()).as(reply.body()).isEqualTo(200);
         assertThat(transcript()).isEqualTo(expected);
@@ -253,7 +253,7 @@ class HistoryRepairsTest {
     @ParameterizedTest
     @CsvSource({"chat, false", "anthropic, true", "responses, true", "ollama, false"})
     void aRewriteByTheHeadIsReportedToo(String api, boolean stream) {
-        head.now((_, call) -> {
+        head.setScript((_, call) -> {
             call.started(Started.newBuilder().setHistoryRewritten(true));
             call.finished(FinishReason.FINISH_REASON_STOP, 0);
         });
@@ -265,7 +265,7 @@ class HistoryRepairsTest {
                                     .header(CompletionHeaders.ADJUSTED))
                     .isEqualTo("user, " + field(api));
         } finally {
-            head.now(ScriptedHead.saying("fine"));
+            head.setScript(ScriptedHead.replying("fine"));
         }
     }
 }

@@ -7,7 +7,9 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import tools.jackson.databind.JsonNode;
 
-/** Texts with a gap, as editors send them. Each character is a token here, ^ begins a text. */
+/**
+ * Fill-in-the-middle requests, as editors send them. One character is one token here, and ^ is BOS.
+ */
 class InfillPrompterTest {
     private static final String CODE = "\"prompt\":\"a = <|fim_suffix|>\",\"suffix\":\"; b\"";
 
@@ -15,14 +17,14 @@ class InfillPrompterTest {
     private final GatewayFixture fixture = new GatewayFixture();
 
     private final Caller caller = fixture.caller;
-    private final ScriptedHead head = fixture.head("a", ScriptedHead.saying("1"));
+    private final ScriptedHead head = fixture.head("a", ScriptedHead.replying("1"));
 
     @AfterEach
     void close() {
         fixture.close();
     }
 
-    private String asked() {
+    private String sentPrompt() {
         StringBuilder text = new StringBuilder();
         head.requests
                 .getLast()
@@ -42,13 +44,13 @@ class InfillPrompterTest {
     }
 
     @Test
-    void theModelSeesBothSidesOfTheGapAndWhatIsTypedStaysText() {
-        head.markup = List.of("<|fim_prefix|>", "<|fim_suffix|>", "<|fim_middle|>");
+    void promptHasPrefixAndSuffixAndTypedMarkersStayText() {
+        head.controlTokens = List.of("<|fim_prefix|>", "<|fim_suffix|>", "<|fim_middle|>");
         assertThat(complete(CODE).json().at("/choices/0/text").stringValue()).isEqualTo("1");
-        assertThat(asked()).isEqualTo("^PREa = <|fim_suffix|>SUF; bMID");
+        assertThat(sentPrompt()).isEqualTo("^PREa = <|fim_suffix|>SUF; bMID");
         assertThat(complete(CODE + ",\"stream\":true").frames()).isNotEmpty();
         assertThat(complete("\"prompt\":\"\",\"suffix\":\"b\"").status()).isEqualTo(200);
-        assertThat(asked()).isEqualTo("^PRESUFbMID");
+        assertThat(sentPrompt()).isEqualTo("^PRESUFbMID");
         assertThat(complete("\"prompt\":[\"x\",\"y\"],\"suffix\":\"b\"").json().get("choices"))
                 .hasSize(2);
         assertThat(complete("\"prompt\":\"x\",\"suffix\":\"\"").status()).isEqualTo(200);
@@ -56,15 +58,15 @@ class InfillPrompterTest {
     }
 
     @Test
-    void someModelsReadWhatStandsBehindFirst() {
-        head.markup = List.of("[PREFIX]", "[SUFFIX]");
+    void someModelsTakeTheSuffixFirst() {
+        head.controlTokens = List.of("[PREFIX]", "[SUFFIX]");
         assertThat(complete(CODE).status()).isEqualTo(200);
-        assertThat(asked()).isEqualTo("^SUF; bPREa = <|fim_suffix|>");
+        assertThat(sentPrompt()).isEqualTo("^SUF; bPREa = <|fim_suffix|>");
     }
 
     @Test
-    void ollamaAndLlamaServerAskInTheirOwnWords() {
-        head.markup = List.of("<fim_prefix>", "<fim_suffix>", "<fim_middle>");
+    void ollamaAndLlamaServerFormatsAreSupported() {
+        head.controlTokens = List.of("<fim_prefix>", "<fim_suffix>", "<fim_middle>");
         JsonNode ollama =
                 caller.post(
                                 "/api/generate",
@@ -72,7 +74,7 @@ class InfillPrompterTest {
                                         .formatted(ScriptedPool.NAME, CODE))
                         .json();
         assertThat(ollama.get("response").stringValue()).isEqualTo("1");
-        assertThat(asked()).isEqualTo("^PREa = <|fim_suffix|>SUF; bMID");
+        assertThat(sentPrompt()).isEqualTo("^PREa = <|fim_suffix|>SUF; bMID");
         JsonNode llama =
                 caller.post(
                                 "/infill",
@@ -82,23 +84,23 @@ class InfillPrompterTest {
                                 """)
                         .json();
         assertThat(llama.get("content").stringValue()).isEqualTo("1");
-        assertThat(asked()).isEqualTo("^--- f ---\nc\n\nPREa\nSUFMIDb");
+        assertThat(sentPrompt()).isEqualTo("^--- f ---\nc\n\nPREa\nSUFMIDb");
     }
 
     @Test
-    void howAModelFillsInIsAskedOnce() {
-        head.markup = List.of("<|fim_prefix|>", "<|fim_suffix|>", "<|fim_middle|>");
+    void controlTokensAreLookedUpOnce() {
+        head.controlTokens = List.of("<|fim_prefix|>", "<|fim_suffix|>", "<|fim_middle|>");
         assertThat(complete(CODE).status()).isEqualTo(200);
         int first = head.tokenized.size();
         assertThat(complete(CODE).status()).isEqualTo(200);
         assertThat(head.tokenized.size() - first)
                 .as("only the prefix and the suffix are tokenized")
                 .isEqualTo(2);
-        assertThat(asked()).isEqualTo("^PREa = <|fim_suffix|>SUF; bMID");
+        assertThat(sentPrompt()).isEqualTo("^PREa = <|fim_suffix|>SUF; bMID");
     }
 
     @Test
-    void aModelThatCannotFillInIsNamed() {
+    void modelWithoutFillInTheMiddleIsRejected() {
         Caller.Reply reply = complete(CODE);
         assertThat(reply.status()).isEqualTo(400);
         assertThat(reply.json().at("/error/param").stringValue()).isEqualTo("suffix");

@@ -35,7 +35,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
-/** Keys and limits as callers meet them, over HTTP and gRPC. */
+/** API keys and rate limits as clients see them, over HTTP and gRPC. */
 class KeysTest {
     private static final Metadata.Key<String> AUTHORIZATION =
             Metadata.Key.of("authorization", Metadata.ASCII_STRING_MARSHALLER);
@@ -50,7 +50,7 @@ class KeysTest {
 
     @BeforeEach
     void oneHead() {
-        fixture.head("w1", ScriptedHead.saying("Hello", " there"));
+        fixture.head("w1", ScriptedHead.replying("Hello", " there"));
     }
 
     @AfterEach
@@ -59,7 +59,7 @@ class KeysTest {
     }
 
     @Test
-    void aWrongKeyIsRefusedInOpenAisShapeAndAMeaninglessOneIsNone() {
+    void invalidKeyIsRejectedAndPlaceholderKeyIsAnonymous() {
         for (String path : List.of("/v1/models", "/v1/models/x", "/api/tags", "/v1/usage")) {
             assertThat(get(path, "none").status()).isNotEqualTo(401);
             assertThat(get(path, ApiKeyFormat.PREFIX + "1234").status()).isEqualTo(401);
@@ -97,15 +97,16 @@ class KeysTest {
 
     @Test
     void aRevokedKeyIsRefusedAtOnce() {
-        CreateKeyReply made = create("asha", "");
-        assertThat(chat(made.getSecret(), "").status()).isEqualTo(200);
+        CreateKeyReply created = create("asha", "");
+        assertThat(chat(created.getSecret(), "").status()).isEqualTo(200);
         accounts(ScriptedPool.HOST_KEY)
-                .revokeKey(RevokeKeyRequest.newBuilder().setKeyId(made.getKey().getId()).build());
-        assertThat(chat(made.getSecret(), "").status()).isEqualTo(401);
+                .revokeKey(
+                        RevokeKeyRequest.newBuilder().setKeyId(created.getKey().getId()).build());
+        assertThat(chat(created.getSecret(), "").status()).isEqualTo(401);
     }
 
     @Test
-    void limitsAreToldInHeadersAndEndIn429WithTheTimeToWait() {
+    void rateLimitsAppearInHeadersAndEndIn429WithRetryAfter() {
         String key = key("asha", "");
         set("tiers.member.requests_per_minute", "2");
         set("tiers.member.tokens_per_minute", "1000");
@@ -114,8 +115,8 @@ class KeysTest {
         assertThat(first.header("x-ratelimit-remaining-requests")).isEqualTo("1");
         assertThat(first.header("x-ratelimit-reset-requests")).matches("1m[01]s");
         assertThat(first.header("x-ratelimit-limit-tokens")).isEqualTo("1000");
-        int left = Integer.parseInt(first.header("x-ratelimit-remaining-tokens"));
-        assertThat(left).isBetween(900, 989);
+        int remaining = Integer.parseInt(first.header("x-ratelimit-remaining-tokens"));
+        assertThat(remaining).isBetween(900, 989);
         assertThat(chat(key, ",\"stream\":true").header("x-ratelimit-remaining-requests"))
                 .isEqualTo("0");
         Caller.Reply refused = chat(key, "");
@@ -131,7 +132,7 @@ class KeysTest {
     }
 
     @Test
-    void aDaysTokensAreCountedAsTheyWereUsedAndSdksAreToldNotToTryAgain() {
+    void dailyQuotaCountsActualTokensAndDisablesSdkRetries() {
         String key = key("asha", "");
         int used = ScriptedHead.PROMPT_TOKENS + 2;
         set("tiers.member.tokens_per_day", Integer.toString(2 * used + 50));
@@ -145,7 +146,7 @@ class KeysTest {
     }
 
     @Test
-    void severalAnswersAreOneRequestAndOnePromptButSeveralSessions() {
+    void severalChoicesAreOneRequestAndOnePromptButSeveralSessions() {
         String key = key("asha", "");
         set("tiers.member.concurrent_sessions", "2");
         assertThat(chat(key, ",\"n\":2").status()).isEqualTo(200);
@@ -157,7 +158,7 @@ class KeysTest {
     }
 
     @Test
-    void answersAtOnceAreBounded() throws InterruptedException {
+    void concurrentSessionsAreLimited() throws InterruptedException {
         String key = key("asha", "");
         set("tiers.member.concurrent_sessions", "1");
         CountDownLatch running = new CountDownLatch(1);
@@ -191,15 +192,15 @@ class KeysTest {
         set("tiers.member.context_tokens", "100");
         assertThat(chat(key, ",\"max_tokens\":101").header(CompletionHeaders.ADJUSTED))
                 .isEqualTo("max_tokens");
-        assertThat(fixture.pool.draws.getLast().positions()).isEqualTo(100);
+        assertThat(fixture.pool.selections.getLast().positions()).isEqualTo(100);
         assertThat(chat("none", ",\"max_tokens\":101").header(CompletionHeaders.ADJUSTED))
                 .isEmpty();
         assertThat(chat(key, ",\"max_tokens\":50").status()).isEqualTo(200);
-        assertThat(fixture.pool.draws.getLast().positions()).isEqualTo(100);
+        assertThat(fixture.pool.selections.getLast().positions()).isEqualTo(100);
     }
 
     @Test
-    void overGrpcTheSameHolds() {
+    void keysAndLimitsApplyOverGrpc() {
         String key = key("asha", "");
         set("tiers.member.requests_per_minute", "1");
         assertThat(generate(ApiKeyFormat.PREFIX + "1234").getFailed().getProblem().getCode())
@@ -211,7 +212,7 @@ class KeysTest {
     }
 
     @Test
-    void onlyOperatorsMayDoWhatOperatorsDo() {
+    void operatorActionsRequireAnOperatorKey() {
         String key = key("asha", "");
         assertStatus(Status.Code.PERMISSION_DENIED, () -> create("bela", "", "none"));
         assertStatus(Status.Code.PERMISSION_DENIED, () -> create("bela", "", key));
@@ -248,8 +249,8 @@ class KeysTest {
         return create(account, role, ScriptedPool.HOST_KEY);
     }
 
-    private CreateKeyReply create(String account, String role, String as) {
-        return accounts(as)
+    private CreateKeyReply create(String account, String role, String callerKey) {
+        return accounts(callerKey)
                 .createKey(CreateKeyRequest.newBuilder().setAccount(account).setRole(role).build());
     }
 

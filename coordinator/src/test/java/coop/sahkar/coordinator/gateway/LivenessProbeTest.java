@@ -8,17 +8,17 @@ import java.util.List;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** What happened, in order, and what follows from it. */
+/** The result of a liveness probe for each order of events. */
 class LivenessProbeTest {
-    private final ArrayDeque<Runnable> behindWork = new ArrayDeque<>();
-    private final ArrayDeque<Runnable> behindTime = new ArrayDeque<>();
-    private final List<Boolean> verdicts = new ArrayList<>();
-    private boolean heard;
+    private final ArrayDeque<Runnable> afterPendingIo = new ArrayDeque<>();
+    private final ArrayDeque<Runnable> afterTimeout = new ArrayDeque<>();
+    private final List<Boolean> results = new ArrayList<>();
+    private boolean receivedAnything;
 
     /**
-     * "written": what lay before the question is done; "time": the head has had its time; "read":
-     * what had come by then was read; "event": something came from the head; "yes", "broken": the
-     * question was answered, or its connection broke.
+     * Steps: "written": the I/O queued before the probe is done; "time": the timeout has elapsed;
+     * "read": the input received until then has been read; "event": the head sent an event; "yes":
+     * the probe got a reply; "broken": its connection failed.
      */
     @ParameterizedTest
     @CsvSource({
@@ -35,29 +35,33 @@ class LivenessProbeTest {
         "written time read yes, false",
         "written yes time read, true"
     })
-    void itIsLostOnlyWhenNothingCameThoughAllWasRead(String course, boolean here) {
-        play(course);
-        assertThat(verdicts).containsExactly(here);
+    void headIsLostOnlyIfNothingArrivedAfterAllInputWasRead(String steps, boolean alive) {
+        play(steps);
+        assertThat(results).containsExactly(alive);
     }
 
     @ParameterizedTest
     @CsvSource({"''", "written", "written time", "written event", "written time event"})
-    void nothingIsSaidBefore(String course) {
-        play(course);
-        assertThat(verdicts).isEmpty();
+    void unfinishedProbeReportsNoResult(String steps) {
+        play(steps);
+        assertThat(results).isEmpty();
     }
 
-    private void play(String course) {
-        LivenessProbe inquiry =
-                new LivenessProbe(() -> heard, behindWork::add, behindTime::add, verdicts::add);
-        inquiry.start();
-        for (String step : course.isEmpty() ? List.<String>of() : List.of(course.split(" "))) {
+    private void play(String steps) {
+        LivenessProbe probe =
+                new LivenessProbe(
+                        () -> receivedAnything,
+                        afterPendingIo::add,
+                        afterTimeout::add,
+                        results::add);
+        probe.start();
+        for (String step : steps.isEmpty() ? List.<String>of() : List.of(steps.split(" "))) {
             switch (step) {
-                case "written", "read" -> behindWork.remove().run();
-                case "time" -> behindTime.remove().run();
-                case "event" -> heard = true;
-                case "yes" -> inquiry.complete(true);
-                case "broken" -> inquiry.complete(false);
+                case "written", "read" -> afterPendingIo.remove().run();
+                case "time" -> afterTimeout.remove().run();
+                case "event" -> receivedAnything = true;
+                case "yes" -> probe.complete(true);
+                case "broken" -> probe.complete(false);
                 default -> throw new IllegalArgumentException(step);
             }
         }

@@ -13,13 +13,13 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import tools.jackson.databind.JsonNode;
 
-/** The routes and fields that llama-server has beside OpenAI's. */
+/** The routes and fields that llama-server adds to OpenAI's API. */
 class LlamaServerTest {
     @RegisterExtension static final GatewayFixture.Shared SERVER = new GatewayFixture.Shared();
 
     private final GatewayFixture fixture = SERVER.get();
     private final Caller caller = fixture.caller;
-    private final ScriptedHead head = fixture.head("a", ScriptedHead.saying("A ", "worker"));
+    private final ScriptedHead head = fixture.head("a", ScriptedHead.replying("A ", "worker"));
 
     private SamplingMessage sampling() {
         return head.requests.getLast().getRequest().getSampling();
@@ -42,21 +42,22 @@ class LlamaServerTest {
     }
 
     @Test
-    void whoAsksHearsHowMuchOfThePromptIsRead() {
-        String asked = ",\"stream\":true,\"return_progress\":true";
+    void returnProgressReportsPrefillProgress() {
+        String fields = ",\"stream\":true,\"return_progress\":true";
         for (Caller.Reply reply :
                 List.of(
-                        caller.post("/completion", "{\"prompt\":\"x\"" + asked + "}"),
-                        caller.chat(GatewayFixture.chat(asked)))) {
-            List<JsonNode> told =
+                        caller.post("/completion", "{\"prompt\":\"x\"" + fields + "}"),
+                        caller.chat(GatewayFixture.chat(fields)))) {
+            List<JsonNode> progress =
                     reply.frames().stream()
                             .filter(frame -> frame.contains("prompt_progress"))
                             .map(frame -> Caller.JSON.readTree(frame).get("prompt_progress"))
                             .toList();
-            assertThat(told).hasSize(2);
-            assertThat(told.getFirst().get("processed").intValue()).isZero();
-            assertThat(told.getLast().get("processed")).isEqualTo(told.getLast().get("total"));
-            assertThat(told.getLast().get("total").intValue())
+            assertThat(progress).hasSize(2);
+            assertThat(progress.getFirst().get("processed").intValue()).isZero();
+            assertThat(progress.getLast().get("processed"))
+                    .isEqualTo(progress.getLast().get("total"));
+            assertThat(progress.getLast().get("total").intValue())
                     .isEqualTo(ScriptedHead.PROMPT_TOKENS);
         }
         assertThat(caller.chat(GatewayFixture.chat(",\"stream\":true")).body())
@@ -72,7 +73,7 @@ class LlamaServerTest {
                 "/v1/responses/input_tokens     | input    | response.input_tokens",
                 "/v1/messages/count_tokens      | messages |",
             })
-    void aPromptsTokensAreCountedWithoutAnAnswer(
+    void promptTokensAreCountedWithoutGenerating(
             String path, String field, @Nullable String object) {
         String body = "{\"%s\":[{\"role\":\"user\",\"content\":\"x\"}]}".formatted(field);
         Caller.Reply reply = caller.post(path, body);
@@ -84,11 +85,11 @@ class LlamaServerTest {
     }
 
     @Test
-    void anAnswersEndSaysWhatWasAskedOrOnlyWhatIsWanted() {
-        head.now(ScriptedHead.saying("A", "\n"));
-        String asked = "{\"prompt\":{\"prompt_string\":\"x\"},\"n_predict\":5%s}";
+    void finalResponseHasTheSettingsOrOnlyTheRequestedFields() {
+        head.setScript(ScriptedHead.replying("A", "\n"));
+        String fields = "{\"prompt\":{\"prompt_string\":\"x\"},\"n_predict\":5%s}";
         for (String stream : List.of("", ",\"stream\":true")) {
-            Caller.Reply reply = caller.post("/completion", asked.formatted(stream));
+            Caller.Reply reply = caller.post("/completion", fields.formatted(stream));
             JsonNode end =
                     stream.isEmpty()
                             ? reply.json()
@@ -99,12 +100,12 @@ class LlamaServerTest {
             assertThat(end.at("/generation_settings/top_k").intValue()).isEqualTo(40);
         }
         String wanted = ",\"response_fields\":[\"content\",\"timings/predicted_n\",\"none\"]";
-        assertThat(caller.post("/completion", asked.formatted(wanted)).json())
+        assertThat(caller.post("/completion", fields.formatted(wanted)).json())
                 .hasToString("{\"content\":\"A\\n\",\"timings/predicted_n\":2}");
     }
 
     @Test
-    void llamaServersWordsAreKnownWhereverOneCompletes() {
+    void llamaServerParametersWorkInChatCompletions() {
         caller.chat(GatewayFixture.chat(",\"n_predict\":5,\"repeat_last_n\":64"));
         assertThat(head.requests.getLast().getRequest().getMaxTokens()).isEqualTo(5);
         assertThat(sampling().getPenaltyWindow()).isEqualTo(64);
@@ -123,10 +124,10 @@ class LlamaServerTest {
     }
 
     @Test
-    void howLikelyTokensWereIsToldByTheirIds() {
-        head.now((_, call) -> {
+    void logprobsIncludeTokenIds() {
+        head.setScript((_, call) -> {
             call.started();
-            call.likelyToken(0, "A");
+            call.tokenWithLogprobs(0, "A");
             call.finished(FinishReason.FINISH_REASON_LENGTH, 1);
         });
         JsonNode json = caller.post("/completion", "{\"prompt\":\"x\",\"n_probs\":3}").json();
@@ -137,7 +138,7 @@ class LlamaServerTest {
     }
 
     @Test
-    void grammarsMayNameAllThatTheyHave() {
+    void grammarWithAllRulesDefinedIsValid() {
         String grammar =
                 "root ::= (a-1 | \"x (\" [^\\]a(]){1,3} .\n  a-1 ::= <[12]> | \"\\\"b\" | root?\n";
         assertThat(GrammarValidator.findError(grammar)).isEmpty();
@@ -148,14 +149,14 @@ class LlamaServerTest {
             delimiter = '|',
             quoteCharacter = '\'',
             value = {"[[5,-1.5],[6,false]]", "{\"5\":-1.5,\"6\":-100}"})
-    void tokensAreBannedOrMadeLikely(String bias) {
+    void logitBiasAcceptsPairsAndObjects(String bias) {
         caller.post("/completion", "{\"prompt\":\"x\",\"logit_bias\":%s}".formatted(bias));
         assertThat(sampling().getLogitBiasMap())
                 .containsOnly(Map.entry(5, -1.5f), Map.entry(6, -100f));
     }
 
     @Test
-    void whatWouldChangeTheAnswerIsNotPassedOver() {
+    void unsupportedParametersThatAffectOutputAreRejected() {
         for (String field :
                 List.of(
                         "\"bad_words\":[\"x\"]",
@@ -180,7 +181,7 @@ class LlamaServerTest {
                 "\"stop_token_ids\":[7,8],\"min_tokens\":0       | 0       | 7,8",
                 "\"stop_token_ids\":[],\"min_tokens\":null       | 0       |",
             })
-    void benchmarksSayWhereAnswersEnd(String fields, int least, @Nullable String tokens) {
+    void benchmarkStopParametersAreHonored(String fields, int minTokens, @Nullable String tokens) {
         String prompt =
                 "{\"model\":\"%s\",\"prompt\":\"x\",%s}".formatted(ScriptedPool.NAME, fields);
         for (Caller.Reply reply :
@@ -189,7 +190,7 @@ class LlamaServerTest {
                         caller.post("/v1/completions", prompt),
                         caller.post("/completion", prompt))) {
             assertThat(reply.status()).as(reply.body()).isEqualTo(200);
-            assertThat(sampling().getMinTokens()).isEqualTo(least);
+            assertThat(sampling().getMinTokens()).isEqualTo(minTokens);
             assertThat(sampling().getStopTokensList())
                     .isEqualTo(tokens == null ? List.of() : List.of(7, 8));
         }
@@ -209,14 +210,14 @@ class LlamaServerTest {
                 "\"guided_json\":\"{\\\"const\\\":5}\"               | '\"5\"'",
                 "\"json_schema\":\"{\\\"const\\\":5}\"               | '\"5\"'",
             })
-    void theFormsThatOtherServersKnowAreHeldTo(String field, String rule) {
+    void guidedDecodingFieldsBecomeGrammars(String field, String rule) {
         Caller.Reply reply = caller.chat(GatewayFixture.chat("," + field));
         assertThat(reply.status()).as(reply.body()).isEqualTo(200);
         assertThat(sampling().getGrammar()).contains("::= " + rule);
     }
 
     @Test
-    void aGrammarOrASchemaMayStandBesideTheMessages() {
+    void grammarOrSchemaMayBeATopLevelField() {
         caller.chat(
                 GatewayFixture.chat(",\"grammar\":\"# two\\nroot ::= [#a] | \\\"#\\\" # end\""));
         assertThat(sampling().getGrammar()).isEqualTo("\nroot ::= [#a] | \"#\" ");
@@ -242,14 +243,14 @@ class LlamaServerTest {
                 "\"stop_token_ids\":[-1]                                | stop_token_ids",
                 "\"min_tokens\":-1                                      | min_tokens",
             })
-    void whatIsNoGrammarIsRefused(String field, String named) {
+    void invalidConstraintsAreRejected(String field, String named) {
         Caller.Reply reply = caller.chat(GatewayFixture.chat("," + field));
         assertThat(reply.status()).as(reply.body()).isEqualTo(400);
         assertThat(reply.json().at("/error/param").stringValue()).isEqualTo(named);
     }
 
     @Test
-    void whatTheModelIsAndHowItsTemplateWritesAChatCanBeAsked() {
+    void propsAndApplyTemplateAreServed() {
         JsonNode props = caller.get("/props").json();
         assertThat(props.at("/default_generation_settings/n_ctx").intValue()).isEqualTo(512);
         assertThat(props.get("model_alias").stringValue()).isEqualTo(ScriptedPool.NAME);

@@ -20,7 +20,7 @@ class MalformedRequestsTest {
     @BeforeAll
     static void open() {
         fixture = new GatewayFixture();
-        fixture.head("a", ScriptedHead.saying("fine"));
+        fixture.head("a", ScriptedHead.replying("fine"));
     }
 
     @AfterAll
@@ -28,7 +28,7 @@ class MalformedRequestsTest {
         fixture.close();
     }
 
-    /** A field put into an otherwise good chat request, and the param the refusal must name. */
+    /** Columns: a field added to a valid chat request, and the param that the error must name. */
     @ParameterizedTest
     @CsvSource(
             delimiter = '|',
@@ -178,7 +178,7 @@ class MalformedRequestsTest {
                 "\"prompt\":\"a\",\"tools\":[{}]|tools",
                 "\"prompt\":\"a\",\"tool_choice\":\"required\"|tool_choice",
             })
-    void completionsToo(String fields, String param) {
+    void badCompletionFieldIsNamed(String fields, String param) {
         String body = "{\"model\":\"tiny-Q8_0\"," + fields + "}";
         assertRefused(fixture.caller.post("/v1/completions", body), 400, param);
     }

@@ -10,7 +10,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** What a model may be called. */
+/** Resolution of model names and aliases. */
 class ModelNamesTest {
     @RegisterExtension
     static final GatewayFixture.Shared SERVER =
@@ -32,25 +32,25 @@ class ModelNamesTest {
                 "claude-opus-9",
                 "GPT-5"
             })
-    void aHeaderSaysWhichModelAnswers(String called) {
-        fixture.head("a", ScriptedHead.saying("A"));
-        String asked = GatewayFixture.chat("").replace(ScriptedPool.NAME, called);
+    void headerNamesTheResolvedModel(String name) {
+        fixture.head("a", ScriptedHead.replying("A"));
+        String body = GatewayFixture.chat("").replace(ScriptedPool.NAME, name);
         for (String path : new String[] {"/v1/chat/completions", "/v1/messages", "/api/chat"}) {
-            Caller.Reply reply = fixture.caller.post(path, asked);
+            Caller.Reply reply = fixture.caller.post(path, body);
             assertThat(reply.status()).as(path + reply.body()).isEqualTo(200);
             assertThat(reply.header(CompletionHeaders.MODEL)).isEqualTo(ScriptedPool.MODEL);
         }
-        assertThat(fixture.caller.get("/v1/models/" + called).json().get("full_id").stringValue())
+        assertThat(fixture.caller.get("/v1/models/" + name).json().get("full_id").stringValue())
                 .isEqualTo(ScriptedPool.MODEL);
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"gpt-55", "claude", "tiny", ScriptedPool.NAME + "@012", "@"})
-    void whatNobodyIsCalledIsNotFound(String called) {
-        fixture.head("a", ScriptedHead.saying("A"));
-        String asked = GatewayFixture.chat("").replace(ScriptedPool.NAME, called);
-        assertThat(fixture.caller.get("/v1/models/" + called).status()).isEqualTo(404);
-        assertThat(fixture.caller.chat(asked).header(CompletionHeaders.MODEL)).isEmpty();
+    void unknownNameIsNotFound(String name) {
+        fixture.head("a", ScriptedHead.replying("A"));
+        String body = GatewayFixture.chat("").replace(ScriptedPool.NAME, name);
+        assertThat(fixture.caller.get("/v1/models/" + name).status()).isEqualTo(404);
+        assertThat(fixture.caller.chat(body).header(CompletionHeaders.MODEL)).isEmpty();
     }
 
     @ParameterizedTest
@@ -64,20 +64,20 @@ class ModelNamesTest {
                 "/v1/messages         | \"max_tokens\":5,\"messages\":[{\"role\":\"user\",\"content\":\"x\"}]",
                 "/completion          | \"prompt\":\"x\",\"model\":\"\"",
             })
-    void whoNamesNoModelGetsTheOnlyOne(String path, String asked) {
-        fixture.head("a", ScriptedHead.saying("A"));
-        Caller.Reply reply = fixture.caller.post(path, "{" + asked + "}");
+    void missingModelDefaultsToTheOnlyOne(String path, String body) {
+        fixture.head("a", ScriptedHead.replying("A"));
+        Caller.Reply reply = fixture.caller.post(path, "{" + body + "}");
         assertThat(reply.status()).as(reply.body()).isEqualTo(200);
         assertThat(reply.header(CompletionHeaders.MODEL)).isEqualTo(ScriptedPool.MODEL);
 
         fixture.pool.names = List.of(ScriptedPool.NAME, "other");
-        Caller.Reply choice = fixture.caller.post(path, "{" + asked + "}");
+        Caller.Reply choice = fixture.caller.post(path, "{" + body + "}");
         assertThat(choice.status()).isEqualTo(400);
         assertThat(choice.body()).contains("name one of: tiny-Q8_0, other.");
 
         fixture.pool.names = List.of(ScriptedPool.NAME);
-        fixture.pool.goneAtMillis = 1;
-        assertThat(fixture.caller.post(path, "{" + asked + "}").body()).contains("no model now");
+        fixture.pool.sunsetAtMillis = 1;
+        assertThat(fixture.caller.post(path, "{" + body + "}").body()).contains("no model now");
     }
 
     @Test

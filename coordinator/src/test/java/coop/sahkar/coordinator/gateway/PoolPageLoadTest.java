@@ -26,37 +26,37 @@ import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
 /**
- * Browsers that show the page of a large pool, a hundred or, in the campaign, a thousand. Each
- * hears of every change, and asks for its machines as often as the page does. The campaign runs in
- * real time and prints what that costs.
+ * Load test of a large pool's page with 100 browsers, or 1,000 in the campaign. Each receives every
+ * change and requests the machine list as often as the page does. The campaign runs in real time
+ * and prints the cost.
  */
 class PoolPageLoadTest {
     private static final boolean CAMPAIGN = Boolean.getBoolean("sahkar.campaign");
     private static final int BROWSERS = CAMPAIGN ? 1_000 : 100;
     private static final int MACHINES = CAMPAIGN ? 10_000 : 1_000;
 
-    /** Changes that every browser hears of, half of them before it is measured. */
+    /** The changes that every browser receives; the first half is warm-up. */
     private static final int CHANGES = CAMPAIGN ? 20 : 2;
 
-    /** The page asks for machines every ten seconds. */
-    private static final int CHANGES_A_QUESTION = 10_000 / PoolMonitor.POLL_MILLIS;
+    /** The page requests the machine list every ten seconds. */
+    private static final int CHANGES_PER_REQUEST = 10_000 / PoolMonitor.POLL_MILLIS;
 
     /** With nothing to read for this long, the clock moves on to the next snapshot. */
     private static final int IDLE_MILLIS = 50;
 
     @Test
-    void howeverManyWatchThePoolIsLookedAtOnce() throws Exception {
-        AtomicInteger looks = new AtomicInteger();
-        PoolStatus large = large();
+    void allBrowsersShareOneSnapshot() throws Exception {
+        AtomicInteger snapshots = new AtomicInteger();
+        PoolStatus large = largePool();
         try (GatewayFixture fixture = new GatewayFixture();
                 Selector selector = Selector.open()) {
             fixture.pool.status =
-                    _ -> large.toBuilder().setRunning(looks.incrementAndGet()).build();
+                    _ -> large.toBuilder().setRunning(snapshots.incrementAndGet()).build();
             fixture.jump(PoolMonitor.POLL_MILLIS); // the snapshot of the small pool expires
             if (CAMPAIGN) {
                 fixture.time.resume();
             }
-            long begun = fixture.time.monotonicMillis();
+            long startMillis = fixture.time.monotonicMillis();
             List<Browser> browsers = new ArrayList<>();
             for (int i = 0; i < BROWSERS; i++) {
                 browsers.add(new Browser(selector, fixture.gateway.port()));
@@ -67,8 +67,8 @@ class PoolPageLoadTest {
             if (CAMPAIGN) {
                 Cost.now(browsers).print(before);
             }
-            long millis = fixture.time.monotonicMillis() - begun;
-            assertThat(looks.get())
+            long millis = fixture.time.monotonicMillis() - startMillis;
+            assertThat(snapshots.get())
                     .as("pool snapshots in %d ms", millis)
                     .isLessThanOrEqualTo((int) (2 * (millis / PoolMonitor.POLL_MILLIS + 2)));
             for (Browser browser : browsers) {
@@ -77,7 +77,7 @@ class PoolPageLoadTest {
         }
     }
 
-    private static PoolStatus large() {
+    private static PoolStatus largePool() {
         PoolStatus.Builder status = PoolStatus.newBuilder().setLeaderId("c1");
         IntStream.range(0, MACHINES)
                 .forEach(i ->
@@ -96,44 +96,47 @@ class PoolPageLoadTest {
         return status.build();
     }
 
-    /** Reads until every browser has heard of so many changes. */
+    /** Reads until every browser has received the given number of changes. */
     private static void read(
             GatewayFixture fixture, Selector selector, List<Browser> browsers, int changes)
             throws IOException {
         ByteBuffer buffer = ByteBuffer.allocateDirect(256 * 1024);
-        while (browsers.stream().anyMatch(browser -> browser.heard < changes)) {
+        while (browsers.stream().anyMatch(browser -> browser.changesReceived < changes)) {
             int ready =
                     selector.select(
                             key -> {
-                                if (key.attachment() instanceof Line line) {
-                                    line.read(buffer);
+                                if (key.attachment() instanceof Connection connection) {
+                                    connection.read(buffer);
                                 }
                             },
                             IDLE_MILLIS);
             if (ready == 0
                     && !CAMPAIGN
-                    && browsers.stream().allMatch(browser -> browser.heard > 0)) {
+                    && browsers.stream().allMatch(browser -> browser.changesReceived > 0)) {
                 fixture.jump(PoolMonitor.POLL_MILLIS);
             }
         }
     }
 
-    /** One connection to the gateway, which tells whenever a certain text has come. */
-    private static final class Line {
+    /** A connection to the gateway that runs a callback whenever a given text arrives. */
+    private static final class Connection {
         private final SocketChannel channel;
         private final long awaited;
         private final long mask;
-        private final Runnable then;
+        private final Runnable onMatch;
         private long bytes;
         private long last;
 
         /**
-         * @param awaited less than eight characters
+         * Connects to the gateway.
+         *
+         * @param awaited fewer than eight characters
          */
-        Line(Selector selector, int port, String awaited, Runnable then) throws IOException {
+        Connection(Selector selector, int port, String awaited, Runnable onMatch)
+                throws IOException {
             this.awaited = awaited.chars().asLongStream().reduce(0, (all, one) -> (all << 8) | one);
             this.mask = (1L << (8 * awaited.length())) - 1;
-            this.then = then;
+            this.onMatch = onMatch;
             this.channel =
                     SocketChannel.open(
                             new InetSocketAddress(InetAddress.getLoopbackAddress(), port));
@@ -141,7 +144,7 @@ class PoolPageLoadTest {
             channel.register(selector, SelectionKey.OP_READ, this);
         }
 
-        void ask(String path) throws IOException {
+        void sendGet(String path) throws IOException {
             String head = "GET %s HTTP/1.1\r\nhost: pool\r\n\r\n".formatted(path);
             ByteBuffer request = ByteBuffer.wrap(head.getBytes(StandardCharsets.US_ASCII));
             while (request.hasRemaining()) {
@@ -161,32 +164,32 @@ class PoolPageLoadTest {
             while (buffer.hasRemaining()) {
                 last = ((last << 8) | (buffer.get() & 0xff)) & mask;
                 if (last == awaited) {
-                    then.run();
+                    onMatch.run();
                 }
             }
         }
     }
 
-    /** One that shows the page: it hears of a change, and asks for machines. */
+    /** A simulated browser that receives change events and requests the machine list. */
     private static final class Browser {
-        private final Line events;
-        private final Line machines;
-        private int heard;
-        private boolean asking;
+        private final Connection events;
+        private final Connection machines;
+        private int changesReceived;
+        private boolean requestPending;
 
         Browser(Selector selector, int port) throws IOException {
-            machines = new Line(selector, port, "]}]}", () -> asking = false);
-            events = new Line(selector, port, "data: ", this::changed);
-            events.ask("/v1/pool/events");
+            machines = new Connection(selector, port, "]}]}", () -> requestPending = false);
+            events = new Connection(selector, port, "data: ", this::onChange);
+            events.sendGet("/v1/pool/events");
         }
 
-        private void changed() {
-            if (heard++ % CHANGES_A_QUESTION != 0 || asking) {
+        private void onChange() {
+            if (changesReceived++ % CHANGES_PER_REQUEST != 0 || requestPending) {
                 return;
             }
-            asking = true;
+            requestPending = true;
             try {
-                machines.ask("/v1/pool/machines?first=0&count=25&search=");
+                machines.sendGet("/v1/pool/machines?first=0&count=25&search=");
             } catch (IOException e) {
                 throw new AssertionError(e);
             }
@@ -198,7 +201,7 @@ class PoolPageLoadTest {
         }
     }
 
-    /** What was used so far: processor time of this process but for its readers, and bytes. */
+    /** Totals so far: elapsed time, process CPU time excluding the browsers' thread, and bytes. */
     private record Cost(long nanos, long cpuNanos, long bytes) {
         static Cost now(List<Browser> browsers) {
             var system = (OperatingSystemMXBean) ManagementFactory.getOperatingSystemMXBean();

@@ -14,8 +14,8 @@ class PoolRoutesTest {
     private static final String[] PAGES = {"/v1/pool", "/v1/pool/machines", "/status"};
 
     @Test
-    void visitorsSeeLabelsAndWhoShowsAKeySeesNames() {
-        try (GatewayFixture fixture = seen(PageVisibility.POOL)) {
+    void visitorsSeeLabelsAndKeyHoldersSeeNames() {
+        try (GatewayFixture fixture = withVisibility(PageVisibility.POOL)) {
             for (String page : PAGES) {
                 assertThat(fixture.caller.get(page).body())
                         .as(page)
@@ -26,29 +26,31 @@ class PoolRoutesTest {
             String label = machines.at("/data/0/machine").stringValue();
             assertThat(label).matches("[0-9a-f]{8}");
             assertThat(fixture.caller.get("/status").body()).as("the same label").contains(label);
-            assertThat(keyed(fixture, "/v1/pool/machines").body()).contains(ScriptedPool.DONOR);
-            assertThat(keyed(fixture, "/status").body()).contains(ScriptedPool.DONOR, "10.0.0.7");
+            assertThat(getWithKey(fixture, "/v1/pool/machines").body())
+                    .contains(ScriptedPool.DONOR);
+            assertThat(getWithKey(fixture, "/status").body())
+                    .contains(ScriptedPool.DONOR, "10.0.0.7");
         }
     }
 
     @Test
     void anOperatorMayShowVisitorsMoreOrNothing() {
-        try (GatewayFixture fixture = seen(PageVisibility.NAMES)) {
+        try (GatewayFixture fixture = withVisibility(PageVisibility.NAMES)) {
             assertThat(fixture.caller.get("/v1/pool/machines").body())
                     .contains(ScriptedPool.DONOR)
                     .doesNotContain("10.0.0.7");
         }
-        try (GatewayFixture fixture = seen(PageVisibility.NOTHING)) {
+        try (GatewayFixture fixture = withVisibility(PageVisibility.NOTHING)) {
             for (String page : new String[] {"/v1/pool", "/v1/pool/machines", "/v1/pool/events"}) {
                 assertThat(fixture.caller.get(page).status()).as(page).isEqualTo(401);
             }
-            assertThat(keyed(fixture, "/v1/pool").status()).isEqualTo(200);
+            assertThat(getWithKey(fixture, "/v1/pool").status()).isEqualTo(200);
         }
     }
 
     @Test
-    void whoWatchesHearsHowThePoolIsAndThatItChanged() {
-        try (GatewayFixture fixture = seen(PageVisibility.POOL)) {
+    void eventStreamSendsTheStatusAndItsChanges() {
+        try (GatewayFixture fixture = withVisibility(PageVisibility.POOL)) {
             HttpRequest request = fixture.caller.request("/v1/pool/events").build();
             try (Caller.Streaming events = fixture.caller.stream(request)) {
                 await().until(() -> snapshots(events).size() == 1);
@@ -62,14 +64,14 @@ class PoolRoutesTest {
 
     @Test
     void aPageOfMachinesIsBounded() {
-        try (GatewayFixture fixture = seen(PageVisibility.POOL)) {
+        try (GatewayFixture fixture = withVisibility(PageVisibility.POOL)) {
             for (String query : new String[] {"count=201", "count=-1", "first=-1", "first=x"}) {
                 assertThat(fixture.caller.get("/v1/pool/machines?" + query).status())
                         .as(query)
                         .isEqualTo(400);
             }
-            JsonNode behind = fixture.caller.get("/v1/pool/machines?first=7").json();
-            assertThat(behind.get("data")).isEmpty();
+            JsonNode pastEnd = fixture.caller.get("/v1/pool/machines?first=7").json();
+            assertThat(pastEnd.get("data")).isEmpty();
         }
     }
 
@@ -80,7 +82,7 @@ class PoolRoutesTest {
                 .toList();
     }
 
-    private static Caller.Reply keyed(GatewayFixture fixture, String path) {
+    private static Caller.Reply getWithKey(GatewayFixture fixture, String path) {
         return fixture.caller.send(
                 fixture.caller
                         .request(path)
@@ -88,7 +90,7 @@ class PoolRoutesTest {
                         .build());
     }
 
-    private static GatewayFixture seen(PageVisibility visitors) {
+    private static GatewayFixture withVisibility(PageVisibility visitors) {
         return new GatewayFixture(GatewayFixture.OPTIONS.withVisitorVisibility(visitors));
     }
 }

@@ -15,15 +15,18 @@ import coop.sahkar.proto.v1.RunRequest;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
-/** Which chats are found again, by whom and for how long; and that the gateway asks so. */
+/**
+ * Which requests hit the prefix cache, for which account and for how long, and how the gateway
+ * reuses a cached session.
+ */
 class PrefixReuseTest {
     private static final HmacSecret KEY = new HmacSecret(new byte[] {1, 2, 3});
-    private static final int REST_MILLIS = 1000;
+    private static final int TTL_MILLIS = 1000;
 
     private static final List<PreferredStage> HOLDERS =
             List.of(new PreferredStage("w", new Span(0, 6)));
 
-    private final PrefixCacheIndex conversations = new PrefixCacheIndex(2);
+    private final PrefixCacheIndex index = new PrefixCacheIndex(2);
 
     private static GenerateRequest chat(String... messages) {
         Chat.Builder chat = Chat.newBuilder();
@@ -54,111 +57,109 @@ class PrefixReuseTest {
                 1);
     }
 
-    private static PrefixHasher trail(String account, GenerateRequest request) {
+    private static PrefixHasher hasher(String account, GenerateRequest request) {
         return PrefixHasher.of(KEY, account, request);
     }
 
-    private void answered(int session, GenerateRequest request, String... pieces) {
-        PrefixHasher trail = trail("anna", request);
+    private void cacheCompletion(int session, GenerateRequest request, String... pieces) {
+        PrefixHasher hasher = hasher("anna", request);
         for (String piece : pieces) {
-            trail.appendOutput(piece);
+            hasher.appendOutput(piece);
         }
-        conversations.put(trail, ticket(session), 0, REST_MILLIS);
+        index.put(hasher, ticket(session), 0, TTL_MILLIS);
     }
 
     @Test
-    void aChatThatGoesOnIsFoundOnce() {
-        answered(7, chat("Hi"), "Hel", "lo");
+    void continuedChatIsFoundOnce() {
+        cacheCompletion(7, chat("Hi"), "Hel", "lo");
         GenerateRequest next = chat("Hi", "Hello", "How are you?");
-        assertThat(conversations.take(trail("anna", next), 1))
+        assertThat(index.take(hasher("anna", next), 1))
                 .isEqualTo(new PrefixCacheIndex.CachedSession(new SessionId(0, 7), 3, HOLDERS, ""));
-        assertThat(conversations.take(trail("anna", next), 1)).isNull();
+        assertThat(index.take(hasher("anna", next), 1)).isNull();
     }
 
     @Test
-    void anotherAccountAnotherAnswerAndAnotherKeyFindNothing() {
-        answered(7, chat("Hi"), "Hello");
+    void otherAccountCompletionOrKeyMisses() {
+        cacheCompletion(7, chat("Hi"), "Hello");
         GenerateRequest next = chat("Hi", "Hello", "How are you?");
-        assertThat(conversations.take(trail("berta", next), 1)).isNull();
-        assertThat(conversations.take(trail("anna", chat("Hi", "Hallo", "And?")), 1)).isNull();
-        assertThat(conversations.take(trail("anna", chat("HiH", "ello", "And?")), 1)).isNull();
+        assertThat(index.take(hasher("berta", next), 1)).isNull();
+        assertThat(index.take(hasher("anna", chat("Hi", "Hallo", "And?")), 1)).isNull();
+        assertThat(index.take(hasher("anna", chat("HiH", "ello", "And?")), 1)).isNull();
         HmacSecret other = new HmacSecret(new byte[] {4});
-        assertThat(conversations.take(PrefixHasher.of(other, "anna", next), 1)).isNull();
-        assertThat(conversations.take(trail("anna", next), REST_MILLIS))
-                .as("after expiry")
-                .isNull();
+        assertThat(index.take(PrefixHasher.of(other, "anna", next), 1)).isNull();
+        assertThat(index.take(hasher("anna", next), TTL_MILLIS)).as("after expiry").isNull();
     }
 
     @Test
-    void aPromptThatGoesOnIsFound() {
+    void continuedPromptIsFound() {
         String prompt = "A co-operative belongs to those who use it. ".repeat(5);
-        answered(7, prompt(prompt), "It ends", " here.");
+        cacheCompletion(7, prompt(prompt), "It ends", " here.");
         String next = prompt + "It ends here. Not yet.";
-        assertThat(conversations.take(trail("berta", prompt(next)), 1)).isNull();
-        assertThat(conversations.take(trail("anna", chat(next)), 1)).isNull();
-        assertThat(conversations.take(trail("anna", prompt("Not a co-op. " + next)), 1)).isNull();
-        assertThat(conversations.take(trail("anna", prompt(next)), 1))
+        assertThat(index.take(hasher("berta", prompt(next)), 1)).isNull();
+        assertThat(index.take(hasher("anna", chat(next)), 1)).isNull();
+        assertThat(index.take(hasher("anna", prompt("Not a co-op. " + next)), 1)).isNull();
+        assertThat(index.take(hasher("anna", prompt(next)), 1))
                 .isEqualTo(new PrefixCacheIndex.CachedSession(new SessionId(0, 7), 3, HOLDERS, ""));
-        assertThat(conversations.take(trail("anna", prompt(next)), 1)).isNull();
+        assertThat(index.take(hasher("anna", prompt(next)), 1)).isNull();
     }
 
     @Test
-    void ofAPromptAndItsAnswerOnlyWholeLinksCount() {
-        String link = "x".repeat(PromptPrefixHasher.CHUNK_BYTES);
-        answered(1, prompt(link.substring(2)), "x");
-        assertThat(conversations.size()).as("too short to cache").isZero();
-        answered(2, prompt(link), "edited away");
-        assertThat(conversations.take(trail("anna", prompt(link + " and on")), 1)).isNotNull();
-        answered(
+    void onlyWholeChunksOfPromptAndCompletionCount() {
+        String chunk = "x".repeat(PromptPrefixHasher.CHUNK_BYTES);
+        cacheCompletion(1, prompt(chunk.substring(2)), "x");
+        assertThat(index.size()).as("too short to cache").isZero();
+        cacheCompletion(2, prompt(chunk), "edited away");
+        assertThat(index.take(hasher("anna", prompt(chunk + " and on")), 1)).isNotNull();
+        cacheCompletion(
                 3,
-                prompt(link.substring(1)),
+                prompt(chunk.substring(1)),
                 "x" + "y".repeat(PromptPrefixHasher.CHUNK_BYTES) + "z");
-        assertThat(conversations.take(trail("anna", prompt(link + " and on")), 1)).isNull();
-        assertThat(conversations.take(trail("anna", prompt(link + link.replace('x', 'y'))), 1))
+        assertThat(index.take(hasher("anna", prompt(chunk + " and on")), 1)).isNull();
+        assertThat(index.take(hasher("anna", prompt(chunk + chunk.replace('x', 'y'))), 1))
                 .isNotNull();
     }
 
     @Test
-    void theOldestIsForgottenWhenThereAreTooMany() {
+    void oldestEntryIsEvictedWhenFull() {
         for (int i = 0; i < 3; i++) {
-            answered(i, chat("Hi " + i), "Hello");
+            cacheCompletion(i, chat("Hi " + i), "Hello");
         }
-        assertThat(conversations.size()).isEqualTo(2);
-        assertThat(conversations.take(trail("anna", chat("Hi 0", "Hello", "?")), 1)).isNull();
-        assertThat(conversations.take(trail("anna", chat("Hi 1", "Hello", "?")), 1)).isNotNull();
+        assertThat(index.size()).isEqualTo(2);
+        assertThat(index.take(hasher("anna", chat("Hi 0", "Hello", "?")), 1)).isNull();
+        assertThat(index.take(hasher("anna", chat("Hi 1", "Hello", "?")), 1)).isNotNull();
     }
 
     @Test
-    void theGatewayGoesOnInTheSessionUnlessThePolicyForbidsIt() {
+    void gatewayReusesTheSessionUnlessThePolicyForbidsIt() {
         try (GatewayFixture fixture = new GatewayFixture()) {
-            ScriptedHead head = fixture.head("w", ScriptedHead.saying("A worker ", "lends."));
-            fixture.pool.restMillis = 60_000;
+            ScriptedHead head = fixture.head("w", ScriptedHead.replying("A worker ", "lends."));
+            fixture.pool.sessionCacheMillis = 60_000;
             fixture.caller.chat(GatewayFixture.chat(""));
             fixture.caller.chat(next());
-            fixture.pool.restMillis = 0;
+            fixture.pool.sessionCacheMillis = 0;
             fixture.caller.chat(next());
-            List<RunRequest> asked = head.requests;
-            assertThat(asked).extracting(RunRequest::getTurn).containsExactly(1, 2, 1);
-            assertThat(asked)
+            List<RunRequest> requests = head.requests;
+            assertThat(requests).extracting(RunRequest::getTurn).containsExactly(1, 2, 1);
+            assertThat(requests)
                     .extracting(RunRequest::getRestMillis)
                     .containsExactly(60_000, 60_000, 0);
-            assertThat(fixture.pool.draws.get(1).session()).isNotNull();
-            assertThat(fixture.pool.draws.get(1).epoch()).isEqualTo(1);
-            assertThat(fixture.pool.draws.getLast().session()).isNull();
+            assertThat(fixture.pool.selections.get(1).session()).isNotNull();
+            assertThat(fixture.pool.selections.get(1).epoch()).isEqualTo(1);
+            assertThat(fixture.pool.selections.getLast().session()).isNull();
         }
     }
 
     @Test
-    void aChatWhoseLastAnswerWasACallIsFoundHoweverItsArgumentsAreSpaced() {
+    void chatAfterAToolCallIsFoundRegardlessOfArgumentWhitespace() {
         try (GatewayFixture fixture = new GatewayFixture()) {
             ScriptedHead head =
                     fixture.head(
                             "w",
-                            ScriptedHead.saying(
+                            ScriptedHead.replying(
                                     "I add.\n<tool",
                                     "_call>{\"name\": \"add\", \"arguments\": {\"a\": 1,",
                                     " \"b\": [2]}}</tool_call>\n"));
-            fixture.pool.restMillis = 60_000;
+            fixture.pool.sessionCacheMillis = 60_000;
             String text =
                     fixture.caller
                             .chat(afterCalls("", ""))
@@ -174,7 +175,10 @@ class PrefixReuseTest {
         }
     }
 
-    /** A question, and unless they are empty a call with these arguments and what came of it. */
+    /**
+     * A chat with a user message and, unless {@code arguments} is empty, a tool call and its
+     * result.
+     */
     private static String afterCalls(String text, String arguments) {
         String turns =
                 """

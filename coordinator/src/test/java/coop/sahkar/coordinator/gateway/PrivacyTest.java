@@ -15,18 +15,18 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.parallel.Isolated;
 import org.slf4j.LoggerFactory;
 
-/** Prompts and answers never reach a log, not even a verbose one, whatever happens to them. */
+/** Prompts and completions are never logged, even at debug level or on failure. */
 @Isolated("captures all log output")
 class PrivacyTest {
     private static final String PROMPT = "marker-of-the-prompt";
-    private static final String ANSWER = "marker-of-the-answer";
+    private static final String COMPLETION = "marker-of-the-answer";
 
     private final Logger root = (Logger) LoggerFactory.getLogger(org.slf4j.Logger.ROOT_LOGGER_NAME);
     private final Level before = root.getLevel();
     private final ListAppender<ILoggingEvent> log = new ListAppender<>();
 
     @BeforeEach
-    void listen() {
+    void captureLog() {
         log.start();
         root.setLevel(Level.DEBUG);
         root.detachAndStopAllAppenders();
@@ -40,13 +40,13 @@ class PrivacyTest {
     }
 
     @Test
-    void nothingQuotesAPromptOrAnAnswer() {
+    void logsContainNoPromptOrCompletion() {
         try (GatewayFixture fixture = new GatewayFixture()) {
             fixture.head(
                     "dies",
                     (_, call) -> {
                         call.started();
-                        call.token(0, ANSWER);
+                        call.token(0, COMPLETION);
                         call.out.onError(Status.UNAVAILABLE.asRuntimeException());
                     });
             fixture.head(
@@ -54,7 +54,7 @@ class PrivacyTest {
                     (_, _) -> {
                         throw new IllegalStateException("a bug of the head");
                     });
-            fixture.head("lives", ScriptedHead.saying(ANSWER, ANSWER));
+            fixture.head("lives", ScriptedHead.replying(COMPLETION, COMPLETION));
             List<String> bodies =
                     List.of(
                             body(PROMPT, ",\"stream\":true"),
@@ -73,7 +73,7 @@ class PrivacyTest {
                                                 + ThrowableProxyUtil.asString(
                                                         event.getThrowableProxy()))
                                 .doesNotContain(PROMPT)
-                                .doesNotContain(ANSWER));
+                                .doesNotContain(COMPLETION));
     }
 
     private static String body(String prompt, String more) {

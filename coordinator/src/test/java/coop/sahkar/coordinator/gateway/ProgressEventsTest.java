@@ -9,15 +9,15 @@ import java.time.Duration;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
-/** What a reader hears beside an answer, if it asks to. */
+/** The progress events that a client can request alongside a streamed completion. */
 class ProgressEventsTest {
     private static final String STREAM = GatewayFixture.chat(",\"stream\":true");
 
     @Test
-    void itsPlaceInTheQueueAndThenWhoAnswers() {
+    void reportsTheQueuePositionAndThenTheRoute() {
         try (GatewayFixture fixture = new GatewayFixture()) {
-            fixture.head("a", ScriptedHead.saying("fine"));
-            fixture.pool.mostWaiting = 2;
+            fixture.head("a", ScriptedHead.replying("fine"));
+            fixture.pool.maxWaiting = 2;
             fixture.pool.refusal =
                     new Problem(Problem.Kind.OVERLOADED, "Every chain is full.", "", 1_000);
             fixture.pool.waitMillis = Integer.MAX_VALUE;
@@ -27,8 +27,8 @@ class ProgressEventsTest {
             fixture.advanceUntil(1_300, () -> stream.count("sahkar.progress") > 0);
             fixture.pool.refusal = null;
             fixture.time.advance(Duration.ofMillis(AdmissionController.POLL_MILLIS));
-            List<String> heard = stream.allLines();
-            assertThat(heard)
+            List<String> lines = stream.allLines();
+            assertThat(lines)
                     .anySatisfy(frame ->
                             assertThat(frame).contains("\"state\":\"waiting\",\"place\":1"))
                     .anySatisfy(frame ->

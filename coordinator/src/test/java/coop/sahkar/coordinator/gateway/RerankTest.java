@@ -11,28 +11,28 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import tools.jackson.databind.JsonNode;
 
-/** Documents in the order in which they answer a query. */
+/** Reranking of documents by their relevance to a query. */
 class RerankTest {
-    private static final double MOST_OFF = 1e-5;
+    private static final double TOLERANCE = 1e-5;
 
     @RegisterExtension static final GatewayFixture.Shared SERVER = new GatewayFixture.Shared();
 
     private final GatewayFixture fixture = SERVER.get();
     private final Caller caller = fixture.caller;
 
-    private Caller.Reply ranked(String path, String more) {
+    private Caller.Reply rerank(String path, String more) {
         return caller.post(path, "{\"model\":\"%s\",%s}".formatted(ScriptedPool.NAME, more));
     }
 
-    /** Says yes to rain, more surely than no; of anything else it is the other way round. */
+    /** A head that favors "yes" for documents that contain "rain", and "no" for all others. */
     private static ScriptedHead.Script judging() {
         return (run, call) -> {
-            String asked = run.getRequest().getChat().getMessages(1).getContent();
-            boolean fits = asked.substring(asked.indexOf("<Document>")).contains("rain");
+            String prompt = run.getRequest().getChat().getMessages(1).getContent();
+            boolean relevant = prompt.substring(prompt.indexOf("<Document>")).contains("rain");
             call.started();
-            call.chances(
+            call.logprobs(
                     List.of("Yes", "Yes", " no", "yes"),
-                    fits ? List.of(-1f, -1f, -2f, -3f) : List.of(-2f, -4f, -0.5f, -5f));
+                    relevant ? List.of(-1f, -1f, -2f, -3f) : List.of(-2f, -4f, -0.5f, -5f));
             call.finished(FinishReason.FINISH_REASON_LENGTH, 1);
         };
     }
@@ -42,14 +42,14 @@ class RerankTest {
         ScriptedHead head = fixture.head("a", judging());
         String body = "\"query\":\"Wet?\",\"documents\":[\"sun\",{\"text\":\"rain\"},\"wind\"]";
         for (String path : ApiPaths.RERANK) {
-            JsonNode json = ranked(path, body + ",\"return_documents\":true,\"top_n\":2").json();
+            JsonNode json = rerank(path, body + ",\"return_documents\":true,\"top_n\":2").json();
             assertThat(json.get("results")).hasSize(2);
             JsonNode best = json.at("/results/0");
             assertThat(best.get("index").intValue()).isEqualTo(1);
             assertThat(best.at("/document/text").stringValue()).isEqualTo("rain");
             double yes = Math.exp(-1) + Math.exp(-3);
             assertThat(best.get("relevance_score").doubleValue())
-                    .isCloseTo(yes / (yes + Math.exp(-2)), within(MOST_OFF));
+                    .isCloseTo(yes / (yes + Math.exp(-2)), within(TOLERANCE));
             assertThat(json.at("/results/1/relevance_score").doubleValue()).isLessThan(0.5);
         }
         assertThat(head.requests.getFirst().getRequest().getMaxTokens()).isEqualTo(1);
@@ -59,7 +59,7 @@ class RerankTest {
     void textsAreRankedInAPlainArray() {
         fixture.head("a", judging());
         String body = "\"query\":\"Wet?\",\"texts\":[\"sun\",\"rain\"],\"return_text\":true";
-        JsonNode json = ranked("/rerank", body).json();
+        JsonNode json = rerank("/rerank", body).json();
         assertThat(json).hasSize(2);
         assertThat(json.at("/0/index").intValue()).isEqualTo(1);
         assertThat(json.at("/0/text").stringValue()).isEqualTo("rain");
@@ -68,9 +68,9 @@ class RerankTest {
     }
 
     @Test
-    void aModelThatSaysNeitherIsNamed() {
-        fixture.head("a", ScriptedHead.saying("Perhaps"));
-        Caller.Reply reply = ranked("/rerank", "\"query\":\"Wet?\",\"documents\":[\"rain\"]");
+    void modelThatAnswersNeitherYesNorNoIsRejected() {
+        fixture.head("a", ScriptedHead.replying("Perhaps"));
+        Caller.Reply reply = rerank("/rerank", "\"query\":\"Wet?\",\"documents\":[\"rain\"]");
         assertThat(reply.status()).isEqualTo(400);
         assertThat(reply.body()).contains("neither yes nor no");
     }
@@ -87,7 +87,7 @@ class RerankTest {
                 "\"query\":\"a\",\"documents\":[\"b\"],\"top_n\":0 | top_n",
             })
     void oneBadFieldIsNamed(String fields, String param) {
-        Caller.Reply reply = ranked("/v1/rerank", fields);
+        Caller.Reply reply = rerank("/v1/rerank", fields);
         assertThat(reply.status()).as(reply.body()).isEqualTo(400);
         assertThat(reply.json().at("/error/param").asString("")).isEqualTo(param);
     }

@@ -10,7 +10,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import tools.jackson.databind.JsonNode;
 
-/** Functions in {@code /v1/responses}. */
+/** Tool calling in {@code /v1/responses}. */
 class ResponseToolsTest {
     private static final String PATH = "/v1/responses";
     private static final String TOOLS =
@@ -27,7 +27,7 @@ class ResponseToolsTest {
     }
 
     private static ScriptedHead.Script calling() {
-        return ScriptedHead.saying(
+        return ScriptedHead.replying(
                 "I ",
                 "add.\n<tool_call>{\"name\": \"add\", \"arg",
                 "uments\": {\"a\"",
@@ -58,10 +58,8 @@ class ResponseToolsTest {
         return items.valueStream().map(item -> item.get("type").stringValue()).toList();
     }
 
-    /**
-     * A stream's events but those that only say that it goes on, as often as a busy machine must.
-     */
-    static List<JsonNode> told(String stream) {
+    /** The events of a stream, without keep-alives, whose number depends on timing. */
+    static List<JsonNode> parseEvents(String stream) {
         return stream.lines()
                 .filter(line -> line.startsWith("data: "))
                 .map(line -> Caller.JSON.readTree(line.substring(6)))
@@ -73,7 +71,7 @@ class ResponseToolsTest {
     void aCallIsStreamedAsEvents() {
         fixture.head("a", calling());
         List<JsonNode> events =
-                told(caller.post(PATH, body("\"Add.\"", TOOLS + ",\"stream\":true")).body());
+                parseEvents(caller.post(PATH, body("\"Add.\"", TOOLS + ",\"stream\":true")).body());
         assertThat(types(Caller.JSON.valueToTree(events)))
                 .containsExactly(
                         "response.created",
@@ -108,7 +106,7 @@ class ResponseToolsTest {
     }
 
     @Test
-    void whatCameOfACallGoesOnFromTheKeptAnswer() {
+    void toolResultContinuesTheStoredResponse() {
         ScriptedHead head = fixture.head("a", calling());
         JsonNode first = caller.post(PATH, body("\"Add.\"", TOOLS)).json();
         String output =
@@ -116,20 +114,20 @@ class ResponseToolsTest {
                         .formatted(first.at("/output/1/call_id"));
         String before = ",\"previous_response_id\":" + first.get("id");
         assertThat(caller.post(PATH, body(output, before)).status()).isEqualTo(200);
-        List<ChatMessage> said = head.requests.get(1).getRequest().getChat().getMessagesList();
-        assertThat(said)
+        List<ChatMessage> messages = head.requests.get(1).getRequest().getChat().getMessagesList();
+        assertThat(messages)
                 .extracting(ChatMessage::getRole)
                 .containsExactly("user", "assistant", "tool");
-        assertThat(said.get(1).getContent()).isEqualTo("I add.");
-        assertThat(said.get(1).getCallsList()).hasSize(2);
-        assertThat(said.get(1).getCalls(0).getArguments()).isEqualTo("{\"a\": 1}");
-        assertThat(said.get(2).getCallId()).isEqualTo(said.get(1).getCalls(0).getId());
-        assertThat(said.get(2).getContent()).isEqualTo("3");
+        assertThat(messages.get(1).getContent()).isEqualTo("I add.");
+        assertThat(messages.get(1).getCallsList()).hasSize(2);
+        assertThat(messages.get(1).getCalls(0).getArguments()).isEqualTo("{\"a\": 1}");
+        assertThat(messages.get(2).getCallId()).isEqualTo(messages.get(1).getCalls(0).getId());
+        assertThat(messages.get(2).getContent()).isEqualTo("3");
     }
 
     @Test
     void callsCanBeSentBackAsInput() {
-        ScriptedHead head = fixture.head("a", ScriptedHead.saying("Three."));
+        ScriptedHead head = fixture.head("a", ScriptedHead.replying("Three."));
         String input =
                 """
                 [{"role":"user","content":"Add."},\
@@ -140,16 +138,17 @@ class ResponseToolsTest {
                 """;
         JsonNode json = caller.post(PATH, body(input, TOOLS)).json();
         assertThat(types(json.get("output"))).containsExactly("message");
-        List<ChatMessage> said = head.requests.getFirst().getRequest().getChat().getMessagesList();
-        assertThat(said)
+        List<ChatMessage> messages =
+                head.requests.getFirst().getRequest().getChat().getMessagesList();
+        assertThat(messages)
                 .extracting(ChatMessage::getRole)
                 .containsExactly("user", "assistant", "tool", "tool");
-        assertThat(said.get(1).getCallsList()).hasSize(2);
-        assertThat(said.get(2).getContent()).isEqualTo("3");
-        assertThat(said.get(3).getContent()).isEqualTo("{\"sum\":4}");
+        assertThat(messages.get(1).getCallsList()).hasSize(2);
+        assertThat(messages.get(2).getContent()).isEqualTo("3");
+        assertThat(messages.get(3).getContent()).isEqualTo("{\"sum\":4}");
     }
 
-    /** Codex groups its tools so. */
+    /** Codex groups its tools in namespaces. */
     @Test
     void functionsOfANamespaceAreCalledByBothNames() {
         ScriptedHead head = fixture.head("a", calling());
@@ -176,8 +175,8 @@ class ResponseToolsTest {
     }
 
     @Test
-    void whatOtherToolsDidIsToldAsACall() {
-        ScriptedHead head = fixture.head("a", ScriptedHead.saying("Fine"));
+    void otherToolTypesBecomeFunctionCalls() {
+        ScriptedHead head = fixture.head("a", ScriptedHead.replying("Fine"));
         String input =
                 """
                 [{"role":"user","content":"Mend it."},
@@ -188,15 +187,17 @@ class ResponseToolsTest {
                 """;
         Caller.Reply reply = caller.post(PATH, body(input, ""));
         assertThat(reply.status()).as(reply.body()).isEqualTo(200);
-        List<ChatMessage> said = head.requests.getLast().getRequest().getChat().getMessagesList();
-        assertThat(said.get(1).getCalls(0).getArguments()).isEqualTo("{\"input\":\"*** Begin\"}");
-        assertThat(said.get(2).getContent()).isEqualTo("Done");
-        assertThat(said.get(3).getCalls(0).getName()).isEqualTo("local_shell");
-        assertThat(said.get(3).getCalls(0).getArguments()).contains("\"ls\"");
+        List<ChatMessage> messages =
+                head.requests.getLast().getRequest().getChat().getMessagesList();
+        assertThat(messages.get(1).getCalls(0).getArguments())
+                .isEqualTo("{\"input\":\"*** Begin\"}");
+        assertThat(messages.get(2).getContent()).isEqualTo("Done");
+        assertThat(messages.get(3).getCalls(0).getName()).isEqualTo("local_shell");
+        assertThat(messages.get(3).getCalls(0).getArguments()).contains("\"ls\"");
     }
 
     @Test
-    void aCallCanBeAskedFor() {
+    void toolChoiceCanForceACall() {
         ScriptedHead head = fixture.head("a", calling());
         for (String choice : List.of("\"required\"", "{\"type\":\"function\",\"name\":\"add\"}")) {
             caller.post(

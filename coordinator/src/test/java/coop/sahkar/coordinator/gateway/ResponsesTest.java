@@ -14,7 +14,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.node.ArrayNode;
 
-/** {@code /v1/responses}: whole, streamed, gone on from, kept for a while. */
+/** {@code /v1/responses}: buffered, streamed, continued and stored responses. */
 class ResponsesTest {
     private static final String PATH = "/v1/responses";
 
@@ -28,15 +28,15 @@ class ResponsesTest {
                 .formatted(ScriptedPool.NAME, more);
     }
 
-    private static List<String> said(ScriptedHead head, int request) {
+    private static List<String> transcript(ScriptedHead head, int request) {
         return head.requests.get(request).getRequest().getChat().getMessagesList().stream()
                 .map((ChatMessage message) -> message.getRole() + ": " + message.getContent())
                 .toList();
     }
 
     @Test
-    void anAnswerIsWhole() {
-        fixture.head("a", ScriptedHead.saying("A ", "worker"));
+    void nonStreamingResponseIsComplete() {
+        fixture.head("a", ScriptedHead.replying("A ", "worker"));
         JsonNode json = caller.post(PATH, body(",\"metadata\":{\"a\":\"b\"}")).json();
         assertThat(json.get("object")).hasToString("\"response\"");
         assertThat(json.get("status")).hasToString("\"completed\"");
@@ -49,20 +49,20 @@ class ResponsesTest {
     }
 
     @Test
-    void whatSamplingAndEndAreAskedForReachesTheHead() {
-        ScriptedHead head = fixture.head("a", ScriptedHead.saying("A"));
+    void samplingAndStopParametersReachTheHead() {
+        ScriptedHead head = fixture.head("a", ScriptedHead.replying("A"));
         String more =
                 ",\"stop\":[\"y\"],\"logit_bias\":{\"5\":1},\"presence_penalty\":0.5,\"top_k\":3";
         assertThat(caller.post(PATH, body(more)).status()).isEqualTo(200);
-        GenerateRequest asked = head.requests.getFirst().getRequest();
-        assertThat(asked.getStopList()).containsExactly("y");
-        assertThat(asked.getSampling().getLogitBiasMap()).containsEntry(5, 1f);
-        assertThat(asked.getSampling().getPresencePenalty()).isEqualTo(0.5f);
-        assertThat(asked.getSampling().getTopK()).isEqualTo(3);
+        GenerateRequest sent = head.requests.getFirst().getRequest();
+        assertThat(sent.getStopList()).containsExactly("y");
+        assertThat(sent.getSampling().getLogitBiasMap()).containsEntry(5, 1f);
+        assertThat(sent.getSampling().getPresencePenalty()).isEqualTo(0.5f);
+        assertThat(sent.getSampling().getTopK()).isEqualTo(3);
     }
 
     @Test
-    void anAnswerThatRanOutOfTokensIsIncomplete() {
+    void responseAtTheTokenLimitIsIncomplete() {
         fixture.head(
                 "a",
                 (_, call) -> {
@@ -77,14 +77,14 @@ class ResponsesTest {
 
     @Test
     void aStreamIsEventsInOrder() {
-        fixture.head("a", ScriptedHead.saying("A ", "worker"));
+        fixture.head("a", ScriptedHead.replying("A ", "worker"));
         String raw = caller.post(PATH, body(",\"stream\":true")).body();
         List<JsonNode> events =
                 raw.lines()
                         .filter(line -> line.startsWith("data: "))
                         .map(line -> Caller.JSON.readTree(line.substring(6)))
                         .toList();
-        assertThat(ResponseToolsTest.told(raw))
+        assertThat(ResponseToolsTest.parseEvents(raw))
                 .extracting(event -> event.get("type").stringValue())
                 .containsExactly(
                         "response.created",
@@ -105,8 +105,8 @@ class ResponsesTest {
     }
 
     @Test
-    void aConversationGoesOnWithoutTheOldInstructions() {
-        ScriptedHead head = fixture.head("a", ScriptedHead.saying("A ", "worker"));
+    void conversationContinuesWithoutTheOldInstructions() {
+        ScriptedHead head = fixture.head("a", ScriptedHead.replying("A ", "worker"));
         String first =
                 caller.post(PATH, body(",\"instructions\":\"Be brief.\""))
                         .json()
@@ -114,8 +114,9 @@ class ResponsesTest {
                         .stringValue();
         assertThat(caller.post(PATH, body(",\"previous_response_id\":\"" + first + "\"")).status())
                 .isEqualTo(200);
-        assertThat(said(head, 0)).containsExactly("system: Be brief.", "user: What is a worker?");
-        assertThat(said(head, 1))
+        assertThat(transcript(head, 0))
+                .containsExactly("system: Be brief.", "user: What is a worker?");
+        assertThat(transcript(head, 1))
                 .containsExactly(
                         "user: What is a worker?",
                         "assistant: A worker",
@@ -123,8 +124,8 @@ class ResponsesTest {
     }
 
     @Test
-    void messagesAreTakenInTheirOwnShape() {
-        ScriptedHead head = fixture.head("a", ScriptedHead.saying("x"));
+    void inputItemsBecomeMessages() {
+        ScriptedHead head = fixture.head("a", ScriptedHead.replying("x"));
         String items =
                 "[{\"role\":\"developer\",\"content\":\"d\"},{\"type\":\"message\",\"role\":\"user\",\"content\":"
                         + "[{\"type\":\"input_text\",\"text\":\"u\"}]},{\"type\":\"message\",\"role\":\"assistant\","
@@ -133,24 +134,25 @@ class ResponsesTest {
                 "{\"model\":\"tiny-Q8_0\",\"text\":{\"format\":{\"type\":\"json_schema\",\"name\":\"n\",\"schema\":{\"enum\":[5]}}},"
                         + "\"input\":";
         assertThat(caller.post(PATH, body + items + "}").status()).isEqualTo(200);
-        assertThat(said(head, 0)).containsExactly("system: d", "user: u", "assistant: a");
+        assertThat(transcript(head, 0)).containsExactly("system: d", "user: u", "assistant: a");
         assertThat(head.requests.getFirst().getRequest().getSampling().getGrammar())
                 .contains("\"5\"");
     }
 
     @Test
-    void whatIsKeptCanBeReadAndDeleted() {
-        fixture.head("a", ScriptedHead.saying("A"));
-        JsonNode told = caller.post(PATH, body("")).json();
-        String path = PATH + "/" + told.get("id").stringValue();
-        assertThat(caller.get(path).json()).isEqualTo(told);
+    void storedResponseCanBeReadAndDeleted() {
+        fixture.head("a", ScriptedHead.replying("A"));
+        JsonNode response = caller.post(PATH, body("")).json();
+        String path = PATH + "/" + response.get("id").stringValue();
+        assertThat(caller.get(path).json()).isEqualTo(response);
         HttpRequest delete = caller.request(path).DELETE().build();
         assertThat(caller.send(delete).json().get("deleted").booleanValue()).isTrue();
         assertThat(caller.get(path).status()).isEqualTo(404);
         assertThat(caller.send(delete).status()).isEqualTo(404);
         assertThat(caller.post(path, "{}").status()).isEqualTo(405);
-        JsonNode unkept = caller.post(PATH, body(",\"store\":false")).json();
-        assertThat(caller.get(PATH + "/" + unkept.get("id").stringValue()).status()).isEqualTo(404);
+        JsonNode unstored = caller.post(PATH, body(",\"store\":false")).json();
+        assertThat(caller.get(PATH + "/" + unstored.get("id").stringValue()).status())
+                .isEqualTo(404);
     }
 
     @ParameterizedTest
@@ -196,14 +198,14 @@ class ResponsesTest {
     }
 
     @Test
-    void whatIsKeptIsBoundedAndEnds() {
+    void storeIsBoundedAndEntriesExpire() {
         ResponseStore store = new ResponseStore();
-        ArrayNode said = Json.object().putArray("a").add("x".repeat(100_000));
-        ResponseStore.StoredResponse kept =
-                new ResponseStore.StoredResponse("me", said, Json.object());
+        ArrayNode messages = Json.object().putArray("a").add("x".repeat(100_000));
+        ResponseStore.StoredResponse stored =
+                new ResponseStore.StoredResponse("me", messages, Json.object());
         int fits = (int) (GatewayLimits.MAX_RESPONSE_STORE_BYTES / 100_010);
         for (int i = 0; i <= fits; i++) {
-            store.put("id" + i, kept, 0);
+            store.put("id" + i, stored, 0);
         }
         assertThat(store.find("id0", "me", 0)).isNull();
         assertThat(store.find("id" + fits, "me", 0)).isNotNull();

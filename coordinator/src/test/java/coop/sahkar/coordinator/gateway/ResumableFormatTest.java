@@ -24,10 +24,10 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import tools.jackson.databind.JsonNode;
 
-/** Streams that break off behind any event and go on elsewhere, where the text comes otherwise. */
+/** Streams that are interrupted after any event and resumed with differently chunked text. */
 class ResumableFormatTest {
-    private static final String TOLD = "Größe ✓ 🙂 of a worker, and then some more of it.";
-    private static final String CALLED =
+    private static final String PLAIN_TEXT = "Größe ✓ 🙂 of a worker, and then some more of it.";
+    private static final String TOOL_CALLS =
             "Let me see. <tool_call>\n{\"name\": \"look\", \"arguments\": {\"q\": \"a }\\\" b\"}}\n</tool_call>"
                     + "<tool_call>{\"name\": \"look\", \"arguments\": {}}</tool_call>";
     private static final Finished END =
@@ -38,26 +38,28 @@ class ResumableFormatTest {
                     .build();
 
     @ParameterizedTest
-    @ValueSource(strings = {TOLD, CALLED})
-    void whereverItBreaksOffTheRestFollowsOnce(String text) {
+    @ValueSource(strings = {PLAIN_TEXT, TOOL_CALLS})
+    void resumingAtAnyEventDeliversTheRestOnce(String text) {
         for (int seed = 0; seed < 60; seed++) {
             Random random = new Random(seed);
             List<String> whole = stream(format(null), pieces(text, random));
             for (int seen = 1; seen <= whole.size(); seen++) {
                 List<String> events = new ArrayList<>(whole.subList(0, seen));
-                StreamPlace place = place(events.getLast());
-                events.addAll(stream(format(place), pieces(text, random)));
-                assertThat(said(events)).as("seed %d, %d seen", seed, seen).isEqualTo(said(whole));
+                StreamPlace position = position(events.getLast());
+                events.addAll(stream(format(position), pieces(text, random)));
+                assertThat(assemble(events))
+                        .as("seed %d, %d seen", seed, seen)
+                        .isEqualTo(assemble(whole));
             }
         }
     }
 
     @Test
-    void aTextThatReadsOtherwiseEndsInsteadOfGoingOn() {
+    void divergingTextFailsInsteadOfResuming() {
         List<String> whole = stream(format(null), List.of("A worker ", "works."));
-        StreamPlace place = place(whole.get(1));
+        StreamPlace position = position(whole.get(1));
         for (List<String> other : List.of(List.of("A helper ", "works."), List.of("A w"))) {
-            ResumableFormat again = format(place);
+            ResumableFormat again = format(position);
             assertThat(stream(again, other)).isEmpty();
             assertThat(again.error()).isNotNull().extracting(Problem::kind).isNotNull();
         }
@@ -70,7 +72,7 @@ class ResumableFormatTest {
                 new OpenAiFormat(shape, 1, rules), _ -> "mark", () -> 5_000, seen);
     }
 
-    /** The events of an answer that comes in these pieces, until it cannot be written on. */
+    /** The events for a completion that arrives in these pieces, up to the first error. */
     private static List<String> stream(ResumableFormat format, List<String> pieces) {
         List<HttpData> events = new ArrayList<>();
         format.onStarted(
@@ -104,7 +106,7 @@ class ResumableFormatTest {
         return pieces;
     }
 
-    private static StreamPlace place(String event) {
+    private static StreamPlace position(String event) {
         assertThat(event).startsWith("id: mark.");
         String id = event.substring("id: mark.".length(), event.indexOf('\n'));
         try {
@@ -115,28 +117,30 @@ class ResumableFormatTest {
         }
     }
 
-    /** What a reader makes of the events: the text, the calls, and how it ended. */
-    private static String said(List<String> events) {
-        StringBuilder said = new StringBuilder();
+    /**
+     * What a client assembles from the events: the text, the tool calls and how the stream ended.
+     */
+    private static String assemble(List<String> events) {
+        StringBuilder result = new StringBuilder();
         int roles = 0;
         for (String event : events) {
             String data = event.substring(event.indexOf("data: ") + 6).strip();
             if (data.equals("[DONE]")) {
-                said.append("|done");
+                result.append("|done");
                 continue;
             }
             JsonNode json = Caller.JSON.readTree(data);
             JsonNode delta = json.at("/choices/0/delta");
             roles += delta.has("role") ? 1 : 0;
-            said.append(delta.path("content").asString(""));
+            result.append(delta.path("content").asString(""));
             JsonNode call = delta.at("/tool_calls/0");
             if (call.has("id")) {
-                said.append("|call ").append(call.get("id")).append(call.at("/function/name"));
+                result.append("|call ").append(call.get("id")).append(call.at("/function/name"));
             }
-            said.append(call.at("/function/arguments").asString(""));
-            said.append(json.at("/choices/0/finish_reason").asString("").isEmpty() ? "" : "|end");
-            said.append(json.path("usage").isObject() ? "|usage" : "");
+            result.append(call.at("/function/arguments").asString(""));
+            result.append(json.at("/choices/0/finish_reason").asString("").isEmpty() ? "" : "|end");
+            result.append(json.path("usage").isObject() ? "|usage" : "");
         }
-        return said + "|" + roles;
+        return result + "|" + roles;
     }
 }

@@ -23,11 +23,11 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
 
 class ResumePlanTest {
-    private static final GatewayTimeouts PATIENCE =
+    private static final GatewayTimeouts TIMEOUTS =
             new GatewayTimeouts(
                     60_000, 30_000, 60_000, 10_000, 60_000, 5_000, 100, 5_000, 5_000, 0);
 
-    private final ResumePlan plan = new ResumePlan(PATIENCE);
+    private final ResumePlan plan = new ResumePlan(TIMEOUTS);
 
     @Test
     void aFreshPlanHasNoSession() {
@@ -38,7 +38,7 @@ class ResumePlanTest {
 
     @ParameterizedTest
     @EnumSource(Problem.Kind.class)
-    void onlySomeFailuresAreWorthAnotherTry(Problem.Kind kind) {
+    void onlyRetryableFailuresAreRetried(Problem.Kind kind) {
         plan.onRoute(ticket(1));
         Decision next = plan.onFailure(Problem.of(kind, "it failed"), "w1", 0);
         if (kind.retryable()) {
@@ -54,10 +54,10 @@ class ResumePlanTest {
         Problem full = Problem.of(Problem.Kind.OVERLOADED, "All are full.");
         plan.onRoute(ticket(1));
         plan.onFailure(ComputeFaults.of("It produced NaN."), "w1", 0);
-        assertThat(plan.onNoRoute(full, true, PATIENCE.rerouteMillis() - 1))
+        assertThat(plan.onNoRoute(full, true, TIMEOUTS.rerouteMillis() - 1))
                 .isInstanceOf(Decision.Retry.class);
-        assertThat(plan.workersToAvoid(PATIENCE.recoveryMillis())).containsExactly("w1");
-        assertThat(plan.onNoRoute(full, true, PATIENCE.rerouteMillis()))
+        assertThat(plan.workersToAvoid(TIMEOUTS.recoveryMillis())).containsExactly("w1");
+        assertThat(plan.onNoRoute(full, true, TIMEOUTS.rerouteMillis()))
                 .isEqualTo(
                         new Decision.GiveUp(
                                 Problems.workerLost("It produced NaN.").withoutRoute(full)));
@@ -70,12 +70,12 @@ class ResumePlanTest {
         plan.onRoute(ticket(2));
         plan.onFailure(lost(), "w2", 0);
         Problem incomplete = Problem.of(Problem.Kind.MODEL_INCOMPLETE, "Layers are missing.");
-        assertThat(plan.onNoRoute(incomplete, true, PATIENCE.rerouteMillis()))
+        assertThat(plan.onNoRoute(incomplete, true, TIMEOUTS.rerouteMillis()))
                 .isInstanceOf(Decision.Retry.class);
     }
 
     @Test
-    void theThirdLossIsTheLast() {
+    void givesUpAfterTheThirdLoss() {
         for (int epoch = 1; epoch < ResumePlan.MAX_ATTEMPTS; epoch++) {
             plan.onRoute(ticket(epoch));
             assertThat(plan.onFailure(lost(), "w" + epoch, epoch))
@@ -119,7 +119,10 @@ class ResumePlanTest {
         assertThat(plan.workersToAvoid(6_000)).isEmpty();
     }
 
-    /** First problem, second problem, tokens before, milliseconds since: what comes of it. */
+    /**
+     * Columns: the earlier failure, the routing failure, whether tokens were delivered, the
+     * milliseconds since the earlier failure, and the outcome.
+     */
     @ParameterizedTest
     @CsvSource({
         "         , MODEL_INCOMPLETE, false,     0, MODEL_INCOMPLETE",
@@ -154,7 +157,7 @@ class ResumePlanTest {
     }
 
     @Test
-    void aPoolThatHealsIsWaitedForLongerAndWhileItDoesOnly() {
+    void waitsLongerOnlyWhileThePoolRecovers() {
         plan.onRoute(ticket(1));
         plan.onFailure(lost(), "w1", 0);
         Problem none = Problem.of(Problem.Kind.MODEL_INCOMPLETE, "none");
@@ -165,7 +168,7 @@ class ResumePlanTest {
     }
 
     @Test
-    void aHeadWithoutASpareHasSpentTheTimeForFindingOne() {
+    void headWithoutASpareHasUsedUpTheRerouteTimeout() {
         plan.onRoute(ticket(1));
         assertThat(plan.onHeadFoundNoRoute(lost(), "w2", 20_000)).isEqualTo(new Decision.Retry(0));
         assertThat(plan.headFoundNoRoute()).isTrue();
@@ -178,7 +181,7 @@ class ResumePlanTest {
     }
 
     @Test
-    void pausesGrowToABound() {
+    void backoffGrowsToAMaximum() {
         plan.onRoute(ticket(1));
         plan.onFailure(lost(), "w1", 0);
         Problem none = Problem.of(Problem.Kind.MODEL_INCOMPLETE, "none");
@@ -188,7 +191,7 @@ class ResumePlanTest {
     }
 
     @Test
-    void anotherHeadGoesOnWhereTheFirstStopped() {
+    void anotherHeadResumesWhereTheFirstStopped() {
         plan.onRoute(ticket(1));
         assertThat(plan.onEvent(started())).isInstanceOf(EventAction.Forward.class);
         assertThat(plan.onEvent(delta(7, "ä", 101))).isInstanceOf(EventAction.Forward.class);
@@ -210,7 +213,7 @@ class ResumePlanTest {
     }
 
     @Test
-    void aRepairOfTheHeadIsTakenNoteOfAndNotToldTheReader() {
+    void rerouteByTheHeadIsRecordedButNotForwarded() {
         plan.onRoute(ticket(1));
         plan.onEvent(started());
         assertThat(plan.onEvent(rerouted(3, "w1", 6))).isEqualTo(new EventAction.Drop());
@@ -221,7 +224,7 @@ class ResumePlanTest {
     }
 
     @Test
-    void headsThatGetOnCanBeLostAsOftenAsTheyAre() {
+    void progressResetsTheAttemptCount() {
         for (int i = 0; i < 3 * ResumePlan.MAX_ATTEMPTS; i++) {
             plan.onRoute(ticket(1 + i));
             plan.onEvent(started());
@@ -244,17 +247,17 @@ class ResumePlanTest {
 
     @ParameterizedTest
     @CsvSource({"6, repeats", "8, skips", "0, starts over"})
-    void tokensOutOfPlaceAreABreach(int position, String why) {
+    void tokensAtTheWrongPositionAreAViolation(int position, String description) {
         plan.onRoute(ticket(1));
         plan.onEvent(started());
         assertThat(plan.onEvent(delta(position, "x", 1)))
-                .as(why)
+                .as(description)
                 .isInstanceOf(EventAction.Violation.class);
         assertThat(plan.committed()).isEmpty();
     }
 
     @Test
-    void otherBreaches() {
+    void otherProtocolViolations() {
         plan.onRoute(ticket(1));
         assertThat(plan.onEvent(delta(0, "x", 1))).isInstanceOf(EventAction.Violation.class);
         plan.onEvent(started());

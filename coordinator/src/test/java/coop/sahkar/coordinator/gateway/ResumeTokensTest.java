@@ -23,24 +23,24 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** Whom the id of an event lets go on with a stream, and for how long. */
+/** Who may resume a stream with the resume token in an event id, and for how long. */
 class ResumeTokensTest {
-    private static final long BEGUN = 1_000_000;
-    private static final ResumeTokens.RawRequest ASKED =
+    private static final long START_MILLIS = 1_000_000;
+    private static final ResumeTokens.RawRequest REQUEST =
             new ResumeTokens.RawRequest("asha", true, new byte[] {1, 2, 3});
-    private static final StreamMark NAMES =
+    private static final StreamMark IDS =
             StreamMark.newBuilder().setSeed(7).setAnswer(8).setCreatedSeconds(1_000).build();
-    private static final StreamPlace PLACE =
+    private static final StreamPlace POSITION =
             StreamPlace.newBuilder().setBytes(12).setTokens(4).setAgeTenths(50).build();
 
-    private final ManualTime time = new ManualTime(Instant.ofEpochMilli(BEGUN + 5_000), 1);
+    private final ManualTime time = new ManualTime(Instant.ofEpochMilli(START_MILLIS + 5_000), 1);
     private final ScriptedPool pool = new ScriptedPool(time);
     private final GenerationRunner runner = new GenerationRunner(pool, GatewayFixture.TIMEOUTS);
 
-    private final ResumeTokens marks = new ResumeTokens(runner, time::unixMillis);
+    private final ResumeTokens resumeTokens = new ResumeTokens(runner, time::unixMillis);
 
     @BeforeEach
-    void sign() throws GeneralSecurityException {
+    void createSigningKey() throws GeneralSecurityException {
         pool.signer = KeyPairGenerator.getInstance("Ed25519").generateKeyPair();
     }
 
@@ -51,12 +51,12 @@ class ResumeTokensTest {
     }
 
     @Test
-    void whoAskedTheSameGoesOnWithTheSession() {
+    void sameCallerAndRequestResumeTheSession() {
         ResumeTokens.ResumeState found =
-                marks.decode(ASKED, mark("caller"), ResumeTokens.encode(PLACE));
+                resumeTokens.decode(REQUEST, token("caller"), ResumeTokens.encode(POSITION));
         assertThat(found).isNotNull();
         assertThat(found.token().getSeed()).isEqualTo(7);
-        assertThat(found.position()).isEqualTo(PLACE);
+        assertThat(found.position()).isEqualTo(POSITION);
         assertThat(found.resume().getHeardTokens()).isEqualTo(4);
         assertThat(found.resume().getCommittedCount()).isZero();
         assertThat(pool.verifyTicket(found.resume().getPoint().getTicket()))
@@ -64,45 +64,46 @@ class ResumeTokensTest {
     }
 
     @Test
-    void laterTriesHaveLaterNumbersUntilItIsTooLate() {
-        String mark = mark("caller");
+    void attemptNumberGrowsUntilTheTokenExpires() {
+        String token = token("caller");
         int before = 0;
         for (long after : List.of(0L, 500L, 5_000L, GatewayLimits.RESUME_TOKEN_TTL_MILLIS)) {
-            time.advance(Duration.ofMillis(BEGUN + 5_000 + after - time.unixMillis()));
-            ResumeTokens.ResumeState found = marks.decode(ASKED, mark, ResumeTokens.encode(PLACE));
+            time.advance(Duration.ofMillis(START_MILLIS + 5_000 + after - time.unixMillis()));
+            ResumeTokens.ResumeState found =
+                    resumeTokens.decode(REQUEST, token, ResumeTokens.encode(POSITION));
             assertThat(found).as("after %d ms", after).isNotNull();
             assertThat(found.resume().getAttempt()).isGreaterThan(before);
             before = found.resume().getAttempt();
         }
         time.advance(Duration.ofMillis(100));
-        assertThat(marks.decode(ASKED, mark, ResumeTokens.encode(PLACE))).isNull();
+        assertThat(resumeTokens.decode(REQUEST, token, ResumeTokens.encode(POSITION))).isNull();
     }
 
     @Test
     void otherCallersAndRequestsAndForgeriesFindNothing() throws Exception {
-        String mark = mark("caller");
-        String place = ResumeTokens.encode(PLACE);
+        String token = token("caller");
+        String position = ResumeTokens.encode(POSITION);
         byte[] body = {1, 2, 3};
         byte[] another = {1, 2, 4};
-        for (ResumeTokens.RawRequest asked :
+        for (ResumeTokens.RawRequest request :
                 List.of(
                         new ResumeTokens.RawRequest("ben", true, body),
                         new ResumeTokens.RawRequest("asha", false, body),
                         new ResumeTokens.RawRequest("asha", true, another))) {
-            assertThat(marks.decode(asked, mark, place)).isNull();
+            assertThat(resumeTokens.decode(request, token, position)).isNull();
         }
-        for (String damaged : List.of("", "!", mark.substring(4), mark + "A", place)) {
-            assertThat(marks.decode(ASKED, damaged, place)).as(damaged).isNull();
+        for (String damaged : List.of("", "!", token.substring(4), token + "A", position)) {
+            assertThat(resumeTokens.decode(REQUEST, damaged, position)).as(damaged).isNull();
         }
-        assertThat(marks.decode(ASKED, mark, "!")).isNull();
+        assertThat(resumeTokens.decode(REQUEST, token, "!")).isNull();
         pool.signer = KeyPairGenerator.getInstance("Ed25519").generateKeyPair();
-        assertThat(marks.decode(ASKED, mark, place)).isNull();
+        assertThat(resumeTokens.decode(REQUEST, token, position)).isNull();
     }
 
     @Test
-    void aCallerWhoHoldsATicketOfHisOwnCannotMakeOneForAnother() {
+    void callerCannotUseOwnTicketToForgeAnothersToken() {
         ResumeTokens.ResumeState found =
-                marks.decode(ASKED, mark("caller"), ResumeTokens.encode(PLACE));
+                resumeTokens.decode(REQUEST, token("caller"), ResumeTokens.encode(POSITION));
         assertThat(found).isNotNull();
         StreamMark changed =
                 found.token().toBuilder()
@@ -111,24 +112,24 @@ class ResumeTokensTest {
                         .build();
         String forged =
                 Base64.getUrlEncoder().withoutPadding().encodeToString(changed.toByteArray());
-        assertThat(marks.decode(ASKED, forged, ResumeTokens.encode(PLACE))).isNull();
+        assertThat(resumeTokens.decode(REQUEST, forged, ResumeTokens.encode(POSITION))).isNull();
     }
 
     @Test
-    void whatWouldNotFitIntoAHeaderIsNotWritten() {
-        assertThat(mark("caller")).isNotEmpty();
-        assertThat(marks.encode(ASKED, NAMES, point(ticket("caller", Limits.MAX_STAGES))))
+    void tokenTooLargeForAHeaderIsOmitted() {
+        assertThat(token("caller")).isNotEmpty();
+        assertThat(resumeTokens.encode(REQUEST, IDS, point(ticket("caller", Limits.MAX_STAGES))))
                 .isEmpty();
     }
 
-    private String mark(String caller) {
-        return marks.encode(ASKED, NAMES, point(ticket(caller, 3)));
+    private String token(String caller) {
+        return resumeTokens.encode(REQUEST, IDS, point(ticket(caller, 3)));
     }
 
     private ResumePoint point(Ticket ticket) {
         SealedTicket sealed = pool.signTicket(ticket);
         assertThat(sealed).isNotNull();
-        return ResumePoints.of(sealed, 1, BEGUN);
+        return ResumePoints.of(sealed, 1, START_MILLIS);
     }
 
     private static Ticket ticket(String caller, int stages) {

@@ -52,7 +52,7 @@ class SamplersTest {
                     new Dialect("/api/generate", PROMPT));
 
     private final GatewayFixture fixture = SERVER.get();
-    private final ScriptedHead head = fixture.head("a", ScriptedHead.saying("A ", "worker"));
+    private final ScriptedHead head = fixture.head("a", ScriptedHead.replying("A ", "worker"));
 
     private Caller.Reply post(Dialect dialect, String fields) {
         String parameters = dialect.isOllama() ? "\"options\":{" + fields + "}" : fields;

@@ -18,7 +18,10 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import tools.jackson.databind.node.ObjectNode;
 
-/** What schemas become; that llama.cpp holds to it is tested with workers. */
+/**
+ * Tests the conversion of JSON schemas to grammars. End-to-end tests check that llama.cpp enforces
+ * them.
+ */
 class SchemaGrammarTest {
     private static String grammar(String schema) {
         String grammar = SchemaGrammar.of(Caller.JSON.readTree(schema), "schema");
@@ -27,7 +30,7 @@ class SchemaGrammarTest {
     }
 
     @Test
-    void objectsHoldTheirPropertiesInOrder() {
+    void objectsListTheirPropertiesInOrder() {
         String grammar =
                 grammar(
                         """
@@ -58,7 +61,7 @@ class SchemaGrammarTest {
     }
 
     @Test
-    void aSchemaMayHoldItself() {
+    void aSchemaMayBeRecursive() {
         assertThat(
                         grammar(
                                 """
@@ -80,18 +83,18 @@ class SchemaGrammarTest {
         "1000, 1000",
         "-1, 0"
     })
-    void aRangeOfIntegersHoldsThoseAndNoOthers(int low, int high) {
+    void anIntegerRangeMatchesExactlyItsValues(int low, int high) {
         String body = new IntegerRange(low, high).grammar();
-        Pattern same = Pattern.compile(body.replace("\"", "").replace(" ", ""));
+        Pattern regex = Pattern.compile(body.replace("\"", "").replace(" ", ""));
         for (int i = low - 300; i <= high + 300; i++) {
-            assertThat(same.matcher(Integer.toString(i)).matches())
+            assertThat(regex.matcher(Integer.toString(i)).matches())
                     .as("%d in %s", i, body)
                     .isEqualTo(i >= low && i <= high);
         }
     }
 
-    /** A rule's body as a regular expression, where it names no other rules. */
-    private static Pattern same(String body) {
+    /** Converts a rule body that references no other rules to a regular expression. */
+    private static Pattern toRegex(String body) {
         return Pattern.compile(
                 body.replace("\"\\\\\\\"\"", "(quote)")
                         .replace("\".\"", "\\.")
@@ -112,24 +115,24 @@ class SchemaGrammarTest {
         "0.1, 0.101",
         "99.5, 101.25"
     })
-    void aRangeOfNumbersHoldsThoseAndNoOthers(BigDecimal low, BigDecimal high) {
+    void aNumberRangeMatchesMostOfItsValuesAndNoOthers(BigDecimal low, BigDecimal high) {
         String schema = "{\"minimum\":%s,\"maximum\":%s}".formatted(low, high);
         JsonFields fields = new JsonFields((ObjectNode) Caller.JSON.readTree(schema));
         String body = Objects.requireNonNull(NumberRange.of(fields, "x")).grammar();
-        Pattern same = same(body);
-        int held = 0;
+        Pattern regex = toRegex(body);
+        int matched = 0;
         BigDecimal step = new BigDecimal("0.001");
-        for (BigDecimal one = low.subtract(BigDecimal.TWO);
-                one.compareTo(high.add(BigDecimal.TWO)) <= 0;
-                one = one.add(step)) {
-            boolean inside = one.compareTo(low) >= 0 && one.compareTo(high) <= 0;
-            String numeral = one.setScale(3, RoundingMode.UNNECESSARY).toPlainString();
-            boolean holds = same.matcher(numeral).matches();
-            assertThat(!holds || inside).as("%s in %s", numeral, body).isTrue();
-            held += holds ? 1 : 0;
+        for (BigDecimal value = low.subtract(BigDecimal.TWO);
+                value.compareTo(high.add(BigDecimal.TWO)) <= 0;
+                value = value.add(step)) {
+            boolean inside = value.compareTo(low) >= 0 && value.compareTo(high) <= 0;
+            String numeral = value.setScale(3, RoundingMode.UNNECESSARY).toPlainString();
+            boolean matches = regex.matcher(numeral).matches();
+            assertThat(!matches || inside).as("%s in %s", numeral, body).isTrue();
+            matched += matches ? 1 : 0;
         }
         BigDecimal all = high.subtract(low).divide(step, RoundingMode.FLOOR);
-        assertThat(held).as(body).isGreaterThanOrEqualTo(all.intValue() * 9 / 10);
+        assertThat(matched).as(body).isGreaterThanOrEqualTo(all.intValue() * 9 / 10);
     }
 
     @ParameterizedTest
@@ -146,33 +149,33 @@ class SchemaGrammarTest {
                 "^ab abc cab",
                 "ab$ cab abc"
             })
-    void aPatternHoldsWhatItFinds(String pattern, String right, String wrong) {
-        Pattern same = same(PatternGrammar.of(pattern, 0, -1, "x").grammar());
-        assertThat(same.matcher(right).matches()).as(same.pattern()).isTrue();
-        assertThat(same.matcher(wrong).matches()).as(same.pattern()).isFalse();
+    void aPatternGrammarAcceptsWhatTheRegexFinds(String pattern, String right, String wrong) {
+        Pattern regex = toRegex(PatternGrammar.of(pattern, 0, -1, "x").grammar());
+        assertThat(regex.matcher(right).matches()).as(regex.pattern()).isTrue();
+        assertThat(regex.matcher(wrong).matches()).as(regex.pattern()).isFalse();
         grammar(
                 "{\"type\":\"string\",\"pattern\":%s}"
                         .formatted(Json.write(Json.stringNode(pattern))));
     }
 
     @Test
-    void quotesAndSlashesInPatternsAreWrittenAsJsonHasThem() {
+    void quotesAndBackslashesInPatternsAreJsonEscaped() {
         assertThat(PatternGrammar.of("^\"$", 0, -1, "x").grammar()).isEqualTo("\"\\\\\\\"\"");
         assertThat(PatternGrammar.of("^\\\\$", 0, -1, "x").grammar()).isEqualTo("\"\\\\\\\\\"");
     }
 
     @ParameterizedTest
     @CsvSource({"0, 300", "1, 257", "3, 1000", "256, 5000", "0, 65000"})
-    void textsMayBeAsLongAsTheirSchemaSays(int least, int most) {
-        String grammar = StringFormats.repeat("x", least, most);
+    void stringsRespectMinAndMaxLength(int min, int max) {
+        String grammar = StringFormats.repeat("x", min, max);
         assertThat(Grammar.fault("root ::= " + grammar)).isEmpty();
-        Pattern same = same(grammar);
-        int nearlyMost = most - most / 256;
-        for (int length : new int[] {least, least + 1, (least + most) / 2, nearlyMost}) {
-            assertThat(same.matcher("x".repeat(length)).matches()).as("%d", length).isTrue();
+        Pattern regex = toRegex(grammar);
+        int nearlyMax = max - max / 256;
+        for (int length : new int[] {min, min + 1, (min + max) / 2, nearlyMax}) {
+            assertThat(regex.matcher("x".repeat(length)).matches()).as("%d", length).isTrue();
         }
-        assertThat(same.matcher("x".repeat(most + 1)).matches()).isFalse();
-        assertThat(least > 0 && same.matcher("x".repeat(least - 1)).matches()).isFalse();
+        assertThat(regex.matcher("x".repeat(max + 1)).matches()).isFalse();
+        assertThat(min > 0 && regex.matcher("x".repeat(min - 1)).matches()).isFalse();
     }
 
     @ParameterizedTest
@@ -182,18 +185,18 @@ class SchemaGrammarTest {
         "'^id-\\d{1,9}$', 5, -1, id-12 id-123456789, id-1",
         "'^.{1,2000}$', 2, 300, ab, a"
     })
-    void aPatternKeepsToTheLengthsBesideIt(
-            String pattern, int least, int most, String right, String wrong) {
-        Pattern same = same(PatternGrammar.of(pattern, least, most, "x").grammar());
-        assertThat(right.split(" ")).allMatch(same.asMatchPredicate());
-        assertThat(wrong.split(" ")).noneMatch(same.asMatchPredicate());
+    void aPatternRespectsMinAndMaxLength(
+            String pattern, int min, int max, String right, String wrong) {
+        Pattern regex = toRegex(PatternGrammar.of(pattern, min, max, "x").grammar());
+        assertThat(right.split(" ")).allMatch(regex.asMatchPredicate());
+        assertThat(wrong.split(" ")).noneMatch(regex.asMatchPredicate());
     }
 
     @ParameterizedTest
     @CsvSource({"uri, 1, 2083", "email, 3, 254", "uuid, 36, 36", "date-time, 0, 40"})
-    void aFormatWillDoWhereItsTextsHaveTheLengthAskedFor(String format, int least, int most) {
+    void aFormatIsUsedIfItsStringsFitTheLengthBounds(String format, int min, int max) {
         String schema = "{\"type\":\"string\",\"format\":\"%s\"%s}";
-        String bounds = ",\"minLength\":%d,\"maxLength\":%d".formatted(least, most);
+        String bounds = ",\"minLength\":%d,\"maxLength\":%d".formatted(min, max);
         assertThat(grammar(schema.formatted(format, bounds)))
                 .isEqualTo(grammar(schema.formatted(format, "")));
         assertThatThrownBy(() -> grammar(schema.formatted(format, ",\"maxLength\":2")))
@@ -201,26 +204,26 @@ class SchemaGrammarTest {
     }
 
     @Test
-    void aFormatWillDoWhereItsPatternSaysTheSame() {
+    void aFormatIsUsedIfThePatternIsCompatible() {
         String email = "{\"type\":\"string\",\"format\":\"email\"%s}";
         String plain = grammar(email.formatted(""));
         assertThat(grammar(email.formatted(",\"pattern\":\"^(?!\\\\.)[a-z0-9._-]+@.+$\"")))
                 .isEqualTo(plain);
         assertThat(grammar(email.formatted(",\"pattern\":\"^[a-z]+@corp$\""))).isNotEqualTo(plain);
-        // An expression that would search for ever says nothing, in no time.
+        // A pattern with catastrophic backtracking is rejected quickly.
         assertThatThrownBy(() -> grammar(email.formatted(",\"pattern\":\"^(([a-z0-9.@-]+)*)*!$\"")))
                 .isInstanceOf(InvalidRequestException.class);
     }
 
     @Test
-    void everyDayOfAYearIsADateAndNoOther() {
+    void theDateFormatMatchesExactlyTheValidDates() {
         String[] names = {"leapyear", "monthday", "firstdays"};
         String rules = grammar("{\"type\":\"string\",\"format\":\"date\"}");
         String body = rule(rules, "date");
         for (String name : names) {
             body = body.replace(name, "(" + rule(rules, name) + ")");
         }
-        Pattern date = same(body);
+        Pattern date = toRegex(body);
         for (int year : new int[] {1900, 2000, 2023, 2024}) {
             for (int month = 1; month <= 12; month++) {
                 for (int day = 1; day <= 31; day++) {
@@ -242,15 +245,15 @@ class SchemaGrammarTest {
     }
 
     @Test
-    void ofSeveralSchemasThoseCountThatCanBeHad() {
+    void anyOfSkipsUnsupportedAlternatives() {
         String decimal =
                 "{\"anyOf\":[{\"type\":\"number\"},{\"type\":\"string\",\"pattern\":\"^(?!x)y$\"}]}";
         assertThat(grammar(decimal)).contains("r2 ::= number\n");
     }
 
-    /** The scripts beside the file wrote it. */
+    /** The file was generated by the scripts next to it. */
     @Test
-    void whatZodAndPydanticMakeOfOrdinaryTypesIsHeldTo() throws IOException {
+    void zodAndPydanticSchemasOfCommonTypesAreSupported() throws IOException {
         List<String> schemas = Files.readAllLines(Path.of("src/test/schemas/ordinary.jsonl"));
         assertThat(schemas)
                 .hasSizeGreaterThan(100)
@@ -258,12 +261,12 @@ class SchemaGrammarTest {
     }
 
     @Test
-    void whatZodAndPydanticWriteUnasked() {
-        String whole = "{\"type\":\"integer\"%s}";
+    void keywordsThatZodAndPydanticAddAreSupported() {
+        String integer = "{\"type\":\"integer\"%s}";
         String bounds = ",\"minimum\":-9007199254740991,\"maximum\":9007199254740991";
-        assertThat(grammar(whole.formatted(bounds)))
+        assertThat(grammar(integer.formatted(bounds)))
                 .contains("root ::= ")
-                .isNotEqualTo(grammar(whole.formatted("")));
+                .isNotEqualTo(grammar(integer.formatted("")));
         assertThat(grammar("{\"oneOf\":[{\"const\":1},{\"const\":2}]}"))
                 .isEqualTo(grammar("{\"anyOf\":[{\"const\":1},{\"const\":2}]}"));
         String pair =
@@ -275,7 +278,7 @@ class SchemaGrammarTest {
     }
 
     @Test
-    void whatOlderSchemasWriteMeansTheSame() {
+    void legacyTupleSyntaxIsSupported() {
         assertThat(
                         grammar(
                                 """
@@ -286,7 +289,7 @@ class SchemaGrammarTest {
     }
 
     @Test
-    void aRecordHoldsTheKeysThatAreListed() {
+    void aRecordAllowsOnlyTheListedKeys() {
         String grammar =
                 grammar(
                         """
@@ -342,7 +345,7 @@ class SchemaGrammarTest {
                 "{\"type\":\"array\",\"items\":{\"not\":{}}}      | schema.items.not",
                 "{\"type\":\"array\",\"minItems\":-1}             | schema.minItems",
             })
-    void whatAGrammarCannotHoldToIsNamed(String schema, String field) {
+    void anUnsupportedSchemaIsRefusedWithTheFieldName(String schema, String field) {
         assertThatThrownBy(() -> grammar(schema))
                 .isInstanceOfSatisfying(
                         InvalidRequestException.class,

@@ -40,9 +40,9 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 
-/** A head that says what a test tells it to, over real gRPC. */
+/** A fake head stage that runs a test's script, served over real gRPC. */
 final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoCloseable {
-    /** Tokens of every prompt here. */
+    /** The prompt length that scripts report by default. */
     static final int PROMPT_TOKENS = 7;
 
     private static final RouteStageMessage STAGE =
@@ -51,12 +51,12 @@ final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoCloseable 
                     .setSpan(SpanMessage.newBuilder().setFirst(0).setEnd(6))
                     .build();
 
-    /** What the head does with a call. */
+    /** How the head responds to a call. */
     interface Script {
         void play(RunRequest request, Call call);
     }
 
-    /** One call, as a script sees it. */
+    /** One generation call, with methods that send its events. */
     static final class Call {
         final ServerCallStreamObserver<GenerationEvent> out;
         final CountDownLatch cancelled = new CountDownLatch(1);
@@ -78,8 +78,8 @@ final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoCloseable 
                             .build());
         }
 
-        /** The same for a model that may think first. */
-        void thinking() {
+        /** Sends the start event of a reasoning model. */
+        void startedWithReasoning() {
             out.onNext(
                     GenerationEvent.newBuilder()
                             .setStarted(
@@ -100,7 +100,7 @@ final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoCloseable 
                             .build());
         }
 
-        /** Token number {@code index} of the answer, which is the word at that index. */
+        /** Sends the completion token at {@code index}. */
         void token(int index, String text) {
             out.onNext(
                     GenerationEvent.newBuilder()
@@ -113,8 +113,8 @@ final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoCloseable 
             sent.incrementAndGet();
         }
 
-        /** A worker of the route is lost, and there is no route without it. */
-        void withoutSpare(String lost) {
+        /** Fails the call because a worker of the route was lost and has no replacement. */
+        void failWithoutSpare(String lost) {
             Problem problem =
                     Problem.of(Problem.Kind.WORKER_LOST, "Worker %s was lost.".formatted(lost));
             out.onNext(
@@ -128,8 +128,8 @@ final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoCloseable 
             out.onCompleted();
         }
 
-        /** The same with how likely it and one other were. */
-        void likelyToken(int index, String text) {
+        /** Sends a token with logprobs for itself and one alternative. */
+        void tokenWithLogprobs(int index, String text) {
             out.onNext(
                     GenerationEvent.newBuilder()
                             .setDelta(
@@ -139,17 +139,17 @@ final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoCloseable 
                                             .setText(text)
                                             .addChances(
                                                     TokenChances.newBuilder()
-                                                            .addChances(chance(text, -0.5f))
-                                                            .addChances(chance("other", -0.25f))))
+                                                            .addChances(logprob(text, -0.5f))
+                                                            .addChances(logprob("other", -0.25f))))
                             .build());
             sent.incrementAndGet();
         }
 
-        /** One token, the first of these, and how likely they were. */
-        void chances(List<String> tokens, List<Float> logs) {
+        /** Sends the first of {@code tokens}, with logprobs for all of them. */
+        void logprobs(List<String> tokens, List<Float> logprobs) {
             TokenChances.Builder all = TokenChances.newBuilder();
             for (int i = 0; i < tokens.size(); i++) {
-                all.addChances(chance(tokens.get(i), logs.get(i)));
+                all.addChances(logprob(tokens.get(i), logprobs.get(i)));
             }
             out.onNext(
                     GenerationEvent.newBuilder()
@@ -162,14 +162,14 @@ final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoCloseable 
                             .build());
         }
 
-        private static TokenChance chance(String text, float log) {
+        private static TokenChance logprob(String text, float logprob) {
             return TokenChance.newBuilder()
                     .setPiece(ByteString.copyFromUtf8(text))
-                    .setLogProbability(log)
+                    .setLogProbability(logprob)
                     .build();
         }
 
-        /** A stop string ends the answer. */
+        /** Finishes the generation with a stop string. */
         void stopped(String stop, int completionTokens) {
             out.onNext(
                     GenerationEvent.newBuilder()
@@ -198,11 +198,11 @@ final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoCloseable 
 
     final List<RunRequest> requests = new CopyOnWriteArrayList<>();
 
-    /** Number of the token that the first of {@link #markup} is. */
-    static final char FIRST_MARK = '\uE000';
+    /** Token id of the first entry in {@link #controlTokens}. */
+    static final char FIRST_CONTROL_TOKEN = '\uE000';
 
-    /** The text of control tokens that its model has. */
-    volatile List<String> markup = List.of();
+    /** The texts of the model's control tokens. */
+    volatile List<String> controlTokens = List.of();
 
     /** What the model's chat template puts before the messages. */
     volatile String builtInPrompt = "";
@@ -231,8 +231,8 @@ final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoCloseable 
         }
     }
 
-    /** A script that answers with these words, from the first one not committed yet. */
-    static Script saying(String... words) {
+    /** Returns a script that generates these tokens, starting at the first uncommitted one. */
+    static Script replying(String... words) {
         return (request, call) -> {
             call.started();
             call.prefilled(PROMPT_TOKENS);
@@ -243,7 +243,7 @@ final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoCloseable 
         };
     }
 
-    void now(Script next) {
+    void setScript(Script next) {
         script = next;
     }
 
@@ -266,7 +266,7 @@ final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoCloseable 
         }
     }
 
-    /** The built-in prompt, then all that the messages hold, without markup. */
+    /** Returns the built-in prompt followed by the messages' contents, without control tokens. */
     String rendered(Chat chat) {
         StringBuilder text = new StringBuilder(builtInPrompt);
         for (ChatMessage message : chat.getMessagesList()) {
@@ -276,7 +276,10 @@ final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoCloseable 
         return text.toString();
     }
 
-    /** Each character is a token here, its number the code, and so is each of {@link #markup}. */
+    /**
+     * Each character is one token whose id is its code unit; each entry of {@link #controlTokens}
+     * is one token too.
+     */
     @Override
     public void tokenize(TokenizeRequest request, StreamObserver<TokenizeReply> observer) {
         TokenizeReply.Builder reply = TokenizeReply.newBuilder();
@@ -287,21 +290,21 @@ final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoCloseable 
             observer.onCompleted();
             return;
         }
-        String said = request.hasChat() ? rendered(request.getChat()) : request.getText();
-        String text = (request.getAddSpecial() ? "^" : "") + said;
-        for (int i = 0; request.getParseSpecial() && i < markup.size(); i++) {
-            text = text.replace(markup.get(i), Character.toString(FIRST_MARK + i));
+        String input = request.hasChat() ? rendered(request.getChat()) : request.getText();
+        String text = (request.getAddSpecial() ? "^" : "") + input;
+        for (int i = 0; request.getParseSpecial() && i < controlTokens.size(); i++) {
+            text = text.replace(controlTokens.get(i), Character.toString(FIRST_CONTROL_TOKEN + i));
         }
         text.chars()
                 .forEach(unit -> {
                     reply.addTokens(unit);
                     if (request.getWithPieces()) {
-                        // Vocabularies, too, cut rare characters in the middle.
+                        // Real vocabularies also split rare characters into bytes.
                         ByteString whole = ByteString.copyFromUtf8(Character.toString(unit));
                         reply.addPieces(whole.substring(0, 1));
                     }
                 });
-        observer.onNext(reply.setText(request.getWithText() ? said : "").build());
+        observer.onNext(reply.setText(request.getWithText() ? input : "").build());
         observer.onCompleted();
     }
 
@@ -313,7 +316,7 @@ final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoCloseable 
         observer.onCompleted();
     }
 
-    /** Dies as a killed process does. */
+    /** Stops abruptly, like a killed process. */
     @Override
     public void close() {
         server.shutdownNow();

@@ -44,7 +44,8 @@ import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A pool of scripted heads, each a route of its own; the first that need not be avoided is drawn.
+ * A fake pool of scripted heads, each a single-stage route. It selects the first head that the
+ * query does not avoid.
  */
 final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepairer {
     private volatile RepairLog repairLog;
@@ -52,71 +53,72 @@ final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepairer {
     static final String NAME = "tiny-Q8_0";
     static final String MODEL = NAME + "@" + "0123456789abcdef".repeat(4);
 
-    /** Most positions of a session. */
-    static final int LIMIT = 512;
+    /** Maximum positions per session. */
+    static final int CONTEXT_LENGTH = 512;
 
-    /** Most tokens of an answer whose length is not set. */
-    static final int ANSWER = 200;
+    /** The token limit of a request that sets no {@code max_tokens}. */
+    static final int DEFAULT_MAX_TOKENS = 200;
 
-    /** One draw that was asked for. */
-    record Draw(
+    /** A recorded route selection request. */
+    record Selection(
             String model,
             int positions,
             Set<String> avoid,
             @Nullable SessionId session,
             int epoch) {}
 
-    /** The one worker in its status. */
+    /** The id of the only worker in the pool status. */
     static final String DONOR = "ashas-laptop";
 
-    /** Hash of the key of whoever runs this machine. */
+    /** The API key of this machine's operator. */
     static final String HOST_KEY = ApiKeyFormat.PREFIX + "0".repeat(48);
 
     final FakeLog log = new FakeLog();
     private final Time time;
-    private final AccessControl gate;
+    private final AccessControl accessControl;
 
-    final CountingDesk usage = new CountingDesk();
+    final RecordingUsageService usage = new RecordingUsageService();
     final Map<String, String> endpoints = new LinkedHashMap<>();
-    final List<Draw> draws = new CopyOnWriteArrayList<>();
+    final List<Selection> selections = new CopyOnWriteArrayList<>();
     final List<Integer> released = new CopyOnWriteArrayList<>();
     final List<String> modelFailures = new CopyOnWriteArrayList<>();
     final Set<String> gone = new CopyOnWriteArraySet<>();
     volatile @Nullable Problem refusal;
 
-    /** Signs tickets; without it nobody can. */
+    /** The key that signs tickets; null disables signing. */
     volatile @Nullable KeyPair signer;
 
-    volatile RouteOutlook prospect;
+    volatile RouteOutlook outlook;
     volatile boolean ready;
 
     /**
-     * Whether tickets hold the positions that were asked for, as real ones do, or {@link #LIMIT}.
+     * Whether tickets grant the requested positions, as real ones do, instead of {@link
+     * #CONTEXT_LENGTH}.
      */
     volatile boolean exactTickets;
 
-    volatile int most;
-    volatile int mostWaiting;
+    volatile int maxConcurrent;
+    volatile int maxWaiting;
     volatile int waitMillis;
-    volatile int restMillis;
-    volatile long goneAtMillis;
+    volatile int sessionCacheMillis;
+    volatile long sunsetAtMillis;
 
-    /** What its models are called. */
+    /** The names of the published models. */
     volatile List<String> names;
 
-    /** Makes another status of the usual one. */
+    /** Transforms the default pool status. */
     volatile UnaryOperator<PoolStatus> status;
 
     ScriptedPool(Time time) {
         this.time = time;
-        LocalAccountLimiter allowances =
+        LocalAccountLimiter limiter =
                 new LocalAccountLimiter(log, time::monotonicMillis, time::unixMillis);
-        this.gate =
+        this.accessControl =
                 new AccessControl(
                         new ApiKeyAuthenticator(log, ApiKeyFormat.hash(HOST_KEY)),
-                        allowances,
+                        limiter,
                         new AccountService(log, new Random(1), time::unixMillis),
-                        () -> Optional.of(allowances.usage()));
+                        () -> Optional.of(limiter.usage()));
         reset();
     }
 
@@ -126,20 +128,20 @@ final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepairer {
         usage.reset();
         repairLog = new RepairLog(() -> 0);
         endpoints.clear();
-        draws.clear();
+        selections.clear();
         released.clear();
         modelFailures.clear();
         gone.clear();
         refusal = null;
         signer = null;
-        prospect = RouteOutlook.NONE;
+        outlook = RouteOutlook.NONE;
         ready = true;
         exactTickets = false;
-        most = 8;
-        mostWaiting = 0;
+        maxConcurrent = 8;
+        maxWaiting = 0;
         waitMillis = 10_000;
-        restMillis = 0;
-        goneAtMillis = 0;
+        sessionCacheMillis = 0;
+        sunsetAtMillis = 0;
         names = List.of(NAME);
         status = UnaryOperator.identity();
     }
@@ -168,45 +170,46 @@ final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepairer {
     }
 
     @Override
-    public synchronized RouteResult select(RouteQuery wish) {
-        String model = wish.model();
-        Set<String> avoid = wish.avoid();
-        draws.add(new Draw(model, wish.positions(), avoid, wish.session(), wish.epoch()));
+    public synchronized RouteResult select(RouteQuery query) {
+        String model = query.model();
+        Set<String> avoid = query.avoid();
+        selections.add(
+                new Selection(model, query.positions(), avoid, query.session(), query.epoch()));
         Problem refused = refusal;
         if (refused != null) {
             return new RouteResult.NoRoute(refused);
         }
         if (modelsNamed(model).isEmpty()) {
-            return none(Problem.Kind.MODEL_NOT_FOUND, "No model " + model + " is published.");
+            return noRoute(Problem.Kind.MODEL_NOT_FOUND, "No model " + model + " is published.");
         }
-        if (wish.positions() > LIMIT) {
-            return none(Problem.Kind.CONTEXT_LENGTH_EXCEEDED, "At most 512 tokens are allowed.");
+        if (query.positions() > CONTEXT_LENGTH) {
+            return noRoute(Problem.Kind.CONTEXT_LENGTH_EXCEEDED, "At most 512 tokens are allowed.");
         }
         for (Map.Entry<String, String> head : endpoints.entrySet()) {
             if (!avoid.contains(head.getKey())) {
-                return found(head.getKey(), head.getValue(), wish);
+                return found(head.getKey(), head.getValue(), query);
             }
         }
-        return none(
+        return noRoute(
                 Problem.Kind.MODEL_INCOMPLETE, "No worker holds blocks [0, 6) of " + NAME + ".");
     }
 
     @Override
-    public RouteResult repair(RepairQuery wish) {
-        RouteResult answer = another(wish, wish.lost());
-        if (wish.headPolicy() == RepairQuery.HeadPolicy.PREFER_REPLACE) {
-            Set<String> without = new TreeSet<>(wish.lost());
-            without.add(wish.current().head().workerId());
-            RouteResult elsewhere = another(wish, without);
-            answer = elsewhere instanceof RouteResult.Found ? elsewhere : answer;
+    public RouteResult repair(RepairQuery query) {
+        RouteResult result = selectReplacement(query, query.lost());
+        if (query.headPolicy() == RepairQuery.HeadPolicy.PREFER_REPLACE) {
+            Set<String> without = new TreeSet<>(query.lost());
+            without.add(query.current().head().workerId());
+            RouteResult elsewhere = selectReplacement(query, without);
+            result = elsewhere instanceof RouteResult.Found ? elsewhere : result;
         }
-        return answer instanceof RouteResult.NoRoute(Problem problem, RouteOutlook _)
-                ? new RouteResult.NoRoute(problem, prospect)
-                : answer;
+        return result instanceof RouteResult.NoRoute(Problem problem, RouteOutlook _)
+                ? new RouteResult.NoRoute(problem, outlook)
+                : result;
     }
 
-    private RouteResult another(RepairQuery wish, Set<String> avoid) {
-        Ticket current = wish.current();
+    private RouteResult selectReplacement(RepairQuery query, Set<String> avoid) {
+        Ticket current = query.current();
         return select(
                 new RouteQuery(
                         MODEL,
@@ -214,13 +217,13 @@ final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepairer {
                         avoid,
                         List.of(),
                         current.session(),
-                        wish.epoch() - 1,
+                        query.epoch() - 1,
                         ""));
     }
 
     @Override
     public AccessControl accessControl() {
-        return gate;
+        return accessControl;
     }
 
     @Override
@@ -243,21 +246,21 @@ final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepairer {
         return gone.contains(workerId);
     }
 
-    private static RouteResult none(Problem.Kind kind, String sentence) {
-        return new RouteResult.NoRoute(Problem.of(kind, sentence));
+    private static RouteResult noRoute(Problem.Kind kind, String message) {
+        return new RouteResult.NoRoute(Problem.of(kind, message));
     }
 
-    private RouteResult found(String worker, String endpoint, RouteQuery wish) {
-        SessionId session = wish.session();
+    private RouteResult found(String worker, String endpoint, RouteQuery query) {
+        SessionId session = query.session();
         Ticket ticket =
                 new Ticket(
                         session == null ? new SessionId(1, 2) : session,
-                        wish.epoch() + 1,
+                        query.epoch() + 1,
                         MODEL,
                         6,
                         List.of(new RouteStage(worker, endpoint, new Span(0, 6))),
                         "",
-                        exactTickets && wish.positions() > 0 ? wish.positions() : LIMIT,
+                        exactTickets && query.positions() > 0 ? query.positions() : CONTEXT_LENGTH,
                         Long.MAX_VALUE,
                         1);
         byte[] bytes = {1, 2, 3};
@@ -303,7 +306,7 @@ final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepairer {
                 .setReady(true)
                 .setHolders(1)
                 .setPublishedAtMillis(1_700_000_000_000L)
-                .setGoneAtMillis(goneAtMillis)
+                .setGoneAtMillis(sunsetAtMillis)
                 .build();
     }
 
@@ -335,17 +338,17 @@ final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepairer {
 
     @Override
     public int maxConcurrentGenerations() {
-        return most;
+        return maxConcurrent;
     }
 
     @Override
     public int contextLength(String model) {
-        return model.equals(MODEL) || model.equals(NAME) ? LIMIT : 0;
+        return model.equals(MODEL) || model.equals(NAME) ? CONTEXT_LENGTH : 0;
     }
 
     @Override
     public int maxWaitingGenerations() {
-        return mostWaiting;
+        return maxWaiting;
     }
 
     @Override
@@ -355,16 +358,16 @@ final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepairer {
 
     @Override
     public int sessionCacheMillis() {
-        return restMillis;
+        return sessionCacheMillis;
     }
 
     @Override
     public long sunsetAtMillis(String model) {
-        return contextLength(model) == 0 ? 0 : goneAtMillis;
+        return contextLength(model) == 0 ? 0 : sunsetAtMillis;
     }
 
     @Override
     public int defaultMaxTokens() {
-        return ANSWER;
+        return DEFAULT_MAX_TOKENS;
     }
 }

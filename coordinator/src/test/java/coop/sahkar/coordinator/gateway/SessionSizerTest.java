@@ -37,8 +37,8 @@ class SessionSizerTest {
 
     /** Like a real head, generates as many tokens as max_tokens and the ticket allow. */
     private void generate(RunRequest run, ScriptedHead.Call call) {
-        int asked = fixture.pool.draws.getLast().positions();
-        int positions = asked == 0 ? ScriptedPool.LIMIT : asked;
+        int requested = fixture.pool.selections.getLast().positions();
+        int positions = requested == 0 ? ScriptedPool.CONTEXT_LENGTH : requested;
         int prompt = head.rendered(run.getRequest().getChat()).length();
         reserved.add(positions);
         if (prompt >= positions) {
@@ -55,7 +55,7 @@ class SessionSizerTest {
                 Math.min(run.getRequest().getMaxTokens(), positions - prompt));
     }
 
-    private Caller.Reply ask() {
+    private Caller.Reply sendChat() {
         return fixture.caller.chat(GatewayFixture.chat(",\"max_tokens\":" + MAX_TOKENS));
     }
 
@@ -64,19 +64,20 @@ class SessionSizerTest {
     @ValueSource(ints = {300, 400})
     void aSmallMaxTokensLeavesRoomForTheTemplate(int template) {
         head.builtInPrompt = "s".repeat(template);
-        Caller.Reply reply = ask();
+        Caller.Reply reply = sendChat();
         assertThat(reply.status()).as(reply.body()).isEqualTo(200);
         assertThat(reply.json().at("/usage/completion_tokens").intValue()).isEqualTo(MAX_TOKENS);
         assertThat(reserved).containsExactly(325, template + QUESTION + MAX_TOKENS);
 
-        assertThat(ask().json().at("/usage/completion_tokens").intValue()).isEqualTo(MAX_TOKENS);
+        assertThat(sendChat().json().at("/usage/completion_tokens").intValue())
+                .isEqualTo(MAX_TOKENS);
         assertThat(reserved).as("the next request does not start over").hasSize(3);
     }
 
     @Test
     void aShortTemplateIsNeverMeasured() {
         head.builtInPrompt = "s".repeat(325 - QUESTION - MAX_TOKENS);
-        assertThat(ask().status()).isEqualTo(200);
+        assertThat(sendChat().status()).isEqualTo(200);
         assertThat(reserved).containsExactly(325);
         assertThat(head.tokenized).isEmpty();
     }
@@ -84,7 +85,7 @@ class SessionSizerTest {
     @Test
     void aPromptBeyondTheContextIsRefusedWithTheRealContext() {
         head.builtInPrompt = "s".repeat(600);
-        Caller.Reply reply = ask();
+        Caller.Reply reply = sendChat();
         assertThat(reply.status()).isEqualTo(400);
         assertThat(reply.body()).contains("the context holds 512");
         assertThat(reserved).containsExactly(325, 512);

@@ -35,7 +35,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Three coordinators with their gateways: a limit is the same whichever of them is asked. */
+/** Tests that three coordinators with gateways enforce one shared rate limit. */
 class SharedLimitsTest {
 
     private static final int COORDINATORS = 3;
@@ -81,38 +81,38 @@ class SharedLimitsTest {
     }
 
     @Test
-    void theLimitIsOneForAllAndOnlyCoordinatorsMayShareIt() {
+    void theLimitIsPoolWideAndOnlyCoordinatorsMayAcquireQuota() {
         Coordinator first = coordinators.getFirst();
         String host = HostKey.read(folder.resolve("c0")).orElseThrow();
-        AccountService desk = first.accessControl().accounts();
+        AccountService accountService = first.accessControl().accounts();
         var operator = ((ApiKeyAuthenticator.Result.Accepted) identify(first, host)).caller();
-        desk.changePolicy(
+        accountService.changePolicy(
                 operator,
                 List.of(new Setting("tiers.member.requests_per_minute", "12")),
                 List.of());
-        awaitThatAllAskTheLeader();
-        String key = desk.createKey(operator, "asha", "", "", "").secret();
-        awaitThatAllKnowTheAccounts();
+        awaitLeaderConnections();
+        String key = accountService.createKey(operator, "asha", "", "", "").secret();
+        awaitAccountReplication();
         time.pause(); // all requests fall into one rate window
-        assertThat(let(key)).isEqualTo(12);
+        assertThat(countAdmitted(key)).isEqualTo(12);
         assertThat(coordinators.stream().filter(c -> c.accessControl().usage().get().isPresent()))
                 .as("coordinators that track usage")
                 .hasSize(1);
-        aStrangerMayNot();
+        assertForgedPassIsDenied();
     }
 
     /** How many of 36 requests are admitted. */
-    private int let(String key) {
-        int passed = 0;
+    private int countAdmitted(String key) {
+        int admitted = 0;
         for (int i = 0; i < 36; i++) {
             Caller.Reply reply = chat(callers.get(i % COORDINATORS), key);
             assertThat(reply.status()).isIn(404, 429); // no model is published
-            passed += reply.status() == 404 ? 1 : 0;
+            admitted += reply.status() == 404 ? 1 : 0;
         }
-        return passed;
+        return admitted;
     }
 
-    private void awaitThatAllKnowTheAccounts() {
+    private void awaitAccountReplication() {
         for (Coordinator coordinator : coordinators) {
             await().until(() -> accounts(coordinator).equals(accounts(coordinators.getFirst())));
         }
@@ -122,8 +122,8 @@ class SharedLimitsTest {
         return coordinator.pool().state().accounts();
     }
 
-    /** The first question also makes the connection, which may take its time on a busy machine. */
-    private void awaitThatAllAskTheLeader() {
+    /** Warms up the connections to the leader; the first request can be slow on a busy machine. */
+    private void awaitLeaderConnections() {
         for (Coordinator coordinator : coordinators) {
             String account = "warm-" + coordinator.id();
             await().until(() -> {
@@ -141,7 +141,7 @@ class SharedLimitsTest {
         }
     }
 
-    private void aStrangerMayNot() {
+    private void assertForgedPassIsDenied() {
         ManagedChannel channel =
                 NettyChannelBuilder.forAddress("127.0.0.1", gateways.getFirst().port())
                         .usePlaintext()

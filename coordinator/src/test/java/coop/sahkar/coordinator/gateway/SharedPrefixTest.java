@@ -19,7 +19,7 @@ import coop.sahkar.proto.v1.GenerateRequest;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
-/** Which requests are known to begin alike, and what tickets say of them. */
+/** Tests which requests share a prompt prefix, and the cache scope that their tickets get. */
 class SharedPrefixTest {
     private static final HmacSecret KEY = new HmacSecret(new byte[] {1, 2, 3});
     private static final Caller ANNA = caller("anna", true);
@@ -40,7 +40,7 @@ class SharedPrefixTest {
         return GenerateRequest.newBuilder().setModel("m").setChat(chat).build();
     }
 
-    private static String mark(Caller caller, String system) {
+    private static String cacheScope(Caller caller, String system) {
         return SharedPrefix.of(KEY, caller, chat(system, "Why?")).cacheScope();
     }
 
@@ -54,39 +54,41 @@ class SharedPrefixTest {
                 0);
     }
 
-    private static Ticket ticket(RouteQuery wish) {
+    private static Ticket ticket(RouteQuery query) {
         RouteStage stage = new RouteStage("w", "host:1", new Span(0, 6));
         return new Ticket(
-                new SessionId(0, 7), 1, "m@0", 6, List.of(stage), wish.cacheScope(), 100, 9, 1);
+                new SessionId(0, 7), 1, "m@0", 6, List.of(stage), query.cacheScope(), 100, 9, 1);
     }
 
-    private RouteQuery after(String system) {
+    private RouteQuery secondQuery(String system) {
         RouteQuery fresh = RouteQuery.newSession("m", 100);
         PrefixReuse first = turn(ANNA, system, "What?");
-        RouteQuery wish = first.applyTo(fresh);
-        assertThat(wish.epoch()).isZero();
-        first.onRoute(ticket(wish), 0);
+        RouteQuery query = first.applyTo(fresh);
+        assertThat(query.epoch()).isZero();
+        first.onRoute(ticket(query), 0);
         return turn(ANNA, system, "And why?").applyTo(fresh);
     }
 
     @Test
-    void aMarkJoinsWhatAnAccountBeginsAlikeAndNothingElse() {
-        assertThat(mark(ANNA, SHORT + "one")).isEqualTo(mark(ANNA, SHORT + "two")).hasSize(32);
-        assertThat(mark(ANNA, SHORT)).isNotEqualTo(mark(ANNA, "y" + SHORT));
-        assertThat(mark(ANNA, SHORT)).isNotEqualTo(mark(caller("berta", true), SHORT));
-        assertThat(mark(ANNA, "short")).isNotEqualTo(mark(ANNA, "short"));
+    void aCacheScopeIsSharedOnlyByOneAccountWithTheSamePrefix() {
+        assertThat(cacheScope(ANNA, SHORT + "one"))
+                .isEqualTo(cacheScope(ANNA, SHORT + "two"))
+                .hasSize(32);
+        assertThat(cacheScope(ANNA, SHORT)).isNotEqualTo(cacheScope(ANNA, "y" + SHORT));
+        assertThat(cacheScope(ANNA, SHORT)).isNotEqualTo(cacheScope(caller("berta", true), SHORT));
+        assertThat(cacheScope(ANNA, "short")).isNotEqualTo(cacheScope(ANNA, "short"));
     }
 
     @Test
     void callersWithoutAKeyShareNothingThoughTheirAddressIsTheSame() {
         Caller office = caller("192.0.2.7", false);
-        assertThat(mark(office, LONG)).isNotEqualTo(mark(office, LONG));
+        assertThat(cacheScope(office, LONG)).isNotEqualTo(cacheScope(office, LONG));
         assertThat(SharedPrefix.of(KEY, office, chat(LONG, "Why?")).hashes()).isEmpty();
     }
 
     @Test
-    void aNewChatIsLedWhereItsBeginningIsHeld() {
-        RouteQuery next = after(LONG);
+    void aNewChatPrefersWorkersThatCacheItsPrefix() {
+        RouteQuery next = secondQuery(LONG);
         assertThat(next.session()).isNull();
         assertThat(next.epoch()).isEqualTo(1);
         assertThat(next.prefer()).extracting(PreferredStage::workerId).containsExactly("w");
@@ -96,8 +98,8 @@ class SharedPrefixTest {
     }
 
     @Test
-    void aShortBeginningIsSharedButLeadsNobody() {
-        RouteQuery next = after(SHORT);
+    void aShortPrefixIsSharedButDoesNotAffectRouting() {
+        RouteQuery next = secondQuery(SHORT);
         assertThat(next.epoch()).isEqualTo(1);
         assertThat(next.prefer()).isEmpty();
     }

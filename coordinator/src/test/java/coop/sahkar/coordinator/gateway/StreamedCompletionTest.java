@@ -16,19 +16,19 @@ class StreamedCompletionTest {
         try (ManualTime time = new ManualTime()) {
             ApiFormat format =
                     new OpenAiFormat(new CompletionJson(true, "chatcmpl-1", 1, "m", true), 1, null);
-            StreamedCompletion answer =
+            StreamedCompletion completion =
                     new StreamedCompletion(
                             format,
                             1,
                             GatewayTimeouts.DEFAULT,
                             new CompletionHeaders(null, "messages"),
                             time);
-            GenerationListener listener = answer.choiceListener(0);
+            GenerationListener listener = completion.choiceListener(0);
             listener.onWaiting(waitedMillis, "");
             time.advance(Duration.ofMillis(silentMillis));
             listener.onWaiting(waitedMillis + silentMillis, "");
             listener.onEvent(Problems.failedEvent(Problems.gatewayFailed(), ""));
-            var response = Caller.result(answer.response().aggregate());
+            var response = Caller.result(completion.response().aggregate());
             assertThat(response.status().code()).isEqualTo(status);
             assertThat(response.contentUtf8().contains(": ping")).isEqualTo(pinged);
         }

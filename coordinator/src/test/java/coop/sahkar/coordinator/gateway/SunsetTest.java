@@ -7,35 +7,35 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import tools.jackson.databind.JsonNode;
 
-/** What users of a model hear before it goes, and when it has gone. */
+/** Tests what clients see before and after a model is withdrawn. */
 class SunsetTest {
-    private static final Instant THEN = Instant.parse("2126-02-03T04:05:06.789Z");
+    private static final Instant SUNSET = Instant.parse("2126-02-03T04:05:06.789Z");
 
     @RegisterExtension static final GatewayFixture.Shared SERVER = new GatewayFixture.Shared();
 
     private final GatewayFixture fixture = SERVER.get();
 
     @Test
-    void answersAndPagesSayWhenAModelGoes() {
-        fixture.head("w1", ScriptedHead.saying("Hello", " there"));
+    void responsesAndPagesAnnounceTheWithdrawal() {
+        fixture.head("w1", ScriptedHead.replying("Hello", " there"));
         assertThat(fixture.caller.chat(GatewayFixture.chat("")).header("sunset")).isEmpty();
         assertThat(model().get("withdrawn_at").isNull()).isTrue();
 
-        fixture.pool.goneAtMillis = THEN.toEpochMilli();
+        fixture.pool.sunsetAtMillis = SUNSET.toEpochMilli();
         for (String more : new String[] {"", ",\"stream\":true", ",\"n\":2"}) {
             assertThat(fixture.caller.chat(GatewayFixture.chat(more)).header("sunset"))
                     .as(more)
                     .isEqualTo("Sun, 03 Feb 2126 04:05:06 GMT");
         }
-        assertThat(model().get("withdrawn_at").asLong()).isEqualTo(THEN.getEpochSecond());
+        assertThat(model().get("withdrawn_at").asLong()).isEqualTo(SUNSET.getEpochSecond());
         JsonNode announced = fixture.caller.get("/v1/policy").json().at("/withdrawal/announced/0");
         assertThat(announced.get("model").stringValue()).isEqualTo(ScriptedPool.MODEL);
-        assertThat(announced.get("withdrawn_at").asLong()).isEqualTo(THEN.getEpochSecond());
+        assertThat(announced.get("withdrawn_at").asLong()).isEqualTo(SUNSET.getEpochSecond());
     }
 
     @Test
-    void aModelThatWentIsListedNowhere() {
-        fixture.pool.goneAtMillis = fixture.time.unixMillis() + 1;
+    void aWithdrawnModelIsNotListed() {
+        fixture.pool.sunsetAtMillis = fixture.time.unixMillis() + 1;
         assertThat(fixture.caller.get("/v1/models").json().get("data")).hasSize(1);
         assertThat(fixture.caller.get("/api/tags").json().get("models")).hasSize(1);
         fixture.jump(1);

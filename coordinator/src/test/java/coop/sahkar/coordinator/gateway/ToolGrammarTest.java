@@ -14,7 +14,10 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import tools.jackson.databind.node.ObjectNode;
 
-/** What a request's functions become; that llama.cpp holds to it is tested with workers. */
+/**
+ * Tests the conversion of a request's tools to a grammar. End-to-end tests check that llama.cpp
+ * enforces it.
+ */
 class ToolGrammarTest {
     private static final String ADD =
             "{\"type\":\"function\",\"function\":{\"name\":\"add\",\"parameters\":{\"type\":\"object\",\"properties\":"
@@ -28,8 +31,8 @@ class ToolGrammarTest {
         return ToolReader.read(new JsonFields((ObjectNode) Caller.JSON.readTree(body)));
     }
 
-    private static String grammar(String body, String form) {
-        String grammar = read(body).grammar(form);
+    private static String grammar(String body, String responseFormat) {
+        String grammar = read(body).grammar(responseFormat);
         assertThat(Grammar.fault(CallSyntax.TAGGED.complete(grammar))).as(grammar).isEmpty();
         return grammar;
     }
@@ -66,7 +69,10 @@ class ToolGrammarTest {
         assertThat(read.parameters().path("type").asString("")).isEqualTo("object");
     }
 
-    /** Cursor puts the word into an object, Mistral's clients say "any", OpenAI allows some. */
+    /**
+     * Cursor wraps the mode in an object, Mistral clients send "any", and OpenAI has {@code
+     * allowed_tools}.
+     */
     @ParameterizedTest
     @CsvSource(
             delimiter = '|',
@@ -80,7 +86,7 @@ class ToolGrammarTest {
                 "{\"type\":\"allowed_tools\",\"allowed_tools\":{\"mode\":\"auto\",\"tools\":[%s]}}     | ping | ``",
                 "{\"type\":\"allowed_tools\",\"allowed_tools\":{\"mode\":\"required\",\"tools\":[%s]}} | ping | ping"
             })
-    void aChoiceIsUnderstoodInEveryForm(String choice, String offered, String forced) {
+    void everyToolChoiceSyntaxIsAccepted(String choice, String offered, String forced) {
         ToolReader.Tools tools =
                 read(
                         "{\"tools\":[%s,{\"type\":\"function\",\"name\":\"ping\"}],\"tool_choice\":%s}"
@@ -94,7 +100,7 @@ class ToolGrammarTest {
     }
 
     @Test
-    void aModelThatMayCallIsHeldToTheFormOfTextToo() {
+    void optionalToolCallsCombineWithTheResponseFormat() {
         String tools = "{\"tools\":[" + ADD.formatted("") + "]}";
         assertThat(grammar(tools, ""))
                 .startsWith("root ::= calls-free\n")
@@ -111,7 +117,7 @@ class ToolGrammarTest {
     }
 
     @Test
-    void aSchemaThatNoGrammarHoldsToIsRefusedWhereItIsStrict() {
+    void anUnsupportedSchemaIsRefusedOnlyInStrictMode() {
         String body = "{\"tools\":[" + ODD + "],\"tool_choice\":\"required\"}";
         assertThat(grammar(body.formatted("false"), "")).contains("\"\\\"a\\\"\" colon string");
         assertThatThrownBy(() -> grammar(body.formatted("true"), ""))
@@ -123,9 +129,7 @@ class ToolGrammarTest {
                                                 "tools[0].function.parameters.properties.a.pattern"));
     }
 
-    /**
-     * What Pydantic, Zod and servers of tools write: the rest of the schema counts all the same.
-     */
+    /** Keywords that Pydantic, Zod and tool servers emit; the rest of the schema still applies. */
     @ParameterizedTest
     @ValueSource(
             strings = {
@@ -142,7 +146,7 @@ class ToolGrammarTest {
                 "\"b\":{\"type\":\"object\",\"required\":[\"x\"]}",
                 "\"b\":{\"type\":\"string\"}},\"anyOf\":[{\"required\":[\"b\"]}],\"dependentRequired\":{\"a\":[]"
             })
-    void oneOddWordCostsNoMoreThanThatWord(String odd) {
+    void anUnsupportedKeywordIsIgnoredAndTheRestIsEnforced(String odd) {
         String tool =
                 "{\"type\":\"function\",\"function\":{\"name\":\"odd\",\"parameters\":{\"type\":\"object\","
                         + "\"required\":[\"a\"],\"$defs\":{\"n\":{\"type\":\"integer\"}},"
@@ -155,7 +159,7 @@ class ToolGrammarTest {
     }
 
     @Test
-    void oneOfManyLargeFunctionsCanBeAskedFor() {
+    void aCallCanBeRequiredAmongManyLargeTools() {
         String property = "\"%s\":{\"enum\":[\"" + "x".repeat(200) + "\"]}";
         String large =
                 IntStream.range(0, 20)
@@ -172,7 +176,7 @@ class ToolGrammarTest {
     }
 
     @Test
-    void whoMayCallNothingIsOfferedNothing() {
+    void toolChoiceNoneOffersNoTools() {
         ToolReader.Tools none = read("{\"tools\":[" + PING + "],\"tool_choice\":\"none\"}");
         assertThat(none.offered()).isEmpty();
         assertThat(none.rules()).isNull();

@@ -9,7 +9,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import tools.jackson.databind.JsonNode;
 
-/** Functions in requests, and calls in answers. */
+/** Tests tools in requests and tool calls in responses. */
 class ToolsTest {
     private static final String TOOLS =
             ",\"tools\":[{\"type\":\"function\",\"function\":{\"name\":\"add\",\"description\":\"Adds.\","
@@ -21,7 +21,7 @@ class ToolsTest {
     private final Caller caller = fixture.caller;
 
     private static ScriptedHead.Script calling() {
-        return ScriptedHead.saying(
+        return ScriptedHead.replying(
                 "I ",
                 "add.\n",
                 "<tool",
@@ -53,10 +53,10 @@ class ToolsTest {
     }
 
     @Test
-    void anAnswerThatIsOnlyACallHasNoText() {
+    void aResponseWithOnlyACallHasNoContent() {
         fixture.head(
                 "a",
-                ScriptedHead.saying(
+                ScriptedHead.replying(
                         "<tool_call>{\"name\":\"add\",\"arguments\":{}}</tool_call>", "\n"));
         JsonNode message = caller.chat(GatewayFixture.chat(TOOLS)).json().at("/choices/0/message");
         assertThat(message.get("content").isNull()).isTrue();
@@ -64,7 +64,7 @@ class ToolsTest {
     }
 
     @Test
-    void callsAreStreamedPieceByPiece() {
+    void callsAreStreamedIncrementally() {
         fixture.head("a", calling());
         List<JsonNode> choices =
                 caller.chat(GatewayFixture.chat(TOOLS + ",\"stream\":true")).frames().stream()
@@ -91,7 +91,7 @@ class ToolsTest {
     }
 
     @Test
-    void aCallThatRanOutOfTokensSaysSo() {
+    void aTruncatedCallFinishesWithLength() {
         fixture.head(
                 "a",
                 (_, call) -> {
@@ -106,13 +106,13 @@ class ToolsTest {
     }
 
     @Test
-    void chancesOfTokensComeBesideCalls() {
+    void logprobsAccompanyCalls() {
         fixture.head(
                 "a",
                 (_, call) -> {
                     call.started();
-                    call.likelyToken(0, "<tool_call>");
-                    call.likelyToken(1, "{\"name\":\"add\",\"arguments\":{}}");
+                    call.tokenWithLogprobs(0, "<tool_call>");
+                    call.tokenWithLogprobs(1, "{\"name\":\"add\",\"arguments\":{}}");
                     call.finished(FinishReason.FINISH_REASON_STOP, 2);
                 });
         List<String> frames =
@@ -122,7 +122,7 @@ class ToolsTest {
     }
 
     @Test
-    void whatLooksLikeACallIsTextWhereNobodyOfferedFunctions() {
+    void callSyntaxIsPlainTextWithoutTools() {
         fixture.head("a", calling());
         JsonNode choice = caller.chat(GatewayFixture.chat("")).json().at("/choices/0");
         assertThat(choice.at("/message/content").stringValue()).contains("<tool_call>");
@@ -135,8 +135,8 @@ class ToolsTest {
     }
 
     @Test
-    void whatWasCalledBeforeGoesToTheHead() {
-        ScriptedHead head = fixture.head("a", ScriptedHead.saying("3"));
+    void earlierCallsAreSentToTheHead() {
+        ScriptedHead head = fixture.head("a", ScriptedHead.replying("3"));
         String body =
                 """
                 {"model":"tiny-Q8_0","messages":[{"role":"user","content":"1+2?"},
@@ -153,7 +153,7 @@ class ToolsTest {
     }
 
     @Test
-    void ollamaCallsInItsOwnShape() {
+    void ollamaUsesItsOwnCallFormat() {
         ScriptedHead head = fixture.head("a", calling());
         String body =
                 """

@@ -24,18 +24,18 @@ import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
-/** What OpenTelemetry is told of an answer. */
+/** Tests the OpenTelemetry span of a generation. */
 class TracedGenerationTest {
     private final List<SpanData> ended = new ArrayList<>();
     private final SdkTracerProvider provider =
-            SdkTracerProvider.builder().addSpanProcessor(new Ended()).build();
-    private final List<GenerationEvent> passed = new ArrayList<>();
+            SdkTracerProvider.builder().addSpanProcessor(new EndedSpanCollector()).build();
+    private final List<GenerationEvent> forwarded = new ArrayList<>();
     private final TracedGeneration traced =
             new TracedGeneration(
                     provider.get("test"),
                     "chat",
                     GenerateRequest.newBuilder().setMaxTokens(9).setPrompt("secret").build(),
-                    new Reader());
+                    new RecordingListener());
 
     @AfterEach
     void close() {
@@ -43,14 +43,14 @@ class TracedGenerationTest {
     }
 
     @Test
-    void aWholeAnswerIsASpanWithItsCounts() {
-        say(
+    void aFinishedGenerationIsASpanWithTokenCounts() {
+        emit(
                 GenerationEvent.newBuilder()
                         .setStarted(Started.newBuilder().setModelId("tiny@1"))
                         .build());
-        say(GenerationEvent.newBuilder().setDelta(Delta.newBuilder().setText("secret")).build());
+        emit(GenerationEvent.newBuilder().setDelta(Delta.newBuilder().setText("secret")).build());
         assertThat(ended).isEmpty();
-        say(
+        emit(
                 GenerationEvent.newBuilder()
                         .setFinished(
                                 Finished.newBuilder()
@@ -58,7 +58,7 @@ class TracedGenerationTest {
                                         .setPromptTokens(3)
                                         .setCompletionTokens(9))
                         .build());
-        assertThat(passed).hasSize(3);
+        assertThat(forwarded).hasSize(3);
         SpanData span = ended.getFirst();
         assertThat(span.getName()).isEqualTo("chat tiny@1");
         assertThat(text(span, "gen_ai.operation.name")).isEqualTo("chat");
@@ -74,9 +74,9 @@ class TracedGenerationTest {
             AttributeKey.stringArrayKey("gen_ai.response.finish_reasons");
 
     @Test
-    void whatFailsSaysWhy() {
+    void aFailureSetsTheErrorType() {
         Problem lost = Problem.newBuilder().setCode(ProblemCode.PROBLEM_CODE_WORKER_LOST).build();
-        say(
+        emit(
                 GenerationEvent.newBuilder()
                         .setFailed(GenerationFailed.newBuilder().setProblem(lost))
                         .build());
@@ -85,12 +85,12 @@ class TracedGenerationTest {
     }
 
     @Test
-    void aReaderWhoHangsUpCancels() {
+    void aClientDisconnectIsRecordedAsCancelled() {
         traced.onAbandoned();
         assertThat(text(ended.getFirst(), "error.type")).isEqualTo("cancelled");
     }
 
-    private void say(GenerationEvent event) {
+    private void emit(GenerationEvent event) {
         traced.onEvent(event);
     }
 
@@ -103,20 +103,20 @@ class TracedGenerationTest {
         return value == null ? -1 : value;
     }
 
-    private final class Reader implements GenerationListener {
+    private final class RecordingListener implements GenerationListener {
         @Override
         public void onBegin(GenerationRun run) {}
 
         @Override
         public void onEvent(GenerationEvent event) {
-            passed.add(event);
+            forwarded.add(event);
         }
 
         @Override
-        public void onWaiting(long millis, String why) {}
+        public void onWaiting(long millis, String reason) {}
     }
 
-    private final class Ended implements SpanProcessor {
+    private final class EndedSpanCollector implements SpanProcessor {
         @Override
         public void onStart(Context parent, ReadWriteSpan span) {}
 

@@ -19,7 +19,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import tools.jackson.databind.JsonNode;
 
-/** What callers see while every chain is full. */
+/** Tests what clients see while every chain is at capacity. */
 class WaitingTest {
     private static final String STREAM = GatewayFixture.chat(",\"stream\":true");
     private static final Problem FULL =
@@ -35,9 +35,9 @@ class WaitingTest {
     private final Caller caller = fixture.caller;
 
     @Test
-    void aRequestWaitsForRoomAndItsReaderHearsPings() {
-        fixture.head("a", ScriptedHead.saying("fine"));
-        fixture.pool.mostWaiting = 2;
+    void aRequestWaitsForCapacityAndItsClientGetsPings() {
+        fixture.head("a", ScriptedHead.replying("fine"));
+        fixture.pool.maxWaiting = 2;
         fixture.pool.refusal = FULL;
         fixture.pool.waitMillis = Integer.MAX_VALUE;
         Caller.Streaming stream = caller.stream(caller.postRequest("/v1/chat/completions", STREAM));
@@ -45,7 +45,7 @@ class WaitingTest {
         assertThat(fixture.gateway.running()).isZero();
         assertThat(caller.get("/metrics").body()).contains("sahkar_generations_waiting 1.0");
         fixture.advanceUntil(FIRST_PING_MILLIS, () -> stream.count(": ping") > 0);
-        assertThat(fixture.pool.draws).hasSizeGreaterThan(3);
+        assertThat(fixture.pool.selections).hasSizeGreaterThan(3);
         fixture.pool.refusal = null;
         pollQueue();
         assertThat(stream.allLines())
@@ -54,11 +54,11 @@ class WaitingTest {
         assertThat(fixture.gateway.waiting()).isZero();
     }
 
-    /** Ollama's own readers know no comments: a line without a word keeps their time limits off. */
+    /** Ollama clients do not understand SSE comments, so an empty chunk prevents their timeouts. */
     @Test
-    void ollamasReadersHearAnEmptyWord() {
-        fixture.head("a", ScriptedHead.saying("fine"));
-        fixture.pool.mostWaiting = 2;
+    void ollamaClientsGetEmptyChunksAsKeepAlives() {
+        fixture.head("a", ScriptedHead.replying("fine"));
+        fixture.pool.maxWaiting = 2;
         fixture.pool.refusal = FULL;
         fixture.pool.waitMillis = Integer.MAX_VALUE;
         Caller.Streaming stream = caller.stream(caller.postRequest("/api/chat", STREAM));
@@ -74,114 +74,115 @@ class WaitingTest {
                 .anyMatch(line -> line.at("/message/content").asString("").equals("fine"));
     }
 
-    /** Proxies hang up after a minute without a byte, and Codex after five without an event. */
+    /** Proxies disconnect after a minute without a byte, and Codex after five without an event. */
     @ParameterizedTest
     @CsvSource({
         "/v1/chat/completions, : ping, 1",
         "/v1/messages, event: ping, 1",
         "/v1/responses, event: response.in_progress, 2"
     })
-    void aReaderIsNotLeftInSilenceWhileALongPromptIsRead(String path, String sign, int times) {
+    void aClientGetsKeepAlivesDuringALongPrefill(String path, String keepAlive, int times) {
         ScriptedHead head = fixture.head("a", (_, call) -> call.started());
-        String asked =
-                STREAM.replace("messages", path.endsWith("responses") ? "input" : "messages");
-        Caller.Streaming stream = caller.stream(caller.postRequest(path, asked));
+        String body = STREAM.replace("messages", path.endsWith("responses") ? "input" : "messages");
+        Caller.Streaming stream = caller.stream(caller.postRequest(path, body));
         await().until(() -> !stream.lines().isEmpty());
         ScriptedHead.Call call = head.calls.getFirst();
         for (int millis = 0; millis < GatewayFixture.TIMEOUTS.pingMillis(); millis += 500) {
             call.prefilled(1);
             fixture.jump(500);
         }
-        fixture.advanceUntil(0, () -> stream.count(sign) >= times);
+        fixture.advanceUntil(0, () -> stream.count(keepAlive) >= times);
         call.token(0, "fine");
         call.finished(FinishReason.FINISH_REASON_STOP, 1);
-        assertThat(stream.allLines()).filteredOn(sign::equals).hasSizeGreaterThanOrEqualTo(times);
+        assertThat(stream.allLines())
+                .filteredOn(keepAlive::equals)
+                .hasSizeGreaterThanOrEqualTo(times);
     }
 
     @Test
-    void whoCannotWaitIsRefusedAtOnceWithATimeToComeBack() {
+    void aFullQueueRefusesImmediatelyWithRetryAfter() {
         // Not shared: Retry-After depends on earlier admissions.
         try (GatewayFixture fresh = new GatewayFixture()) {
-            fresh.pool.mostWaiting = 2;
+            fresh.pool.maxWaiting = 2;
             fresh.pool.refusal = FULL;
-            CompletableFuture<Caller.Reply> waits = fresh.caller.chatAsync(STREAM);
+            CompletableFuture<Caller.Reply> queued = fresh.caller.chatAsync(STREAM);
             await().until(() -> fresh.gateway.waiting() == 1);
             Caller.Reply refused = fresh.caller.chat(STREAM);
             assertThat(refused.status()).isEqualTo(429);
             assertThat(refused.header("retry-after")).isEqualTo("1");
             assertThat(refused.json().get("error").get("message").stringValue())
                     .startsWith("All workers are busy, and the queue");
-            fresh.head("a", ScriptedHead.saying("fine"));
+            fresh.head("a", ScriptedHead.replying("fine"));
             fresh.pool.refusal = null;
             fresh.time.advance(Duration.ofMillis(AdmissionController.POLL_MILLIS));
-            assertThat(Caller.result(waits).body()).as("the queued request").contains("fine");
+            assertThat(Caller.result(queued).body()).as("the queued request").contains("fine");
         }
     }
 
     @Test
     void waitingIsBounded() {
-        fixture.pool.mostWaiting = 2;
+        fixture.pool.maxWaiting = 2;
 
         fixture.pool.refusal = FULL;
-        CompletableFuture<Caller.Reply> asked = caller.chatAsync(GatewayFixture.chat(""));
+        CompletableFuture<Caller.Reply> pending = caller.chatAsync(GatewayFixture.chat(""));
         await().until(() -> fixture.gateway.waiting() == 1);
         fixture.time.advance(Duration.ofMillis(fixture.pool.waitMillis - 1));
         assertThat(fixture.gateway.waiting()).isEqualTo(1);
         fixture.time.advance(Duration.ofMillis(1));
-        Caller.Reply reply = Caller.result(asked);
+        Caller.Reply reply = Caller.result(pending);
         assertThat(reply.status()).isEqualTo(429);
         assertThat(reply.body()).contains("All workers were busy for 10 s");
         assertThat(fixture.gateway.waiting()).isZero();
     }
 
     @Test
-    void whoHangsUpWaitsNoMore() throws Exception {
-        fixture.pool.mostWaiting = 2;
+    void aDisconnectedClientLeavesTheQueue() throws Exception {
+        fixture.pool.maxWaiting = 2;
         fixture.pool.refusal = FULL;
         fixture.pool.waitMillis = Integer.MAX_VALUE;
-        var asked =
+        var pending =
                 caller.http()
                         .sendAsync(
                                 caller.postRequest("/v1/chat/completions", STREAM),
                                 java.net.http.HttpResponse.BodyHandlers.ofInputStream());
         await().until(() -> fixture.gateway.waiting() == 1);
-        fixture.advanceUntil(GatewayFixture.TIMEOUTS.headersMillis(), asked::isDone);
-        Caller.result(asked).body().close();
+        fixture.advanceUntil(GatewayFixture.TIMEOUTS.headersMillis(), pending::isDone);
+        Caller.result(pending).body().close();
         await().until(() -> fixture.gateway.waiting() == 0);
         assertThat(fixture.gateway.running()).isZero();
     }
 
     @Test
-    void aHeadThatIsFullAfterAllMeansWaitingOn() {
+    void aRequestRejectedByAFullHeadKeepsWaiting() {
         ScriptedHead head =
                 fixture.head(
                         "a",
                         (_, call) ->
                                 call.out.onError(Status.RESOURCE_EXHAUSTED.asRuntimeException()));
-        fixture.pool.mostWaiting = 2;
-        CompletableFuture<Caller.Reply> asked = caller.chatAsync(STREAM);
+        fixture.pool.maxWaiting = 2;
+        CompletableFuture<Caller.Reply> pending = caller.chatAsync(STREAM);
         for (int attempt = 1; attempt <= 4; attempt++) {
             int calls = attempt;
             await().until(() -> head.calls.size() == calls && fixture.gateway.waiting() == 1);
             if (attempt == 4) {
-                head.now(ScriptedHead.saying("fine"));
+                head.setScript(ScriptedHead.replying("fine"));
             }
             pollQueue();
         }
-        assertThat(Caller.result(asked).body()).contains("fine").contains("[DONE]");
+        assertThat(Caller.result(pending).body()).contains("fine").contains("[DONE]");
     }
 
     @Test
-    void moreThanMayRunAtOnceTakeTheirTurns() {
+    void requestsBeyondTheConcurrencyLimitAreQueued() {
         CountDownLatch go = new CountDownLatch(1);
         fixture.head(
                 "a",
                 (request, call) -> {
                     awaitQuietly(go);
-                    ScriptedHead.saying("fine").play(request, call);
+                    ScriptedHead.replying("fine").play(request, call);
                 });
-        fixture.pool.most = 1;
-        fixture.pool.mostWaiting = 10;
+        fixture.pool.maxConcurrent = 1;
+        fixture.pool.maxWaiting = 10;
         List<CompletableFuture<Caller.Reply>> all = new ArrayList<>();
         for (int i = 0; i < 4; i++) {
             all.add(caller.chatAsync(STREAM));
@@ -190,7 +191,7 @@ class WaitingTest {
         assertThat(fixture.gateway.running()).isEqualTo(1);
         go.countDown();
         assertThat(all)
-                .allSatisfy(asked -> assertThat(Caller.result(asked).body()).contains("fine"));
+                .allSatisfy(pending -> assertThat(Caller.result(pending).body()).contains("fine"));
     }
 
     private static void awaitQuietly(CountDownLatch latch) {

@@ -19,12 +19,12 @@ import java.nio.file.Path;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** A gateway in front of a coordinator of the real kind, still without workers. */
+/** Tests a gateway in front of a real coordinator without workers. */
 class WithCoordinatorTest {
     @TempDir private Path data;
 
     @Test
-    void bothInterfacesOfAnEmptyPoolAnswer() {
+    void anEmptyPoolRespondsOverHttpAndGrpc() {
         GatewayOptions options = GatewayOptions.defaults().withAddress("127.0.0.1", 0);
         try (Coordinator coordinator =
                         Coordinator.start(
@@ -39,7 +39,7 @@ class WithCoordinatorTest {
                     .contains("sahkar_workers_present 0.0")
                     .contains("sahkar_coordinator_leads 1.0")
                     .containsPattern("sahkar_disk_free_bytes [1-9]");
-            asksOverGrpc(gateway);
+            assertGrpcResponds(gateway);
             GatewayOptions taken = options.withAddress("127.0.0.1", gateway.port());
             assertThatThrownBy(() -> Gateway.start(coordinator, taken))
                     .isInstanceOf(GatewayException.class)
@@ -48,7 +48,7 @@ class WithCoordinatorTest {
     }
 
     @Test
-    void aKeyIsGoodAfterARestartAndTheHostsKeyIsAnotherOne() {
+    void aRestartKeepsApiKeysAndRotatesTheHostKey() {
         String key;
         String host;
         try (Coordinator coordinator =
@@ -80,7 +80,7 @@ class WithCoordinatorTest {
                 .authenticate("Bearer " + key, null, InetAddress.getLoopbackAddress());
     }
 
-    private static void asksOverGrpc(Gateway gateway) {
+    private static void assertGrpcResponds(Gateway gateway) {
         ManagedChannel channel =
                 NettyChannelBuilder.forAddress("127.0.0.1", gateway.port()).usePlaintext().build();
         try {

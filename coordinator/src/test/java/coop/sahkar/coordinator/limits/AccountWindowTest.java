@@ -8,7 +8,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** What one account may use, in virtual time. */
+/** Tests the rate limits of one account, in virtual time. */
 class AccountWindowTest {
     private static final long DAY = 24L * 60 * 60 * 1000;
 
@@ -16,112 +16,112 @@ class AccountWindowTest {
     private int lastId;
 
     @Test
-    void aRequestTooManyPassesAtTheTimeThatIsSaid() {
+    void aRefusedRequestIsGrantedAfterRetryAfter() {
         Tier tier = new Tier("t", 3, 0, 0, 0, 0);
         AccountWindow window = window();
         for (int i = 0; i < 3; i++) {
-            assertThat(take(window, tier, 10).requests().remaining()).isEqualTo(2 - i);
+            assertThat(acquire(window, tier, 10).requests().remaining()).isEqualTo(2 - i);
             millis += 1_000;
         }
-        LimitDecision.Refused refused = refused(take(window, tier, 10));
+        LimitDecision.Refused refused = refused(acquire(window, tier, 10));
         assertThat(refused.limit()).isEqualTo(Limit.REQUESTS_PER_MINUTE);
         assertThat(refused.retryAfterMillis()).isBetween(57_000L, 57_500L);
         millis += refused.retryAfterMillis() - 1;
-        assertThat(take(window, tier, 10)).isInstanceOf(LimitDecision.Refused.class);
+        assertThat(acquire(window, tier, 10)).isInstanceOf(LimitDecision.Refused.class);
         millis += 1;
-        assertThat(take(window, tier, 10)).isInstanceOf(LimitDecision.Granted.class);
-        assertThat(take(window, tier, 10)).isInstanceOf(LimitDecision.Refused.class);
+        assertThat(acquire(window, tier, 10)).isInstanceOf(LimitDecision.Granted.class);
+        assertThat(acquire(window, tier, 10)).isInstanceOf(LimitDecision.Refused.class);
     }
 
     @Test
-    void tokensAreHeldUntilTheyAreSettledAndWhatWasNotUsedIsGivenBack() {
+    void tokensAreReservedUntilSettledAndUnusedOnesAreRefunded() {
         Tier tier = new Tier("t", 0, 100, 0, 0, 0);
         AccountWindow window = window();
-        take(window, tier, 80);
-        assertThat(refused(take(window, tier, 30)).limit()).isEqualTo(Limit.TOKENS_PER_MINUTE);
+        acquire(window, tier, 80);
+        assertThat(refused(acquire(window, tier, 30)).limit()).isEqualTo(Limit.TOKENS_PER_MINUTE);
         window.settle(new Settlement("1", "a", true, 20), now());
         assertThat(window.tokensThisMinute(now())).isEqualTo(20);
-        assertThat(take(window, tier, 80)).isInstanceOf(LimitDecision.Granted.class);
+        assertThat(acquire(window, tier, 80)).isInstanceOf(LimitDecision.Granted.class);
         window.settle(new Settlement("3", "a", true, 95), now());
         assertThat(window.tokensThisMinute(now())).isEqualTo(115);
-        assertThat(refused(take(window, tier, 1)).tokens().remaining()).isZero();
+        assertThat(refused(acquire(window, tier, 1)).tokens().remaining()).isZero();
     }
 
     @Test
-    void whoNeedsMoreThanTheWholeLimitGetsItWhenNothingElseIsUsed() {
+    void aRequestAboveTheLimitIsGrantedInAnEmptyWindow() {
         Tier tier = new Tier("t", 0, 100, 1000, 0, 0);
         AccountWindow window = window();
-        assertThat(take(window, tier, 400)).isInstanceOf(LimitDecision.Granted.class);
-        LimitDecision.Refused refused = refused(take(window, tier, 400));
+        assertThat(acquire(window, tier, 400)).isInstanceOf(LimitDecision.Granted.class);
+        LimitDecision.Refused refused = refused(acquire(window, tier, 400));
         millis += refused.retryAfterMillis();
-        assertThat(take(window, tier, 400)).isInstanceOf(LimitDecision.Granted.class);
+        assertThat(acquire(window, tier, 400)).isInstanceOf(LimitDecision.Granted.class);
     }
 
     @Test
-    void theDayEndsAtMidnightAndAClockThatIsSetBackBeginsNoOther() {
+    void theDailyLimitResetsAtMidnightButNotWhenTheClockIsSetBack() {
         Tier tier = new Tier("t", 0, 0, 100, 0, 0);
         AccountWindow window = window();
-        take(window, tier, 60);
+        acquire(window, tier, 60);
         window.settle(new Settlement("1", "a", true, 60), now());
-        LimitDecision.Refused refused = refused(take(window, tier, 50));
+        LimitDecision.Refused refused = refused(acquire(window, tier, 50));
         assertThat(refused.limit()).isEqualTo(Limit.TOKENS_PER_DAY);
         assertThat(refused.retryAfterMillis()).isEqualTo(DAY - 1_234);
         AccountWindow later = window;
         ClockReading yesterday = new ClockReading(millis + 10, millis - DAY);
-        assertThat(later.acquire(wish(50), tier, yesterday))
+        assertThat(later.acquire(request(50), tier, yesterday))
                 .isInstanceOf(LimitDecision.Refused.class);
         millis += refused.retryAfterMillis();
-        assertThat(take(window, tier, 50)).isInstanceOf(LimitDecision.Granted.class);
+        assertThat(acquire(window, tier, 50)).isInstanceOf(LimitDecision.Granted.class);
         assertThat(window.tokensToday(now())).as("settled").isZero();
         window.settle(new Settlement("4", "a", true, 50), now());
         assertThat(window.tokensToday(now())).isEqualTo(50);
     }
 
     @Test
-    void whatWasWrittenDownOfTheDayCounts() {
+    void persistedDailyUsageCounts() {
         Tier tier = new Tier("t", 0, 0, 100, 0, 0);
         AccountWindow window = window();
         window.raiseDayUsageTo(90, now());
         window.raiseDayUsageTo(40, now());
-        assertThat(take(window, tier, 20)).isInstanceOf(LimitDecision.Refused.class);
-        assertThat(take(window, tier, 10)).isInstanceOf(LimitDecision.Granted.class);
+        assertThat(acquire(window, tier, 20)).isInstanceOf(LimitDecision.Refused.class);
+        assertThat(acquire(window, tier, 10)).isInstanceOf(LimitDecision.Granted.class);
     }
 
     @Test
-    void answersAtOnceAreBoundedAndALostCoordinatorDoesNotHoldThemForEver() {
+    void concurrentSessionsAreLimitedAndUnsettledOnesExpire() {
         Tier tier = new Tier("t", 0, 0, 0, 2, 0);
         AccountWindow window = window();
-        take(window, tier, 1);
-        take(window, tier, 1);
-        assertThat(refused(take(window, tier, 1)).limit()).isEqualTo(Limit.CONCURRENT_SESSIONS);
+        acquire(window, tier, 1);
+        acquire(window, tier, 1);
+        assertThat(refused(acquire(window, tier, 1)).limit()).isEqualTo(Limit.CONCURRENT_SESSIONS);
         window.settle(new Settlement("1", "a", true, 1), now());
-        assertThat(take(window, tier, 1)).isInstanceOf(LimitDecision.Granted.class);
+        assertThat(acquire(window, tier, 1)).isInstanceOf(LimitDecision.Granted.class);
         millis += AccountWindow.RESERVATION_TTL_MILLIS;
         assertThat(window.sessions(now())).isZero();
-        assertThat(take(window, tier, 1)).isInstanceOf(LimitDecision.Granted.class);
+        assertThat(acquire(window, tier, 1)).isInstanceOf(LimitDecision.Granted.class);
     }
 
     @Test
-    void whatFailedForAFaultOfOursWasNoRequest() {
+    void aServerSideFailureDoesNotCountAsARequest() {
         Tier tier = new Tier("t", 1, 0, 0, 0, 0);
         AccountWindow window = window();
-        take(window, tier, 10);
+        acquire(window, tier, 10);
         window.settle(new Settlement("1", "a", false, 0), now());
         assertThat(window.isIdle(now())).isTrue();
-        assertThat(take(window, tier, 10)).isInstanceOf(LimitDecision.Granted.class);
+        assertThat(acquire(window, tier, 10)).isInstanceOf(LimitDecision.Granted.class);
     }
 
     @Test
-    void whatAnotherCoordinatorLetInByItselfCountsWhenItIsSettled() {
+    void aRequestAdmittedByAnotherCoordinatorCountsWhenSettled() {
         Tier tier = new Tier("t", 1, 100, 0, 0, 0);
         AccountWindow window = window();
         window.settle(new Settlement("elsewhere", "a", true, 40), now());
         assertThat(window.tokensThisMinute(now())).isEqualTo(40);
-        assertThat(take(window, tier, 1)).isInstanceOf(LimitDecision.Refused.class);
+        assertThat(acquire(window, tier, 1)).isInstanceOf(LimitDecision.Refused.class);
     }
 
     @Test
-    void theSameRequestAskedTwiceIsTakenOnce() {
+    void aDuplicateRequestIsCountedOnce() {
         Tier tier = new Tier("t", 5, 100, 0, 0, 0);
         AccountWindow window = window();
         window.acquire(new QuotaRequest("same", "a", 1, 10), tier, now());
@@ -130,10 +130,10 @@ class AccountWindowTest {
         assertThat(again.tokens().remaining()).isEqualTo(90);
     }
 
-    /** Ten times what is allowed, at random moments, for ten minutes. */
+    /** Sends ten times the allowed rate, at random intervals, for ten minutes. */
     @ParameterizedTest
     @ValueSource(longs = {1, 2, 3, 4})
-    void whatPassesIsTheLimitAndNoMinuteHasMore(long seed) {
+    void grantsMatchTheLimitAndNoMinuteExceedsIt(long seed) {
         int limit = 60;
         int tokens = 20;
         Tier tier = new Tier("t", limit, limit * tokens * 2, 0, 0, 0);
@@ -144,7 +144,7 @@ class AccountWindowTest {
         int granted = 0;
         int minutes = 10;
         while (millis < begin + minutes * 60_000L) {
-            if (take(window, tier, tokens) instanceof LimitDecision.Granted) {
+            if (acquire(window, tier, tokens) instanceof LimitDecision.Granted) {
                 window.settle(new Settlement(Integer.toString(lastId), "a", true, tokens), now());
                 granted++;
                 passed.add(1, millis);
@@ -159,17 +159,17 @@ class AccountWindowTest {
         return new AccountWindow(now());
     }
 
-    private LimitDecision take(AccountWindow window, Tier tier, long tokens) {
-        return window.acquire(wish(tokens), tier, now());
+    private LimitDecision acquire(AccountWindow window, Tier tier, long tokens) {
+        return window.acquire(request(tokens), tier, now());
     }
 
-    private QuotaRequest wish(long tokens) {
+    private QuotaRequest request(long tokens) {
         return new QuotaRequest(Integer.toString(++lastId), "a", 1, tokens);
     }
 
-    private static LimitDecision.Refused refused(LimitDecision verdict) {
-        assertThat(verdict).isInstanceOf(LimitDecision.Refused.class);
-        return (LimitDecision.Refused) verdict;
+    private static LimitDecision.Refused refused(LimitDecision decision) {
+        assertThat(decision).isInstanceOf(LimitDecision.Refused.class);
+        return (LimitDecision.Refused) decision;
     }
 
     private ClockReading now() {

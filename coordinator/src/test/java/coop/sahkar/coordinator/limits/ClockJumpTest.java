@@ -14,18 +14,18 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Somebody sets a coordinator's clock: nobody gets more for that, and nobody less. */
+/** Tests that a jump of a coordinator's wall clock neither raises nor lowers an account's quota. */
 class ClockJumpTest {
     private static final long HOUR = 3_600_000;
     private static final long HALF_PAST_ELEVEN = 1_800_055_800_000L;
 
-    private final AtomicLong set = new AtomicLong(HALF_PAST_ELEVEN);
-    private final AtomicLong passed = new AtomicLong();
-    private final PoolClock clock = new PoolClock(set::get, passed::get);
+    private final AtomicLong wallMillis = new AtomicLong(HALF_PAST_ELEVEN);
+    private final AtomicLong monotonicMillis = new AtomicLong();
+    private final PoolClock clock = new PoolClock(wallMillis::get, monotonicMillis::get);
     private final FakeLog log = new FakeLog();
-    private final LocalAccountLimiter allowances =
+    private final LocalAccountLimiter limiter =
             new LocalAccountLimiter(log, clock::monotonicMillis, clock::earliestUnixMillis);
-    private int last;
+    private int lastId;
 
     @BeforeEach
     void twoAMinuteAndAHundredTokensADay() {
@@ -34,38 +34,38 @@ class ClockJumpTest {
                 new SetAccess(new AccessPolicy(true, new TreeMap<>(Map.of(tier.name(), tier)))));
     }
 
-    private LimitDecision take() {
-        last++;
-        String id = Integer.toString(last);
-        LimitDecision verdict = allowances.decide(new QuotaRequest(id, "10.0.0.1", 1, 30));
-        if (verdict instanceof LimitDecision.Granted) {
-            allowances.settle(new Settlement(id, "10.0.0.1", true, 30));
+    private LimitDecision acquire() {
+        lastId++;
+        String id = Integer.toString(lastId);
+        LimitDecision decision = limiter.decide(new QuotaRequest(id, "10.0.0.1", 1, 30));
+        if (decision instanceof LimitDecision.Granted) {
+            limiter.settle(new Settlement(id, "10.0.0.1", true, 30));
         }
-        return verdict;
+        return decision;
     }
 
-    private void pass(long millis) {
-        set.addAndGet(millis);
-        passed.addAndGet(millis);
+    private void advance(long millis) {
+        wallMillis.addAndGet(millis);
+        monotonicMillis.addAndGet(millis);
     }
 
     @ParameterizedTest
     @ValueSource(longs = {HOUR, -HOUR})
-    void theMinuteAndTheDayGoOn(long jump) {
-        assertThat(take()).isInstanceOf(LimitDecision.Granted.class);
-        assertThat(take()).isInstanceOf(LimitDecision.Granted.class);
-        set.addAndGet(jump);
-        assertThat(refused(take()).limit()).isEqualTo(Limit.REQUESTS_PER_MINUTE);
-        pass(61_000);
-        assertThat(take()).isInstanceOf(LimitDecision.Granted.class);
-        assertThat(refused(take()).limit()).isEqualTo(Limit.TOKENS_PER_DAY);
-        set.addAndGet(-jump);
-        pass(HOUR / 2);
-        assertThat(take()).isInstanceOf(LimitDecision.Granted.class);
+    void minuteAndDayWindowsIgnoreTheJump(long jump) {
+        assertThat(acquire()).isInstanceOf(LimitDecision.Granted.class);
+        assertThat(acquire()).isInstanceOf(LimitDecision.Granted.class);
+        wallMillis.addAndGet(jump);
+        assertThat(refused(acquire()).limit()).isEqualTo(Limit.REQUESTS_PER_MINUTE);
+        advance(61_000);
+        assertThat(acquire()).isInstanceOf(LimitDecision.Granted.class);
+        assertThat(refused(acquire()).limit()).isEqualTo(Limit.TOKENS_PER_DAY);
+        wallMillis.addAndGet(-jump);
+        advance(HOUR / 2);
+        assertThat(acquire()).isInstanceOf(LimitDecision.Granted.class);
     }
 
-    private static LimitDecision.Refused refused(LimitDecision verdict) {
-        assertThat(verdict).isInstanceOf(LimitDecision.Refused.class);
-        return (LimitDecision.Refused) verdict;
+    private static LimitDecision.Refused refused(LimitDecision decision) {
+        assertThat(decision).isInstanceOf(LimitDecision.Refused.class);
+        return (LimitDecision.Refused) decision;
     }
 }

@@ -15,7 +15,7 @@ import java.util.TreeMap;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** A day's limit outlives whoever counts it. */
+/** Tests that daily usage survives a change of leader. */
 class DailyUsageWriterTest {
     private static final long DAY = 24L * 60 * 60 * 1000;
 
@@ -38,47 +38,48 @@ class DailyUsageWriterTest {
     }
 
     @Test
-    void whatWasUsedIsKnownToTheNextOneAndAddressesAreKeptNowhere() {
-        LocalAccountLimiter first = counting();
+    void accountUsageIsPersistedButAddressUsageIsNot() {
+        LocalAccountLimiter first = newLimiter();
         use(first, "acct-1", 70);
         use(first, "192.0.2.9", 70);
-        DailyUsageWriter loop = new DailyUsageWriter(log, first, new ManualTime());
-        loop.flush();
-        loop.flush();
+        DailyUsageWriter writer = new DailyUsageWriter(log, first, new ManualTime());
+        writer.flush();
+        writer.flush();
         assertThat(log.state().accounts().dayUsage().tokens()).containsOnlyKeys("acct-1");
 
-        LocalAccountLimiter second = counting();
-        assertThat(second.decide(wish("acct-1", 40))).isInstanceOf(LimitDecision.Refused.class);
-        assertThat(second.decide(wish("acct-1", 30))).isInstanceOf(LimitDecision.Granted.class);
-        assertThat(second.decide(wish("192.0.2.9", 40))).isInstanceOf(LimitDecision.Granted.class);
+        LocalAccountLimiter second = newLimiter();
+        assertThat(second.decide(request("acct-1", 40))).isInstanceOf(LimitDecision.Refused.class);
+        assertThat(second.decide(request("acct-1", 30))).isInstanceOf(LimitDecision.Granted.class);
+        assertThat(second.decide(request("192.0.2.9", 40)))
+                .isInstanceOf(LimitDecision.Granted.class);
         millis += DAY;
-        assertThat(second.decide(wish("acct-1", 70))).isInstanceOf(LimitDecision.Granted.class);
+        assertThat(second.decide(request("acct-1", 70))).isInstanceOf(LimitDecision.Granted.class);
     }
 
     @Test
-    void whoDoesNotLeadWritesNothingAndTheRestIsWrittenAtTheEnd() {
-        LocalAccountLimiter counted = counting();
-        use(counted, "acct-1", 70);
+    void onlyTheLeaderWritesAndCloseFlushes() {
+        LocalAccountLimiter limiter = newLimiter();
+        use(limiter, "acct-1", 70);
         log.leader = "c2";
-        DailyUsageWriter loop = new DailyUsageWriter(log, counted, new ManualTime());
-        loop.flush();
+        DailyUsageWriter writer = new DailyUsageWriter(log, limiter, new ManualTime());
+        writer.flush();
         assertThat(log.state().accounts().dayUsage().tokens()).isEmpty();
         log.leader = "c1";
-        loop.close();
+        writer.close();
         assertThat(log.state().accounts().dayUsage().tokens("acct-1", 3)).isEqualTo(70);
     }
 
-    private LocalAccountLimiter counting() {
+    private LocalAccountLimiter newLimiter() {
         return new LocalAccountLimiter(log, () -> millis, () -> millis);
     }
 
-    private void use(LocalAccountLimiter allowances, String account, long tokens) {
-        QuotaRequest wish = wish(account, 90);
-        assertThat(allowances.decide(wish)).isInstanceOf(LimitDecision.Granted.class);
-        allowances.settle(new Settlement(wish.id(), account, true, tokens));
+    private void use(LocalAccountLimiter limiter, String account, long tokens) {
+        QuotaRequest request = request(account, 90);
+        assertThat(limiter.decide(request)).isInstanceOf(LimitDecision.Granted.class);
+        limiter.settle(new Settlement(request.id(), account, true, tokens));
     }
 
-    private QuotaRequest wish(String account, long tokens) {
+    private QuotaRequest request(String account, long tokens) {
         return new QuotaRequest(Integer.toString(++lastId), account, 1, tokens);
     }
 }

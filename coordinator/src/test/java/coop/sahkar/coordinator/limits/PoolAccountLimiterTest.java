@@ -15,27 +15,31 @@ import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** Who counts: the leader, or while there is none, whoever is asked. */
+/**
+ * Tests that the leader tracks usage, and that a coordinator decides locally while it cannot reach
+ * a leader.
+ */
 class PoolAccountLimiterTest {
     private final FakeLog log = new FakeLog();
-    private final LocalAccountLimiter own = new LocalAccountLimiter(log, () -> 1_000, () -> 1_000);
-    private final List<String> told = new ArrayList<>();
-    private Optional<LimitDecision> leaderSays = Optional.empty();
-    private final AccountLimiter allowances =
+    private final LocalAccountLimiter local =
+            new LocalAccountLimiter(log, () -> 1_000, () -> 1_000);
+    private final List<String> leaderCalls = new ArrayList<>();
+    private Optional<LimitDecision> leaderDecision = Optional.empty();
+    private final AccountLimiter limiter =
             new PoolAccountLimiter(
                     log,
-                    own,
+                    local,
                     new PoolAccountLimiter.LeaderClient() {
                         @Override
                         public CompletableFuture<Optional<LimitDecision>> acquire(
-                                QuotaRequest wish) {
-                            told.add("take " + wish.id());
-                            return CompletableFuture.completedFuture(leaderSays);
+                                QuotaRequest request) {
+                            leaderCalls.add("take " + request.id());
+                            return CompletableFuture.completedFuture(leaderDecision);
                         }
 
                         @Override
-                        public void settle(Settlement end) {
-                            told.add("settle " + end.id());
+                        public void settle(Settlement settlement) {
+                            leaderCalls.add("settle " + settlement.id());
                         }
                     });
     private int lastId;
@@ -47,41 +51,41 @@ class PoolAccountLimiterTest {
     }
 
     @Test
-    void theLeaderCountsItself() {
-        assertThat(take()).isInstanceOf(LimitDecision.Granted.class);
-        assertThat(take()).isInstanceOf(LimitDecision.Granted.class);
-        assertThat(take()).isInstanceOf(LimitDecision.Refused.class);
-        allowances.settle(new Settlement("1", "a", true, 0));
-        assertThat(told).isEmpty();
+    void theLeaderDecidesLocally() {
+        assertThat(acquire()).isInstanceOf(LimitDecision.Granted.class);
+        assertThat(acquire()).isInstanceOf(LimitDecision.Granted.class);
+        assertThat(acquire()).isInstanceOf(LimitDecision.Refused.class);
+        limiter.settle(new Settlement("1", "a", true, 0));
+        assertThat(leaderCalls).isEmpty();
     }
 
     @Test
-    void anotherAsksTheLeaderAndObeys() {
+    void aFollowerDelegatesToTheLeader() {
         log.leader = "c2";
-        leaderSays =
+        leaderDecision =
                 Optional.of(
                         new LimitDecision.Refused(
                                 Limit.REQUESTS_PER_MINUTE, 700, Budget.NONE, Budget.NONE));
-        assertThat(take()).isEqualTo(leaderSays.get());
-        allowances.settle(new Settlement("1", "a", true, 0));
-        assertThat(told).containsExactly("take 1", "settle 1");
+        assertThat(acquire()).isEqualTo(leaderDecision.get());
+        limiter.settle(new Settlement("1", "a", true, 0));
+        assertThat(leaderCalls).containsExactly("take 1", "settle 1");
     }
 
     @Test
-    void whatTheLeaderGrantedIsKnownWhenItIsLost() {
+    void theLeadersGrantsStillCountAfterItIsLost() {
         log.leader = "c2";
-        leaderSays = Optional.of(new LimitDecision.Granted(Budget.NONE, Budget.NONE));
-        take();
-        leaderSays = Optional.empty(); // it does not answer
-        assertThat(take()).isInstanceOf(LimitDecision.Granted.class);
+        leaderDecision = Optional.of(new LimitDecision.Granted(Budget.NONE, Budget.NONE));
+        acquire();
+        leaderDecision = Optional.empty(); // the leader does not respond
+        assertThat(acquire()).isInstanceOf(LimitDecision.Granted.class);
         log.leader = ""; // an election
-        assertThat(take()).isInstanceOf(LimitDecision.Refused.class);
-        log.leader = "c1"; // and it is ours
-        assertThat(take()).isInstanceOf(LimitDecision.Refused.class);
-        assertThat(own.usage().getFirst().requestsThisMinute()).isEqualTo(2);
+        assertThat(acquire()).isInstanceOf(LimitDecision.Refused.class);
+        log.leader = "c1"; // this node wins it
+        assertThat(acquire()).isInstanceOf(LimitDecision.Refused.class);
+        assertThat(local.usage().getFirst().requestsThisMinute()).isEqualTo(2);
     }
 
-    private LimitDecision take() {
-        return allowances.acquire(new QuotaRequest(Integer.toString(++lastId), "a", 1, 5)).join();
+    private LimitDecision acquire() {
+        return limiter.acquire(new QuotaRequest(Integer.toString(++lastId), "a", 1, 5)).join();
     }
 }

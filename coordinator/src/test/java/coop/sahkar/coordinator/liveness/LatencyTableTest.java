@@ -25,7 +25,7 @@ class LatencyTableTest {
     }
 
     @Test
-    void anUnknownPairIsTheSumOfWhatBothUsuallyMeasure() {
+    void anUnmeasuredPairIsTheSumOfBothMedians() {
         report("a", Map.of("x", 100, "y", 300, "z", 5_000), 0);
         assertThat(table.between("a", "b", 0))
                 .isEqualTo(new PathLatency(300 + UNKNOWN, false, true));
@@ -35,14 +35,14 @@ class LatencyTableTest {
     }
 
     @Test
-    void whatCannotBeReachedIsSoOnlyInThatDirection() {
+    void unreachabilityAppliesToOneDirection() {
         report("a", Map.of("b", LatencyTable.UNREACHABLE), 0);
         assertThat(table.between("a", "b", 0).reachable()).isFalse();
         assertThat(table.between("b", "a", 0).reachable()).isTrue();
     }
 
     @Test
-    void oldAndForgottenMeasurementsDoNotCount() {
+    void expiredAndRemovedMeasurementsDoNotCount() {
         report("a", Map.of("b", 700), 0);
         assertThat(table.between("a", "b", LatencyTable.TTL_MILLIS - 1).measured()).isTrue();
         assertThat(table.between("a", "b", LatencyTable.TTL_MILLIS).measured()).isFalse();
@@ -52,7 +52,7 @@ class LatencyTableTest {
     }
 
     @Test
-    void takesNoMoreThanItAskedFor() {
+    void rejectsAReportWithTooManyPeers() {
         TreeMap<String, Integer> many = new TreeMap<>();
         for (int i = 0; i <= Limits.MAX_MEASURED_PEERS; i++) {
             many.put("w" + i, 5);

@@ -25,7 +25,7 @@ class LeaseTableTest {
     }
 
     @Test
-    void aWorkerIsHereWhileItReportsAndGoneWhenItsLeaseRunsOut() {
+    void aWorkerIsConnectedWhileItReportsAndGoneWhenItsLeaseExpires() {
         long stream = table.attached("w", 2000);
         assertThat(at(2000 + LEASE - 1).state()).isEqualTo(State.CONNECTED);
         assertThat(table.onReport("w", stream, 1, List.of(serving()), 5000)).isTrue();
@@ -51,7 +51,7 @@ class LeaseTableTest {
     }
 
     @Test
-    void aBrokenStreamIsNoticedAtOnceAndForgivenForAMoment() {
+    void aBrokenStreamIsDetectedImmediatelyAndGetsAGracePeriod() {
         long stream = table.attached("w", 2000);
         table.onReport("w", stream, 1, List.of(serving()), 2000);
         table.onStreamClosed("w", stream, 2500);
@@ -63,7 +63,7 @@ class LeaseTableTest {
     }
 
     @Test
-    void aLeavingWorkerLosesItsPlaceAndIsGoneWithItsStream() {
+    void aLeavingWorkerLosesItsAssignmentAndIsGoneWhenItsStreamCloses() {
         long stream = table.attached("w", 2000);
         table.onReport("w", stream, 1, List.of(serving()), 2000);
         table.onLeaving("w", stream);
@@ -77,7 +77,7 @@ class LeaseTableTest {
     }
 
     @Test
-    void whatThePoolHasForgottenIsForgottenUnlessItIsAttaching() {
+    void unregisteredWorkersAreDroppedUnlessAttached() {
         table.onStreamClosed("w", table.attached("w", 2000), 2000);
         table.attached("new", 2000);
         assertThat(table.presence(List.of(), LEASE, GRACE, 2000)).isEmpty();
@@ -88,7 +88,7 @@ class LeaseTableTest {
     }
 
     @Test
-    void theEndOfAnOldStreamDoesNotHurtANewOne() {
+    void closingAnOldStreamDoesNotAffectTheNewOne() {
         long old = table.attached("w", 2000);
         long fresh = table.attached("w", 2100);
         table.onStreamClosed("w", old, 2200);
@@ -114,7 +114,7 @@ class LeaseTableTest {
     }
 
     @Test
-    void aSessionThatEndsBeforeTheNextReportTakesNoRoomAnyMore() {
+    void aSessionThatEndsBeforeTheNextReportFreesItsCapacity() {
         long stream = table.attached("w", 2000);
         table.onRouted(ticket(1, 1, 100), 2000);
         table.onRouted(ticket(2, 1, 50), 2000);
@@ -130,7 +130,7 @@ class LeaseTableTest {
     }
 
     @Test
-    void theEndOfAnOldRouteLeavesTheNewOneItsRoom() {
+    void releasingAnOldRouteKeepsTheNewReservation() {
         table.attached("w", 2000);
         table.onRouted(ticket(1, 1, 100), 2000);
         table.onRouted(ticket(1, 2, 100), 2100);
@@ -156,12 +156,13 @@ class LeaseTableTest {
     }
 
     @Test
-    void aDraftModelThatGuessesNeedsNoSourcesAnyMoreAndSoIsNews() {
+    void loadingOrUnloadingADraftModelCountsAsAChange() {
         long stream = table.attached("w", 2000);
         assertThat(table.onReport("w", stream, 1, List.of(serving()), 2000)).isTrue();
-        assertThat(table.onReport("w", stream, 1, List.of(beside("", "no room")), 2100)).isFalse();
-        assertThat(table.onReport("w", stream, 1, List.of(beside("d", "")), 2200)).isTrue();
-        assertThat(table.onReport("w", stream, 1, List.of(beside("d", "")), 2300)).isFalse();
+        assertThat(table.onReport("w", stream, 1, List.of(withDraft("", "no room")), 2100))
+                .isFalse();
+        assertThat(table.onReport("w", stream, 1, List.of(withDraft("d", "")), 2200)).isTrue();
+        assertThat(table.onReport("w", stream, 1, List.of(withDraft("d", "")), 2300)).isFalse();
         assertThat(table.onReport("w", stream, 1, List.of(serving()), 2400)).isTrue();
     }
 
@@ -183,7 +184,7 @@ class LeaseTableTest {
     }
 
     @Test
-    void aRouteThatGoesOverToAnotherWorkerFreesTheOneBefore() {
+    void reroutingFreesThePreviousWorker() {
         table.attached("w", 2000);
         Ticket first = ticket(1, 1, 100);
         table.onRouted(first, 2000);
@@ -210,7 +211,7 @@ class LeaseTableTest {
                 table.presence(List.of("w"), LEASE, GRACE, nowMillis).get("w"));
     }
 
-    private static ShardStatus beside(String draftModel, String problem) {
+    private static ShardStatus withDraft(String draftModel, String problem) {
         ShardStatus s = serving();
         return new ShardStatus(
                 s.modelId(),

@@ -17,14 +17,14 @@ import org.junit.jupiter.api.Test;
 
 class PublicationManagerTest {
 
-    private final Machine machine = new Machine();
+    private final FakeTools tools = new FakeTools();
     private volatile Optional<Boolean> ready = Optional.of(false);
     private final PublicationManager publications =
-            new PublicationManager(machine, _ -> ready, TestDefaults.TIME);
+            new PublicationManager(tools, _ -> ready, TestDefaults.TIME);
 
-    /** It reads a model for as long as a test wishes. */
-    private static final class Machine implements OperatorTools {
-        final Semaphore mayEnd = new Semaphore(0);
+    /** Blocks while reading a model until the test releases it. */
+    private static final class FakeTools implements OperatorTools {
+        final Semaphore finishReading = new Semaphore(0);
         final AtomicInteger reading = new AtomicInteger();
         final AtomicInteger offered = new AtomicInteger();
 
@@ -39,16 +39,16 @@ class PublicationManagerTest {
         }
 
         @Override
-        public PublishedModel publish(String model, ProgressListener news)
+        public PublishedModel publish(String model, ProgressListener progress)
                 throws IOException, InterruptedException {
             if (model.equals("nonsense")) {
                 throw new IOException("There is no such model.");
             }
             reading.incrementAndGet();
             try {
-                news.onNotice("It takes 1 GB.");
-                news.onProgress(3, 10);
-                mayEnd.acquire();
+                progress.onNotice("It takes 1 GB.");
+                progress.onProgress(3, 10);
+                finishReading.acquire();
             } finally {
                 reading.decrementAndGet();
             }
@@ -75,18 +75,18 @@ class PublicationManagerTest {
     @Test
     void aModelIsReadAndThenOfferedUntilWorkersServeIt() {
         String id = publications.start("large").id();
-        await().until(() -> now(id).doneBytes() == 3);
-        assertThat(now(id).step()).isEqualTo(Step.READING);
-        assertThat(now(id).notes()).containsExactly("It takes 1 GB.");
-        machine.mayEnd.release();
+        await().until(() -> current(id).doneBytes() == 3);
+        assertThat(current(id).step()).isEqualTo(Step.READING);
+        assertThat(current(id).notes()).containsExactly("It takes 1 GB.");
+        tools.finishReading.release();
         awaitStep(id, Step.FETCHING);
-        assertThat(now(id).modelId()).isEqualTo("large@1");
-        assertThat(machine.offered).hasValue(1);
+        assertThat(current(id).modelId()).isEqualTo("large@1");
+        assertThat(tools.offered).hasValue(1);
         assertThatThrownBy(() -> publications.stop(id))
                 .hasMessageContaining("withdraw the model instead");
         ready = Optional.of(true);
         awaitStep(id, Step.SERVED);
-        await().until(() -> machine.offered.get() == 0);
+        await().until(() -> tools.offered.get() == 0);
     }
 
     @Test
@@ -96,30 +96,30 @@ class PublicationManagerTest {
         String second = publications.start("second").id();
         String third = publications.start("third").id();
         assertThat(publications.stop(second).step()).isEqualTo(Step.STOPPED);
-        assertThat(now(third).step()).isEqualTo(Step.WAITING);
+        assertThat(current(third).step()).isEqualTo(Step.WAITING);
         publications.stop(first);
-        await().until(() -> now(third).doneBytes() == 3);
-        assertThat(machine.reading).hasValue(1);
-        assertThat(now(first).step()).isEqualTo(Step.STOPPED);
+        await().until(() -> current(third).doneBytes() == 3);
+        assertThat(tools.reading).hasValue(1);
+        assertThat(current(first).step()).isEqualTo(Step.STOPPED);
         assertThat(publications.all())
                 .extracting(Publication::model)
                 .containsExactly("third", "second", "first");
     }
 
     @Test
-    void whyAModelIsNotPublishedIsSaid() {
+    void aFailedPublicationReportsTheReason() {
         String nonsense = publications.start("nonsense").id();
         awaitStep(nonsense, Step.FAILED);
-        assertThat(now(nonsense).problem()).isEqualTo("There is no such model.");
+        assertThat(current(nonsense).problem()).isEqualTo("There is no such model.");
         String withdrawn = publications.start("withdrawn").id();
         ready = Optional.empty();
-        machine.mayEnd.release();
+        tools.finishReading.release();
         awaitStep(withdrawn, Step.FAILED);
-        assertThat(now(withdrawn).problem()).contains("withdrawn");
+        assertThat(current(withdrawn).problem()).contains("withdrawn");
     }
 
     @Test
-    void whatIsOverIsForgottenAndWhatIsNotIsBounded() {
+    void finishedAndActivePublicationsAreBounded() {
         for (int i = 0; i < PublicationManager.MAX_HISTORY + 2; i++) {
             awaitStep(publications.start("nonsense").id(), Step.FAILED);
         }
@@ -132,10 +132,10 @@ class PublicationManagerTest {
     }
 
     private void awaitStep(String id, Step step) {
-        await().until(() -> now(id).step() == step);
+        await().until(() -> current(id).step() == step);
     }
 
-    private Publication now(String id) {
+    private Publication current(String id) {
         return publications.all().stream()
                 .filter(one -> one.id().equals(id))
                 .findFirst()

@@ -9,7 +9,7 @@ class ActivityHistoryTest {
     private static final Bucket NOTHING = new Bucket(0, 0, 0);
 
     @Test
-    void countsGrowIntoMinutesAndHours() {
+    void countersAreBucketedByMinuteAndHour() {
         ActivityHistory activity = new ActivityHistory();
         activity.sample(1_000, 2, 20, 0);
         activity.sample(1_000, 3, 50, 4);

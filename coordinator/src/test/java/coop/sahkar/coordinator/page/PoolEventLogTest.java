@@ -15,83 +15,80 @@ import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
 class PoolEventLogTest {
-    private static final WorkerStatus HERE = worker("here").setPresent(true).build();
+    private static final WorkerStatus ONLINE = worker("here").setPresent(true).build();
 
-    private final PoolEventLog diary = new PoolEventLog();
+    private final PoolEventLog log = new PoolEventLog();
 
     @Test
-    void whoComesAndGoesIsTold() {
-        diary.update(pool(worker("a").setPresent(true)), 1_000);
-        assertThat(diary.events()).as("workers in the first snapshot").isEmpty();
-        diary.update(pool(worker("a").setLeaving(true), worker("b").setPresent(true)), 2_000);
-        assertThat(diary.sinceMillis("a")).isEqualTo(1_000);
-        diary.update(pool(worker("a"), worker("b").setExcluded("wrong")), 3_000);
-        assertThat(diary.events())
+    void recordsJoinsDeparturesAndExclusions() {
+        log.update(pool(worker("a").setPresent(true)), 1_000);
+        assertThat(log.events()).as("workers in the first snapshot").isEmpty();
+        log.update(pool(worker("a").setLeaving(true), worker("b").setPresent(true)), 2_000);
+        assertThat(log.sinceMillis("a")).isEqualTo(1_000);
+        log.update(pool(worker("a"), worker("b").setExcluded("wrong")), 3_000);
+        assertThat(log.events())
                 .containsExactlyInAnyOrder(
                         new Event(2_000, EventType.JOINED, List.of("b"), 1),
                         new Event(2_000, EventType.LEAVING, List.of("a"), 1),
                         new Event(3_000, EventType.LEFT, List.of("a"), 1),
                         new Event(3_000, EventType.EXCLUDED, List.of("b"), 1));
-        assertThat(diary.sinceMillis("a")).isEqualTo(3_000);
+        assertThat(log.sinceMillis("a")).isEqualTo(3_000);
     }
 
     @Test
-    void aCrowdIsOneEventAndOldOnesAreForgotten() {
-        diary.update(pool(), 0);
+    void aMassJoinIsOneEventAndOldEventsAreDropped() {
+        log.update(pool(), 0);
         WorkerStatus.Builder[] crowd =
                 IntStream.range(0, 10_000)
                         .mapToObj(i -> worker("w" + i).setPresent(true))
                         .toArray(WorkerStatus.Builder[]::new);
-        diary.update(pool(crowd), 1);
-        assertThat(diary.events())
-                .containsExactly(new Event(1, EventType.JOINED, List.of(), 10_000));
+        log.update(pool(crowd), 1);
+        assertThat(log.events()).containsExactly(new Event(1, EventType.JOINED, List.of(), 10_000));
         for (int i = 0; i < PoolEventLog.MAX_EVENTS; i++) {
-            diary.update(pool(), 2 + 2 * i);
-            diary.update(pool(worker("a").setPresent(true)), 3 + 2 * i);
+            log.update(pool(), 2 + 2 * i);
+            log.update(pool(worker("a").setPresent(true)), 3 + 2 * i);
         }
-        assertThat(diary.events()).hasSize(PoolEventLog.MAX_EVENTS);
+        assertThat(log.events()).hasSize(PoolEventLog.MAX_EVENTS);
     }
 
     @Test
-    void eachRepairIsToldOnce() {
-        diary.update(repaired(1, "a"), 0);
-        diary.update(repaired(2, "b", "a"), 1);
-        diary.update(repaired(2, "b", "a"), 2);
-        assertThat(diary.events())
-                .containsExactly(new Event(1, EventType.REPAIRED, List.of("b"), 1));
+    void eachRepairIsRecordedOnce() {
+        log.update(repaired(1, "a"), 0);
+        log.update(repaired(2, "b", "a"), 1);
+        log.update(repaired(2, "b", "a"), 2);
+        assertThat(log.events()).containsExactly(new Event(1, EventType.REPAIRED, List.of("b"), 1));
     }
 
     @Test
-    void anAnswerThatNobodyWentOnWithIsNotToldToHaveGoneOn() {
-        diary.update(repairs(), 0);
+    void aFailedRepairIsRecordedAsBrokenOff() {
+        log.update(repairs(), 0);
         RepairStatus.Builder first = repair(RepairStage.REPAIR_STAGE_FINISHED, 1, "a");
-        diary.update(repairs(first), 1);
+        log.update(repairs(first), 1);
         RepairStatus.Builder second = repair(RepairStage.REPAIR_STAGE_FAILED, 2, "b");
-        diary.update(repairs(second, first), 2);
-        assertThat(diary.events())
+        log.update(repairs(second, first), 2);
+        assertThat(log.events())
                 .containsExactly(
                         new Event(2, EventType.BROKEN_OFF, List.of("b"), 1),
                         new Event(1, EventType.REPAIRED, List.of("a"), 1));
     }
 
     @Test
-    void whereNobodyIsLeftNoAnswerWentOnWithOthers() {
-        diary.update(repairs(), 0);
+    void noRepairIsRecordedWhenNoWorkerIsLeft() {
+        log.update(repairs(), 0);
         PoolStatus repaired = repairs(repair(RepairStage.REPAIR_STAGE_FINISHED, 1, "a"));
-        diary.update(repaired.toBuilder().clearWorkers().build(), 1);
-        assertThat(diary.events()).isEmpty();
+        log.update(repaired.toBuilder().clearWorkers().build(), 1);
+        assertThat(log.events()).isEmpty();
     }
 
     @Test
-    void aRepairThatAnotherFollowedIsNoEndOfAnAnswer() {
-        diary.update(repairs(), 0);
-        diary.update(
+    void aSupersededRepairIsNotRecordedAsBrokenOff() {
+        log.update(repairs(), 0);
+        log.update(
                 repairs(
                         repair(RepairStage.REPAIR_STAGE_FINISHED, 2, "b"),
                         repair(RepairStage.REPAIR_STAGE_FAILED, 1, "a")),
                 1);
-        assertThat(diary.events())
-                .containsExactly(new Event(1, EventType.REPAIRED, List.of("b"), 1));
+        assertThat(log.events()).containsExactly(new Event(1, EventType.REPAIRED, List.of("b"), 1));
     }
 
     private static RepairStatus.Builder repair(RepairStage stage, int epoch, String lost) {
@@ -105,7 +102,7 @@ class PoolEventLogTest {
         }
         repairs.setFinished(count(repairs, RepairStage.REPAIR_STAGE_FINISHED));
         repairs.setFailed(count(repairs, RepairStage.REPAIR_STAGE_FAILED));
-        return PoolStatus.newBuilder().addWorkers(HERE).setRepairs(repairs).build();
+        return PoolStatus.newBuilder().addWorkers(ONLINE).setRepairs(repairs).build();
     }
 
     private static long count(RepairsStatus.Builder repairs, RepairStage stage) {
@@ -120,7 +117,7 @@ class PoolEventLogTest {
                             .setStage(RepairStage.REPAIR_STAGE_FINISHED)
                             .addLostWorkers(worker));
         }
-        return PoolStatus.newBuilder().addWorkers(HERE).setRepairs(repairs).build();
+        return PoolStatus.newBuilder().addWorkers(ONLINE).setRepairs(repairs).build();
     }
 
     private static WorkerStatus.Builder worker(String id) {

@@ -22,7 +22,7 @@ class PoolSummaryTest {
             ModelStatus.newBuilder().setModelId("m@1").setName("m").setBlockCount(10).build();
 
     @Test
-    void aModelIsAStripOfBlocksWithTheirHolders() {
+    void aModelListsItsLayerRangesWithReplicaCounts() {
         PoolStatus status =
                 PoolStatus.newBuilder()
                         .addWorkers(worker("a", 0, 4, ShardState.SHARD_STATE_SERVING))
@@ -32,18 +32,18 @@ class PoolSummaryTest {
                                 worker("d", 0, 10, ShardState.SHARD_STATE_SERVING).toBuilder()
                                         .setReach(ReachState.REACH_STATE_TESTING))
                         .build();
-        assertThat(strip(status))
+        assertThat(coverage(status))
                 .isEqualTo(
                         List.of(
                                 List.of(0, 2, 1),
                                 List.of(2, 4, 2),
                                 List.of(4, 8, 1),
                                 List.of(8, 10, 0)));
-        assertThat(strip(PoolStatus.getDefaultInstance())).isEqualTo(List.of(List.of(0, 10, 0)));
+        assertThat(coverage(PoolStatus.getDefaultInstance())).isEqualTo(List.of(List.of(0, 10, 0)));
     }
 
     @Test
-    void machinesThatDoNothingSayWhy() {
+    void idleWorkersShowTheReason() {
         PoolStatus status =
                 PoolStatus.newBuilder()
                         .addWorkers(worker("z", 0, 4, ShardState.SHARD_STATE_SERVING))
@@ -62,18 +62,19 @@ class PoolSummaryTest {
                                         .setHello(WorkerHello.newBuilder().setWorkerId("w"))
                                         .setExcluded("it computed wrongly"))
                         .build();
-        assertThat(doing(status)).containsExactly("serving", "unreachable", "waiting", "excluded");
+        assertThat(activities(status))
+                .containsExactly("serving", "unreachable", "waiting", "excluded");
         ModelCoverage.Builder model = ModelCoverage.newBuilder().setModelId("m@1");
-        assertThat(doing(status.toBuilder().addModels(model).build())).contains("spare");
+        assertThat(activities(status.toBuilder().addModels(model).build())).contains("spare");
         model.addMissing(SpanMessage.newBuilder().setFirst(4).setEnd(8));
-        assertThat(doing(status.toBuilder().addModels(model).build())).contains("waiting");
-        WorkerListing machines = new WorkerListing(status, id -> id, _ -> 0);
-        assertThat(machines.page(0, 10, "Z").get("total")).isEqualTo(1);
-        assertThat(machines.page(0, 10, "excluded").toString()).contains("machine=w,");
+        assertThat(activities(status.toBuilder().addModels(model).build())).contains("waiting");
+        WorkerListing listing = new WorkerListing(status, id -> id, _ -> 0);
+        assertThat(listing.page(0, 10, "Z").get("total")).isEqualTo(1);
+        assertThat(listing.page(0, 10, "excluded").toString()).contains("machine=w,");
     }
 
     @Test
-    void theMemoryOfGraphicsCardsIsLentToo() {
+    void gpuMemoryCountsAsContributed() {
         WorkerStatus.Builder worker = worker("a", 0, 4, ShardState.SHARD_STATE_SERVING).toBuilder();
         worker.getHelloBuilder().setMemoryBytes(4_000);
         PoolStatus status = PoolStatus.newBuilder().addWorkers(worker.setCardBytes(24_000)).build();
@@ -84,16 +85,16 @@ class PoolSummaryTest {
                 .contains("memory_bytes=28000, card_bytes=24000");
     }
 
-    private static List<Object> doing(PoolStatus status) {
-        WorkerListing machines = new WorkerListing(status, id -> id, _ -> 0);
-        List<Object> doing = new ArrayList<>();
-        for (Object machine : (List<?>) machines.page(0, 10, "").getOrDefault("data", List.of())) {
-            doing.add(((Map<?, ?>) machine).get("doing"));
+    private static List<Object> activities(PoolStatus status) {
+        WorkerListing listing = new WorkerListing(status, id -> id, _ -> 0);
+        List<Object> activities = new ArrayList<>();
+        for (Object machine : (List<?>) listing.page(0, 10, "").getOrDefault("data", List.of())) {
+            activities.add(((Map<?, ?>) machine).get("doing"));
         }
-        return doing;
+        return activities;
     }
 
-    private static Object strip(PoolStatus status) {
+    private static Object coverage(PoolStatus status) {
         return PoolSummary.models(status, List.of(MODEL)).getFirst().getOrDefault("holders", "");
     }
 

@@ -15,15 +15,15 @@ import org.junit.jupiter.api.Test;
 
 class ContextLimitsTest {
     private final ModelRecord model = new ModelRecord(Fixtures.model("m", 6), List.of(), 1, 0);
-    private final ContextLimits room = new ContextLimits();
+    private final ContextLimits limits = new ContextLimits();
     private final TreeMap<String, List<AssignedShard>> placed = new TreeMap<>();
     private long generation = 1;
 
-    private int most() {
+    private int maxTokens() {
         TreeMap<String, ModelRecord> models = new TreeMap<>();
         models.put(model.id(), model);
         Placement placement = new Placement(generation++, 0, placed);
-        return room.maxTokens(
+        return limits.maxTokens(
                 new PoolState(
                         Policy.DEFAULT,
                         new TreeMap<>(),
@@ -34,22 +34,22 @@ class ContextLimitsTest {
                 model);
     }
 
-    private void holds(String worker, int first, int end, int cells) {
+    private void assign(String worker, int first, int end, int cells) {
         placed.put(worker, List.of(new AssignedShard(model.id(), new Span(first, end), cells)));
     }
 
     @Test
-    void aSessionIsAsLongAsTheRoomiestChainHasRoomFor() {
-        int allowed = most();
+    void theChainWithTheLargestKvCacheLimitsTheSession() {
+        int allowed = maxTokens();
         assertThat(allowed).isGreaterThan(64);
-        holds("a", 0, 3, 64);
-        assertThat(most()).as("no limit while some layers are unassigned").isEqualTo(allowed);
-        holds("b", 3, 6, 32);
-        assertThat(most()).isEqualTo(32);
-        holds("c", 3, 6, 64);
-        assertThat(most()).isEqualTo(64);
-        holds("a", 0, 3, 1 << 20);
-        holds("c", 3, 6, 1 << 20);
-        assertThat(most()).isEqualTo(allowed);
+        assign("a", 0, 3, 64);
+        assertThat(maxTokens()).as("no limit while some layers are unassigned").isEqualTo(allowed);
+        assign("b", 3, 6, 32);
+        assertThat(maxTokens()).isEqualTo(32);
+        assign("c", 3, 6, 64);
+        assertThat(maxTokens()).isEqualTo(64);
+        assign("a", 0, 3, 1 << 20);
+        assign("c", 3, 6, 1 << 20);
+        assertThat(maxTokens()).isEqualTo(allowed);
     }
 }

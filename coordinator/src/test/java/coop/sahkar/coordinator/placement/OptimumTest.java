@@ -19,132 +19,138 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /**
- * Plans for small pools against the best of all placements there are. The planner puts it above
- * throughput that a model outlives the loss of any worker, once the model gets what is asked of it.
- * So a plan is compared with the fastest placement of those that keep this promise for as many
- * models as it does itself, or as any placement could if that is fewer. Where no placement keeps it
- * for any model, that is the fastest of all.
+ * Compares plans for small pools with the best possible placement. Once a model's demand is met,
+ * the planner prefers surviving the loss of any one worker to throughput. A plan is therefore
+ * compared with the fastest placement that is redundant for as many models as the plan is, or as
+ * any placement can be if that is fewer. If no placement is redundant for any model, that is the
+ * fastest of all.
  */
 class OptimumTest {
     private static final long MB = 1_000_000;
     private static final int KV = 256;
     private static final int SEEDS = Boolean.getBoolean("sahkar.campaign") ? 300 : 20;
-    private static final int MOST_STEPS = 8;
+    private static final int MAX_STEPS = 8;
 
-    /** The planner shares workers' time roughly: what is just enough may seem too little to it. */
-    private static final double ENOUGH = 1.15;
+    /**
+     * The planner only approximates time sharing, so it may judge a barely sufficient placement
+     * insufficient.
+     */
+    private static final double DEMAND_MARGIN = 1.15;
 
     @Test
     void theLinearProgramIsRight() {
         double[][] a = {{1, 0}, {0, 2}, {3, 2}};
-        assertThat(Simplex.most(a, new double[] {4, 12, 18}, new double[] {3, 5})).isEqualTo(36);
+        assertThat(Simplex.maximize(a, new double[] {4, 12, 18}, new double[] {3, 5}))
+                .isEqualTo(36);
     }
 
     @ParameterizedTest
     @CsvSource({"1,2,5", "1,3,4", "1,4,3", "2,2,3", "2,3,2"})
     void servesNearlyWhatTheBestPlacementServes(int models, int workers, int units) {
         for (int seed = 0; seed < SEEDS; seed++) {
-            PlanInput view = pool(new Random(seed * 31L + workers), models, workers, units);
-            Exhaustive all = new Exhaustive(view);
-            // By number of models that outlive any loss: the most that is served.
+            PlanInput input = pool(new Random(seed * 31L + workers), models, workers, units);
+            ExhaustivePlacements all = new ExhaustivePlacements(input);
+            // Maximum throughput, indexed by the number of redundant models.
             double[] best = new double[models + 1];
             int[] promised = {0};
             all.forEach(p -> {
-                double served = all.served(p);
+                double served = all.throughput(p);
                 if (served > 0) {
-                    int safe = all.safe(p);
-                    best[safe] = Math.max(best[safe], served);
-                    int due = served >= ENOUGH ? safe : all.safeAndUnasked(p);
+                    int redundant = all.redundant(p);
+                    best[redundant] = Math.max(best[redundant], served);
+                    int due = served >= DEMAND_MARGIN ? redundant : all.redundantAtMinDemand(p);
                     promised[0] = Math.max(promised[0], due);
                 }
             });
-            Plan plan = Planner.plan(view);
-            List<List<AssignedShard>> made = all.of(plan.assignments());
+            Plan plan = Planner.plan(input);
+            List<List<AssignedShard>> planned = all.of(plan.assignments());
             boolean possible = Arrays.stream(best).anyMatch(served -> served > 0);
             assertThat(plan.shortfalls().isEmpty()).as("seed %d", seed).isEqualTo(possible);
             if (possible) {
-                int safe = all.safe(made);
-                assertThat(safe).as("seed %d: %s", seed, plan).isGreaterThanOrEqualTo(promised[0]);
-                int alike = safe;
-                while (best[alike] == 0) {
-                    alike--;
-                }
-                double most = Arrays.stream(best, alike, best.length).max().orElseThrow();
-                assertThat(all.served(made))
+                int redundant = all.redundant(planned);
+                assertThat(redundant)
                         .as("seed %d: %s", seed, plan)
-                        .isGreaterThanOrEqualTo(0.85 * most);
+                        .isGreaterThanOrEqualTo(promised[0]);
+                int comparable = redundant;
+                while (best[comparable] == 0) {
+                    comparable--;
+                }
+                double max = Arrays.stream(best, comparable, best.length).max().orElseThrow();
+                assertThat(all.throughput(planned))
+                        .as("seed %d: %s", seed, plan)
+                        .isGreaterThanOrEqualTo(0.85 * max);
             }
         }
     }
 
     @ParameterizedTest
     @CsvSource({"1,3,5", "1,4,4", "1,5,3", "2,3,3", "2,4,2"})
-    void movesHardlyMoreThanItMust(int models, int workers, int units) {
+    void fetchesLittleMoreThanTheMinimum(int models, int workers, int units) {
         long moved = 0;
-        long must = 0;
+        long required = 0;
         for (int seed = 0; seed < SEEDS; seed++) {
             Random random = new Random(seed * 31L + workers);
             PlanInput before = pool(random, models, workers, units);
-            Plan standing = Planner.plan(before);
-            if (!standing.shortfalls().isEmpty()) {
+            Plan initialPlan = Planner.plan(before);
+            if (!initialPlan.shortfalls().isEmpty()) {
                 continue;
             }
-            PlanInput after = without(before, standing, random.nextInt(workers));
-            Exhaustive all = new Exhaustive(after);
+            PlanInput after = without(before, initialPlan, random.nextInt(workers));
+            ExhaustivePlacements all = new ExhaustivePlacements(after);
             long[] steps = {0};
-            Plan plan = atRest(after, steps);
+            Plan plan = converge(after, steps);
             if (!plan.shortfalls().isEmpty()) {
                 continue;
             }
-            List<List<AssignedShard>> made = all.of(plan.assignments());
-            double served = all.served(made);
-            int safe = all.safe(made);
-            long[] least = {all.moved(made)};
+            List<List<AssignedShard>> planned = all.of(plan.assignments());
+            double served = all.throughput(planned);
+            int redundant = all.redundant(planned);
+            long[] min = {all.bytesToFetch(planned)};
             all.forEach(p -> {
-                if (all.moved(p) < least[0]
-                        && all.safe(p) >= safe
-                        && all.served(p) >= served * 0.999) {
-                    least[0] = all.moved(p);
+                if (all.bytesToFetch(p) < min[0]
+                        && all.redundant(p) >= redundant
+                        && all.throughput(p) >= served * 0.999) {
+                    min[0] = all.bytesToFetch(p);
                 }
             });
             moved += steps[0];
-            must += least[0];
+            required += min[0];
         }
-        assertThat((double) moved).isLessThanOrEqualTo(1.3 * must);
+        assertThat((double) moved).isLessThanOrEqualTo(1.3 * required);
     }
 
     /**
-     * The plan that stands in the end: some changes take several, each made when what the one
-     * before gave serves.
+     * Returns the final plan. Some changes take several plans, each made once the previous one's
+     * shards are serving.
      *
-     * @param moved to which all that is fetched on the way is added
+     * @param moved accumulates the bytes fetched along the way
      */
-    private static Plan atRest(PlanInput begun, long[] moved) {
-        PlanInput view = begun;
-        for (int step = 0; step < MOST_STEPS; step++) {
-            Plan plan = Planner.plan(view);
-            if (plan.assignments().equals(view.current().assignments())) {
+    private static Plan converge(PlanInput initial, long[] moved) {
+        PlanInput input = initial;
+        for (int step = 0; step < MAX_STEPS; step++) {
+            Plan plan = Planner.plan(input);
+            if (plan.assignments().equals(input.current().assignments())) {
                 return plan;
             }
-            Exhaustive all = new Exhaustive(view);
-            moved[0] += all.moved(all.of(plan.assignments()));
+            ExhaustivePlacements all = new ExhaustivePlacements(input);
+            moved[0] += all.bytesToFetch(all.of(plan.assignments()));
             Placement placement = new Placement(1, 0, new TreeMap<>(plan.assignments()));
             List<PlanWorker> workers =
-                    view.workers().stream().map(w -> w.serving(placement.of(w.id()))).toList();
-            view = new PlanInput(workers, view.models(), placement, KV, KV);
+                    input.workers().stream().map(w -> w.serving(placement.of(w.id()))).toList();
+            input = new PlanInput(workers, input.models(), placement, KV, KV);
         }
-        throw new AssertionError("does not converge: " + view);
+        throw new AssertionError("does not converge: " + input);
     }
 
-    /** The pool when a worker has gone and all others serve what they were given. */
-    private static PlanInput without(PlanInput view, Plan plan, int gone) {
+    /** Returns the pool after one worker has left, with all others serving their assignments. */
+    private static PlanInput without(PlanInput input, Plan plan, int gone) {
         List<PlanWorker> left = new ArrayList<>();
-        for (PlanWorker worker : view.workers()) {
+        for (PlanWorker worker : input.workers()) {
             left.add(worker.serving(plan.assignments().getOrDefault(worker.id(), List.of())));
         }
         left.remove(gone);
         Placement placement = new Placement(1, 0, new TreeMap<>(plan.assignments()));
-        return new PlanInput(left, view.models(), placement, KV, KV);
+        return new PlanInput(left, input.models(), placement, KV, KV);
     }
 
     private static PlanInput pool(Random random, int models, int workers, int units) {

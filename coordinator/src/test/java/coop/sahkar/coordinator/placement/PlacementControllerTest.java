@@ -38,38 +38,38 @@ class PlacementControllerTest {
     }
 
     @Test
-    void forgetsWhoIsAwayLongestInAFullPool() {
-        PlacementController decision = new PlacementController();
+    void aFullPoolForgetsTheLongestOfflineWorker() {
+        PlacementController controller = new PlacementController();
         PoolState state = pool(FULL);
-        assertThat(decision.decide(sight(state, 0, "w7"))).isEmpty();
-        assertThat(decision.decide(sight(state, MINUTE / 2, "w7", "w3"))).isEmpty();
-        assertThat(decision.decide(sight(state, MINUTE, "w7", "w3")))
+        assertThat(controller.decide(snapshot(state, 0, "w7"))).isEmpty();
+        assertThat(controller.decide(snapshot(state, MINUTE / 2, "w7", "w3"))).isEmpty();
+        assertThat(controller.decide(snapshot(state, MINUTE, "w7", "w3")))
                 .containsExactly(new ForgetWorker("w7"));
-        assertThat(decision.decide(sight(state, MINUTE * 3 / 2 - 1, "w3"))).isEmpty();
-        assertThat(decision.decide(sight(state, MINUTE * 3 / 2, "w3")))
+        assertThat(controller.decide(snapshot(state, MINUTE * 3 / 2 - 1, "w3"))).isEmpty();
+        assertThat(controller.decide(snapshot(state, MINUTE * 3 / 2, "w3")))
                 .containsExactly(new ForgetWorker("w3"));
     }
 
     @Test
     void forgetsSeveralAtOnceInAFullPoolThatIsNeverQuiet() {
-        PlacementController decision = new PlacementController();
+        PlacementController controller = new PlacementController();
         PoolState state = pool(FULL);
         String[] gone = {"w10", "w11", "w12"};
-        assertThat(decision.decide(sight(state, 0, gone))).isEmpty();
-        assertThat(decision.decide(sight(state, MINUTE - 1, gone))).isEmpty();
-        assertThat(decision.decide(sight(state, MINUTE, "w10", "w11", "w12", "w13")))
+        assertThat(controller.decide(snapshot(state, 0, gone))).isEmpty();
+        assertThat(controller.decide(snapshot(state, MINUTE - 1, gone))).isEmpty();
+        assertThat(controller.decide(snapshot(state, MINUTE, "w10", "w11", "w12", "w13")))
                 .containsExactly(
                         new ForgetWorker("w10"), new ForgetWorker("w11"), new ForgetWorker("w12"));
     }
 
     @Test
-    void keepsThoseAwayWhereThereIsRoom() {
-        PlacementController decision = new PlacementController();
+    void keepsOfflineWorkersWhileThePoolIsNotFull() {
+        PlacementController controller = new PlacementController();
         PoolState state = pool(100);
-        assertThat(decision.decide(sight(state, 0, "w7"))).isEmpty();
-        assertThat(decision.decide(sight(state, 60 * MINUTE, "w7"))).isEmpty();
+        assertThat(controller.decide(snapshot(state, 0, "w7"))).isEmpty();
+        assertThat(controller.decide(snapshot(state, 60 * MINUTE, "w7"))).isEmpty();
         List<Command> later =
-                decision.decide(sight(state, PlacementController.FORGET_AFTER_MILLIS, "w7"));
+                controller.decide(snapshot(state, PlacementController.FORGET_AFTER_MILLIS, "w7"));
         assertThat(later).containsExactly(new ForgetWorker("w7"));
     }
 
@@ -87,11 +87,11 @@ class PlacementControllerTest {
                 List.of());
     }
 
-    private static PlacementSnapshot sight(PoolState state, long nowMillis, String... gone) {
+    private static PlacementSnapshot snapshot(PoolState state, long nowMillis, String... gone) {
         SortedMap<String, WorkerPresence> presence = new TreeMap<>();
         for (String id : state.workers().keySet()) {
-            State standing = List.of(gone).contains(id) ? State.GONE : State.CONNECTED;
-            presence.put(id, new WorkerPresence(id, standing, 0, List.of(), 0, Map.of()));
+            State workerState = List.of(gone).contains(id) ? State.GONE : State.CONNECTED;
+            presence.put(id, new WorkerPresence(id, workerState, 0, List.of(), 0, Map.of()));
         }
         return new PlacementSnapshot(state, presence, new TreeSet<>(), true, nowMillis);
     }

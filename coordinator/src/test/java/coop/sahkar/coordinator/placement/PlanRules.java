@@ -11,7 +11,7 @@ import java.util.Map;
 import java.util.function.Function;
 import java.util.stream.Collectors;
 
-/** What the planner promises, checked from outside. */
+/** Checks the planner's invariants independently of its implementation. */
 final class PlanRules {
     private PlanRules() {}
 

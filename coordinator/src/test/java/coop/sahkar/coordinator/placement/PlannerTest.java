@@ -23,20 +23,21 @@ class PlannerTest {
     private static final PlanModel SIX = model("six", 6, 0, 1);
 
     @Test
-    void cutsEvenlyForEqualWorkers() {
-        Plan plan = plan(Placement.EMPTY, List.of(model("six", 6, 3, 1)), equal("a", "b", "c"));
+    void splitsEvenlyForEqualWorkers() {
+        Plan plan =
+                plan(Placement.EMPTY, List.of(model("six", 6, 3, 1)), equalWorkers("a", "b", "c"));
         assertThat(spans(plan)).containsExactly("a [0, 2)", "b [2, 4)", "c [4, 6)");
         assertThat(plan.shortfalls()).isEmpty();
     }
 
     @Test
     void takesAsFewStagesAsFitAndLetsTheOthersReplicate() {
-        Plan plan = plan(Placement.EMPTY, List.of(SIX), equal("a", "b"));
+        Plan plan = plan(Placement.EMPTY, List.of(SIX), equalWorkers("a", "b"));
         assertThat(spans(plan)).containsExactly("a [0, 6)", "b [0, 6)");
     }
 
     @Test
-    void cutsInProportionToSpeed() {
+    void splitsInProportionToSpeed() {
         List<PlanWorker> workers =
                 List.of(worker("a", 100 * MB, MB), worker("b", 100 * MB, 2 * MB));
         Plan plan = plan(Placement.EMPTY, List.of(model("six", 6, 2, 1)), workers);
@@ -44,7 +45,7 @@ class PlannerTest {
     }
 
     @Test
-    void noiseInMeasuredSpeedMovesNoCut() {
+    void noiseInMeasuredSpeedMovesNoSplitPoint() {
         List<PlanWorker> workers =
                 List.of(
                         worker("a", 100 * MB, 10_900 * MB),
@@ -58,15 +59,17 @@ class PlannerTest {
     }
 
     @Test
-    void cutsOnlyAtTheGrain() {
-        Plan plan = plan(Placement.EMPTY, List.of(model("m", 8, 3, 4)), equal("a", "b", "c"));
+    void splitsOnlyAtMultiplesOfTheGranularity() {
+        Plan plan =
+                plan(Placement.EMPTY, List.of(model("m", 8, 3, 4)), equalWorkers("a", "b", "c"));
         assertThat(spans(plan)).contains("a [0, 4)", "c [4, 8)");
         assertThat(model("m", 8, 3, 4).minStages()).as("the most stages possible").isEqualTo(2);
     }
 
     @Test
-    void leavesNoPartShorterThanTheGrain() {
-        Plan plan = plan(Placement.EMPTY, List.of(model("m", 14, 3, 6)), equal("a", "b", "c"));
+    void leavesNoSpanShorterThanTheGranularity() {
+        Plan plan =
+                plan(Placement.EMPTY, List.of(model("m", 14, 3, 6)), equalWorkers("a", "b", "c"));
         assertThat(spans(plan)).contains("a [0, 6)", "c [6, 14)").doesNotContain("c [12, 14)");
     }
 
@@ -87,32 +90,32 @@ class PlannerTest {
     }
 
     @Test
-    void keepsWhatStandsWhenAWorkerJoins() {
+    void keepsAssignmentsWhenAWorkerJoins() {
         Placement before =
                 adopted(
                         plan(
                                 Placement.EMPTY,
                                 List.of(model("six", 6, 3, 1)),
-                                equal("b", "c", "d")));
-        List<PlanWorker> workers = serving(before, equal("a", "b", "c", "d"));
+                                equalWorkers("b", "c", "d")));
+        List<PlanWorker> workers = serving(before, equalWorkers("a", "b", "c", "d"));
         Plan after = plan(before, List.of(model("six", 6, 3, 1)), workers);
         assertThat(spans(after)).contains("b [0, 2)", "c [2, 4)", "d [4, 6)");
         assertThat(spans(after)).contains("a [0, 2)").hasSize(7);
     }
 
     @Test
-    void holdsEveryPartTwiceWhereWorkersDo() {
+    void replicatesEverySpanGivenEnoughWorkers() {
         Plan plan =
                 plan(
                         Placement.EMPTY,
                         List.of(model("six", 6, 3, 1)),
-                        equal("a", "b", "c", "d", "e", "f"));
+                        equalWorkers("a", "b", "c", "d", "e", "f"));
         assertThat(spans(plan).stream().map(span -> span.substring(2)).sorted().toList())
                 .containsExactly("[0, 2)", "[0, 2)", "[2, 4)", "[2, 4)", "[4, 6)", "[4, 6)");
     }
 
     @Test
-    void outlivesOneLossAfterTheOtherAsLongAsFourAreLeft() {
+    void survivesSuccessiveLossesWhileFourWorkersRemain() {
         List<PlanWorker> six =
                 List.of(
                         worker("a", 100 * MB, MB),
@@ -124,20 +127,22 @@ class PlannerTest {
         loseEach(Placement.EMPTY, List.of(model("six", 6, 3, 1)), six);
     }
 
-    /** Whoever goes, and whoever goes next, each time when the pool has come to rest. */
+    /**
+     * Removes each worker in turn, recursively, and lets the placement converge after every loss.
+     */
     private static void loseEach(
             Placement before, List<PlanModel> models, List<PlanWorker> workers) {
         Placement placement = before;
-        boolean safe = false;
+        boolean redundant = false;
         for (int step = 0; step < 8; step++) {
             Placement next = adopted(plan(placement, models, serving(placement, workers)));
-            if (safe) {
-                assertThat(outlivesLoss(models, serving(placement, workers), next)).isTrue();
+            if (redundant) {
+                assertThat(survivesAnyLoss(models, serving(placement, workers), next)).isTrue();
             }
             placement = next;
-            safe = outlivesLoss(models, serving(placement, workers), placement);
+            redundant = survivesAnyLoss(models, serving(placement, workers), placement);
         }
-        assertThat(safe).as("%s", placement).isTrue();
+        assertThat(redundant).as("%s", placement).isTrue();
         assertThat(plan(placement, models, serving(placement, workers)).assignments())
                 .isEqualTo(placement.assignments());
         for (int gone = 0; workers.size() > 4 && gone < workers.size(); gone++) {
@@ -147,21 +152,21 @@ class PlannerTest {
         }
     }
 
-    /** Whether what serves and stays outlives the loss of any worker. */
-    private static boolean outlivesLoss(
+    /** True if the shards that are serving and stay assigned survive the loss of any one worker. */
+    private static boolean survivesAnyLoss(
             List<PlanModel> models, List<PlanWorker> serving, Placement next) {
-        PlanInput view = new PlanInput(serving, models, next, KV, KV);
+        PlanInput input = new PlanInput(serving, models, next, KV, KV);
         List<List<AssignedShard>> stays = new ArrayList<>();
         for (PlanWorker worker : serving) {
             List<AssignedShard> both = new ArrayList<>(worker.serving());
             both.retainAll(next.of(worker.id()));
             stays.add(both);
         }
-        return new Exhaustive(view).safe(stays) == models.size();
+        return new ExhaustivePlacements(input).redundant(stays) == models.size();
     }
 
     @Test
-    void aSmallDiskCostsItsOwnWorkerASmallerPart() {
+    void aWorkerWithASmallDiskGetsASmallerSpan() {
         long disk = new SpanCosts(SIX.footprint()).weightBytes(new Span(0, 1));
         PlanWorker small =
                 new PlanWorker(
@@ -188,24 +193,25 @@ class PlannerTest {
     @Test
     void givesAReturningWorkerItsSpanBack() {
         List<PlanModel> models = List.of(model("six", 6, 3, 1));
-        Placement whole = adopted(rigid(Placement.EMPTY, models, tight("a", "b", "c")));
-        Plan without = rigid(whole, models, tight("a", "c"));
+        Placement whole =
+                adopted(planWithFixedKv(Placement.EMPTY, models, tightWorkers("a", "b", "c")));
+        Plan without = planWithFixedKv(whole, models, tightWorkers("a", "c"));
         assertThat(spans(without)).containsExactly("a [0, 2)", "b [2, 4)", "c [4, 6)");
         assertThat(without.shortfalls().get(SIX.id())).contains("needs").contains("more memory");
-        Plan again = rigid(adopted(without), models, tight("a", "b", "c"));
+        Plan again = planWithFixedKv(adopted(without), models, tightWorkers("a", "b", "c"));
         assertThat(spans(again)).containsExactly("a [0, 2)", "b [2, 4)", "c [4, 6)");
     }
 
     @Test
-    void waitsForThoseWhoAloneHaveTheBytes() {
+    void waitsForTheOnlyWorkersThatHaveTheWeights() {
         PlanModel model = unsourced(model("six", 6, 3, 1));
         Placement whole =
                 adopted(
                         plan(
                                 Placement.EMPTY,
                                 List.of(model("six", 6, 3, 1)),
-                                equal("a", "b", "c")));
-        List<PlanWorker> left = serving(whole, equal("a", "c"));
+                                equalWorkers("a", "b", "c")));
+        List<PlanWorker> left = serving(whole, equalWorkers("a", "c"));
         Plan without = plan(whole, List.of(model), left);
         assertThat(without.assignments()).isEqualTo(whole.assignments());
         assertThat(without.shortfalls().get(SIX.id()))
@@ -213,36 +219,39 @@ class PlannerTest {
                         "six waits for workers that hold layers 2 to 3: no online worker serves them"
                                 + " and no publisher offers them. Start those workers again, or"
                                 + " publish the file again.");
-        Plan nobody = plan(whole, List.of(model), List.of());
-        assertThat(nobody.assignments()).isEqualTo(whole.assignments());
+        Plan noWorkers = plan(whole, List.of(model), List.of());
+        assertThat(noWorkers.assignments()).isEqualTo(whole.assignments());
     }
 
     @Test
-    void cutsAnewForTheSurvivorsWhenThePublisherIsThere() {
+    void reshardsForTheSurvivorsWhileThePublisherIsOnline() {
         List<PlanModel> models = List.of(model("six", 6, 3, 1));
-        Placement whole = adopted(plan(Placement.EMPTY, models, equal("a", "b", "c")));
-        Plan without = plan(whole, models, serving(whole, equal("a", "c")));
+        Placement whole = adopted(plan(Placement.EMPTY, models, equalWorkers("a", "b", "c")));
+        Plan without = plan(whole, models, serving(whole, equalWorkers("a", "c")));
         assertThat(without.shortfalls()).isEmpty();
     }
 
     @Test
     void keepsAServingChainUntilTheNewOneServes() {
         List<PlanModel> models = List.of(model("six", 6, 3, 1));
-        Placement two = adopted(plan(Placement.EMPTY, models, equal("a", "b")));
-        List<PlanWorker> three = serving(two, equal("a", "b", "c"));
+        Placement two = adopted(plan(Placement.EMPTY, models, equalWorkers("a", "b")));
+        List<PlanWorker> three = serving(two, equalWorkers("a", "b", "c"));
         Plan between = plan(two, models, three);
         assertThat(spans(between)).contains("a [0, 3)", "b [3, 6)").hasSize(5);
         assertThat(plan(adopted(between), models, three).assignments())
                 .isEqualTo(between.assignments());
         Plan after =
-                plan(adopted(between), models, serving(adopted(between), equal("a", "b", "c")));
+                plan(
+                        adopted(between),
+                        models,
+                        serving(adopted(between), equalWorkers("a", "b", "c")));
         assertThat(spans(after)).containsExactly("a [0, 2)", "b [2, 4)", "c [4, 6)");
     }
 
     @Test
-    void keepsWhatAWorkerServesThoughItFailedWithItBefore() {
-        Placement one = adopted(plan(Placement.EMPTY, List.of(SIX), equal("a")));
-        PlanWorker served = serving(one, equal("a")).getFirst();
+    void keepsAServingShardDespiteAnEarlierFailure() {
+        Placement one = adopted(plan(Placement.EMPTY, List.of(SIX), equalWorkers("a")));
+        PlanWorker served = serving(one, equalWorkers("a")).getFirst();
         PlanWorker retried =
                 new PlanWorker(
                         served.id(),
@@ -257,13 +266,13 @@ class PlannerTest {
     }
 
     @Test
-    void givesNothingUpForAReplacementThatIsOnlyTakenToServe() {
+    void keepsOldShardsUntilTheReplacementHasReported() {
         List<PlanModel> models = List.of(model("six", 6, 3, 1));
-        Placement two = adopted(plan(Placement.EMPTY, models, equal("a", "b")));
-        Placement between = adopted(plan(two, models, serving(two, equal("a", "b", "c"))));
+        Placement two = adopted(plan(Placement.EMPTY, models, equalWorkers("a", "b")));
+        Placement between = adopted(plan(two, models, serving(two, equalWorkers("a", "b", "c"))));
         List<PlanWorker> silent = new ArrayList<>();
-        for (PlanWorker worker : serving(between, equal("a", "b", "c"))) {
-            boolean heard = !worker.id().equals("c");
+        for (PlanWorker worker : serving(between, equalWorkers("a", "b", "c"))) {
+            boolean reported = !worker.id().equals("c");
             silent.add(
                     new PlanWorker(
                             worker.id(),
@@ -272,39 +281,40 @@ class PlannerTest {
                             worker.release(),
                             worker.serving(),
                             List.of(),
-                            heard));
+                            reported));
         }
         assertThat(spans(plan(between, models, silent))).contains("a [0, 3)", "b [3, 6)");
-        assertThat(spans(plan(between, models, serving(between, equal("a", "b", "c")))))
+        assertThat(spans(plan(between, models, serving(between, equalWorkers("a", "b", "c")))))
                 .doesNotContain("a [0, 3)", "b [3, 6)");
     }
 
-    /** A publisher may turn out to have ended just then. */
+    /** The publisher may have exited just before the new shards are fetched. */
     @Test
-    void givesUpNoLastCopyBeforeOthersServeIt() {
+    void keepsTheLastReplicaUntilOthersServeIt() {
         List<PlanModel> models = List.of(model("six", 6, 3, 1));
-        Placement whole = adopted(plan(Placement.EMPTY, models, equal("a", "b", "c")));
-        List<PlanWorker> left = serving(whole, equal("a", "c"));
+        Placement whole = adopted(plan(Placement.EMPTY, models, equalWorkers("a", "b", "c")));
+        List<PlanWorker> left = serving(whole, equalWorkers("a", "c"));
         Plan without = plan(whole, models, left);
         assertThat(spans(without))
                 .contains("a [0, 2)", "a [0, 3)", "b [2, 4)", "c [4, 6)", "c [3, 6)");
         Placement between = adopted(without);
         assertThat(plan(between, models, left).assignments()).isEqualTo(between.assignments());
-        List<PlanModel> dark = List.of(unsourced(models.getFirst()));
-        Plan failed = plan(between, dark, failing(between, whole, "a", "c"));
+        List<PlanModel> withoutSource = List.of(unsourced(models.getFirst()));
+        Plan failed = plan(between, withoutSource, failing(between, whole, "a", "c"));
         assertThat(spans(failed)).contains("a [0, 2)", "b [2, 4)", "c [4, 6)");
-        Plan back = plan(adopted(failed), dark, serving(whole, equal("a", "b", "c")));
+        Plan back =
+                plan(adopted(failed), withoutSource, serving(whole, equalWorkers("a", "b", "c")));
         assertThat(spans(back)).contains("a [0, 2)", "b [2, 4)", "c [4, 6)");
     }
 
     @Test
-    void takesNoChainForOneInWhichAWorkerStandsTwice() {
+    void aChainThatUsesAWorkerTwiceDoesNotCount() {
         List<PlanModel> models = List.of(model("six", 6, 2, 1));
         SpanCosts costs = new SpanCosts(SIX.footprint());
-        long room =
+        long memory =
                 2 * costs.memoryBytes(new Span(2, 4), KV)
                         + costs.memoryBytes(new Span(0, 6), KV) / 10;
-        List<PlanWorker> two = List.of(worker("a", room, MB), worker("b", room, MB));
+        List<PlanWorker> two = List.of(worker("a", memory, MB), worker("b", memory, MB));
         TreeMap<String, List<AssignedShard>> twice = new TreeMap<>();
         twice.put("a", List.of(shard(0, 2), shard(2, 4)));
         twice.put("b", List.of(shard(4, 6)));
@@ -312,20 +322,20 @@ class PlannerTest {
         for (int round = 0; round < 3; round++) {
             placement = adopted(plan(placement, models, serving(placement, two)));
         }
-        Plan rested = plan(placement, models, serving(placement, two));
-        assertThat(spans(rested)).containsExactly("a [0, 3)", "b [3, 6)");
+        Plan settled = plan(placement, models, serving(placement, two));
+        assertThat(spans(settled)).containsExactly("a [0, 3)", "b [3, 6)");
     }
 
     private static AssignedShard shard(int first, int end) {
         return new AssignedShard(SIX.id(), new Span(first, end), KV);
     }
 
-    /** Workers that serve what they had, and failed with what they were given. */
-    private static List<PlanWorker> failing(Placement given, Placement had, String... ids) {
+    /** Returns workers that serve their previous shards and failed to load the new ones. */
+    private static List<PlanWorker> failing(Placement assigned, Placement previous, String... ids) {
         List<PlanWorker> workers = new ArrayList<>();
-        for (PlanWorker w : serving(had, equal(ids))) {
-            List<AssignedShard> failed = new ArrayList<>(given.of(w.id()));
-            failed.removeAll(had.of(w.id()));
+        for (PlanWorker w : serving(previous, equalWorkers(ids))) {
+            List<AssignedShard> failed = new ArrayList<>(assigned.of(w.id()));
+            failed.removeAll(previous.of(w.id()));
             workers.add(
                     new PlanWorker(
                             w.id(),
@@ -358,14 +368,14 @@ class PlannerTest {
     @Test
     void spreadsOutWhenTheThirdWorkerComesForThreeStages() {
         List<PlanModel> models = List.of(model("six", 6, 3, 1));
-        Placement two = adopted(plan(Placement.EMPTY, models, equal("a", "b")));
+        Placement two = adopted(plan(Placement.EMPTY, models, equalWorkers("a", "b")));
         assertThat(two.assignments()).hasSize(2);
-        assertThat(spans(plan(two, models, equal("a", "b", "c"))))
+        assertThat(spans(plan(two, models, equalWorkers("a", "b", "c"))))
                 .containsExactly("a [0, 2)", "b [2, 4)", "c [4, 6)");
     }
 
     @Test
-    void saysWhatIsMissing() {
+    void explainsShortfalls() {
         Plan none = plan(Placement.EMPTY, List.of(SIX), List.of());
         assertThat(none.shortfalls().get(SIX.id()))
                 .isEqualTo(
@@ -377,7 +387,7 @@ class PlannerTest {
     }
 
     @Test
-    void placesAModelOnlyWhereLlamaCppKnowsIt() {
+    void placesAModelOnlyWhereLlamaCppSupportsIt() {
         var recent =
                 new PlanModel(
                         SIX.id(),
@@ -388,13 +398,13 @@ class PlannerTest {
                         2,
                         true,
                         1);
-        Plan none = plan(Placement.EMPTY, List.of(recent), equal("a", "b"));
+        Plan none = plan(Placement.EMPTY, List.of(recent), equalWorkers("a", "b"));
         assertThat(none.assignments()).isEmpty();
         assertThat(none.shortfalls().get(SIX.id()))
                 .isEqualTo(
                         "six needs llama.cpp v0.5 or newer, which no online worker has. Start one"
                                 + " with \"sahkar worker --llama DIR\".");
-        List<PlanWorker> mixed = new ArrayList<>(equal("a", "b"));
+        List<PlanWorker> mixed = new ArrayList<>(equalWorkers("a", "b"));
         mixed.add(new PlanWorker("c", 100 * MB, MB, LlamaRelease.V0_5));
         assertThat(spans(plan(adopted(none), List.of(recent), mixed))).containsExactly("c [0, 6)");
         mixed.set(2, new PlanWorker("c", 500_000, MB, LlamaRelease.V0_5));
@@ -404,7 +414,7 @@ class PlannerTest {
     }
 
     @Test
-    void takesTheRoomOfSecondCopiesForAModelOfWhichAPartIsLost() {
+    void evictsSpareReplicasForAModelThatLostAShard() {
         PlanModel small = model("small", 1, 0, 1);
         PlanModel six = model("six", 6, 3, 1);
         SpanCosts costs = new SpanCosts(six.footprint());
@@ -415,13 +425,13 @@ class PlannerTest {
                         worker("a", costs.memoryBytes(new Span(1, 6), KV), MB),
                         worker("b", whole + copy / 2, MB),
                         worker("c", copy + copy / 2, MB));
-        SortedMap<String, List<AssignedShard>> stands = new TreeMap<>();
+        SortedMap<String, List<AssignedShard>> assignments = new TreeMap<>();
         AssignedShard second = new AssignedShard(small.id(), new Span(0, 1), KV);
-        stands.put("a", List.of(new AssignedShard(six.id(), new Span(2, 3), KV)));
-        stands.put("b", List.of(new AssignedShard(six.id(), new Span(3, 6), KV), second));
-        stands.put("c", List.of(second));
-        Placement before = new Placement(1, 0, stands);
-        Plan plan = rigid(before, List.of(small, six), serving(before, workers));
+        assignments.put("a", List.of(new AssignedShard(six.id(), new Span(2, 3), KV)));
+        assignments.put("b", List.of(new AssignedShard(six.id(), new Span(3, 6), KV), second));
+        assignments.put("c", List.of(second));
+        Placement before = new Placement(1, 0, assignments);
+        Plan plan = planWithFixedKv(before, List.of(small, six), serving(before, workers));
         assertThat(plan.shortfalls()).isEmpty();
         assertThat(plan.assignments().get("c")).contains(second);
     }
@@ -444,8 +454,9 @@ class PlannerTest {
         return Planner.plan(new PlanInput(workers, models, current, KV, 64));
     }
 
-    /** With no room to make KV caches smaller. */
-    private static Plan rigid(Placement current, List<PlanModel> models, List<PlanWorker> workers) {
+    /** Plans without allowing smaller KV caches. */
+    private static Plan planWithFixedKv(
+            Placement current, List<PlanModel> models, List<PlanWorker> workers) {
         return Planner.plan(new PlanInput(workers, models, current, KV, KV));
     }
 
@@ -453,13 +464,13 @@ class PlannerTest {
         return new Placement(1, 0, new TreeMap<>(plan.assignments()));
     }
 
-    static PlanModel model(String name, int blocks, int minStages, int grain) {
+    static PlanModel model(String name, int blocks, int minStages, int granularity) {
         var manifest = Fixtures.model(name, blocks);
         return new PlanModel(
                 manifest.id(),
                 name,
                 Footprints.of(manifest),
-                new Cuts(blocks, grain),
+                new Cuts(blocks, granularity),
                 LlamaRelease.B4916,
                 minStages,
                 true,
@@ -470,11 +481,11 @@ class PlannerTest {
         return new PlanWorker(id, memoryBytes, bytesPerSecond, LlamaRelease.B4916);
     }
 
-    static List<PlanWorker> equal(String... ids) {
+    static List<PlanWorker> equalWorkers(String... ids) {
         return List.of(ids).stream().map(id -> worker(id, 100 * MB, MB)).toList();
     }
 
-    private static List<PlanWorker> tight(String... ids) {
+    private static List<PlanWorker> tightWorkers(String... ids) {
         long third = new SpanCosts(SIX.footprint()).memoryBytes(new Span(4, 6), KV) + 10_000;
         return List.of(ids).stream().map(id -> worker(id, third, MB)).toList();
     }

@@ -22,50 +22,50 @@ class ReportHistoryTest {
     private static final ModelRecord MODEL =
             new ModelRecord(Fixtures.model("m", 6), List.of(), 1, 0);
 
-    private final ReportHistory recent = new ReportHistory();
+    private final ReportHistory history = new ReportHistory();
     private PoolState pool = poolOf(MODEL);
     private long now = 1_000;
 
     @Test
-    void aFailureIsRememberedForLongerEachTime() {
-        long held = ReportHistory.FAILURE_BACKOFF_MILLIS;
+    void theBackoffDoublesWithEachFailure() {
+        long backoff = ReportHistory.FAILURE_BACKOFF_MILLIS;
         for (int times = 0; times < 5; times++) {
-            see(Phase.FAILED);
-            assertThat(heldAfter(held - 1)).as("failure %s", times).isTrue();
-            assertThat(heldAfter(1)).as("failure %s", times).isFalse();
-            held *= 2;
+            observe(Phase.FAILED);
+            assertThat(isBackedOffAfter(backoff - 1)).as("failure %s", times).isTrue();
+            assertThat(isBackedOffAfter(1)).as("failure %s", times).isFalse();
+            backoff *= 2;
         }
     }
 
     @Test
-    void oneFailureThatIsReportedOverAndOverIsOne() {
+    void aRepeatedlyReportedFailureCountsOnce() {
         for (int i = 0; i < 100; i++) {
-            see(Phase.FAILED);
+            observe(Phase.FAILED);
             now += 1_000;
         }
-        see(Phase.FAILED);
-        assertThat(heldAfter(ReportHistory.FAILURE_BACKOFF_MILLIS)).isFalse();
+        observe(Phase.FAILED);
+        assertThat(isBackedOffAfter(ReportHistory.FAILURE_BACKOFF_MILLIS)).isFalse();
     }
 
     @Test
-    void whoHasDoneWellForADayBeginsAnew() {
-        see(Phase.FAILED);
-        assertThat(heldAfter(ReportHistory.FAILURE_BACKOFF_MILLIS)).isFalse();
-        see(Phase.FAILED);
-        assertThat(heldAfter(ReportHistory.FAILURE_BACKOFF_MILLIS)).isTrue();
-        assertThat(heldAfter(24 * 60 * 60 * 1_000L)).isFalse();
-        see(Phase.FAILED);
-        assertThat(heldAfter(ReportHistory.FAILURE_BACKOFF_MILLIS)).isFalse();
+    void theBackoffResetsAfterADayWithoutFailures() {
+        observe(Phase.FAILED);
+        assertThat(isBackedOffAfter(ReportHistory.FAILURE_BACKOFF_MILLIS)).isFalse();
+        observe(Phase.FAILED);
+        assertThat(isBackedOffAfter(ReportHistory.FAILURE_BACKOFF_MILLIS)).isTrue();
+        assertThat(isBackedOffAfter(24 * 60 * 60 * 1_000L)).isFalse();
+        observe(Phase.FAILED);
+        assertThat(isBackedOffAfter(ReportHistory.FAILURE_BACKOFF_MILLIS)).isFalse();
     }
 
     @Test
-    void whatFailedWithAModelIsForgottenWithIt() {
-        see(Phase.FAILED);
-        assertThat(heldAfter(1)).isTrue();
+    void withdrawingAModelClearsItsFailures() {
+        observe(Phase.FAILED);
+        assertThat(isBackedOffAfter(1)).isTrue();
         pool = PoolState.EMPTY;
-        see(Phase.FAILED);
+        observe(Phase.FAILED);
         pool = poolOf(MODEL);
-        assertThat(heldAfter(1)).isFalse();
+        assertThat(isBackedOffAfter(1)).isFalse();
     }
 
     private static PoolState poolOf(ModelRecord model) {
@@ -78,13 +78,13 @@ class ReportHistoryTest {
                 List.of());
     }
 
-    private boolean heldAfter(long millis) {
+    private boolean isBackedOffAfter(long millis) {
         now += millis;
-        see(Phase.LOADING);
-        return recent.failedShards().containsKey("w");
+        observe(Phase.LOADING);
+        return history.failedShards().containsKey("w");
     }
 
-    private void see(Phase phase) {
+    private void observe(Phase phase) {
         ShardStatus shard =
                 new ShardStatus(
                         MODEL.id(),
@@ -102,7 +102,7 @@ class ReportHistoryTest {
                         TokenTimings.UNKNOWN);
         WorkerPresence worker =
                 new WorkerPresence("w", State.CONNECTED, 0, List.of(shard), 0, Map.of());
-        recent.observe(
+        history.observe(
                 new PlacementSnapshot(pool, new TreeMap<>(), new TreeSet<>(), true, now),
                 List.of(worker));
     }

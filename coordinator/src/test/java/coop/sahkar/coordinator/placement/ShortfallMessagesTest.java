@@ -1,7 +1,7 @@
 package coop.sahkar.coordinator.placement;
 
 import static coop.sahkar.coordinator.placement.PlannerTest.adopted;
-import static coop.sahkar.coordinator.placement.PlannerTest.equal;
+import static coop.sahkar.coordinator.placement.PlannerTest.equalWorkers;
 import static coop.sahkar.coordinator.placement.PlannerTest.model;
 import static coop.sahkar.coordinator.placement.PlannerTest.plan;
 import static coop.sahkar.coordinator.placement.PlannerTest.serving;
@@ -14,22 +14,24 @@ import java.util.SortedMap;
 import org.junit.jupiter.api.Test;
 
 class ShortfallMessagesTest {
-    /** A publisher that is interrupted leaves workers that fetch for ever. */
+    /** After an interrupted publish, workers would try to fetch their shards forever. */
     @Test
-    void whatNobodyHasIsNamedThoughWorkersAreToFetchIt() {
-        PlanModel here = model("six", 6, 0, 1);
-        PlanModel gone = unsourced(here);
-        Placement told = adopted(plan(Placement.EMPTY, List.of(here), equal("a")));
-        assertThat(lost(told, here, equal("a"))).isEmpty();
-        assertThat(plan(told, List.of(gone), equal("a")).shortfalls()).isEmpty();
-        assertThat(lost(told, gone, equal("a")).get(here.id()))
+    void layersWithoutASourceAreReportedEvenIfAssigned() {
+        PlanModel sourced = model("six", 6, 0, 1);
+        PlanModel withoutSource = unsourced(sourced);
+        Placement placement = adopted(plan(Placement.EMPTY, List.of(sourced), equalWorkers("a")));
+        assertThat(explain(placement, sourced, equalWorkers("a"))).isEmpty();
+        assertThat(plan(placement, List.of(withoutSource), equalWorkers("a")).shortfalls())
+                .isEmpty();
+        assertThat(explain(placement, withoutSource, equalWorkers("a")).get(sourced.id()))
                 .contains("layers 0 to 5", "no publisher offers them", "publish the file again");
-        assertThat(lost(told, gone, serving(told, equal("a")))).isEmpty();
+        assertThat(explain(placement, withoutSource, serving(placement, equalWorkers("a"))))
+                .isEmpty();
     }
 
-    private static SortedMap<String, String> lost(
-            Placement told, PlanModel model, List<PlanWorker> workers) {
+    private static SortedMap<String, String> explain(
+            Placement placement, PlanModel model, List<PlanWorker> workers) {
         return ShortfallMessages.explainUnavailable(
-                new PlanInput(workers, List.of(model), told, 4096, 64));
+                new PlanInput(workers, List.of(model), placement, 4096, 64));
     }
 }

@@ -9,8 +9,8 @@ final class Simplex {
 
     private Simplex() {}
 
-    /** The greatest c·x. */
-    static double most(double[][] a, double[] b, double[] c) {
+    /** Returns the maximum of c·x. */
+    static double maximize(double[][] a, double[] b, double[] c) {
         int rows = a.length;
         int columns = c.length;
         double[][] t = new double[rows + 1][columns + rows + 1];
@@ -47,14 +47,14 @@ final class Simplex {
 
     private static int leaving(double[][] t, int[] basis, int entering) {
         int best = -1;
-        double least = Double.MAX_VALUE;
+        double minRatio = Double.MAX_VALUE;
         for (int i = 0; i < basis.length; i++) {
             if (t[i][entering] > EPSILON) {
                 double ratio = t[i][t[i].length - 1] / t[i][entering];
-                boolean lower = ratio < least - EPSILON;
-                boolean same = Math.abs(ratio - least) <= EPSILON;
+                boolean lower = ratio < minRatio - EPSILON;
+                boolean same = Math.abs(ratio - minRatio) <= EPSILON;
                 if (lower || (same && basis[i] < basis[best])) {
-                    least = ratio;
+                    minRatio = ratio;
                     best = i;
                 }
             }

@@ -9,9 +9,9 @@ import org.apache.ratis.protocol.exceptions.AlreadyClosedException;
 import org.junit.jupiter.api.Test;
 
 class CommandSubmitterTest {
-    /** Donors read it, whose worker is not let in meanwhile. */
+    /** Donors see this message when their worker cannot register. */
     @Test
-    void withoutAMajorityALibrarysWordsStayOutOfTheMessage() {
+    void theNoQuorumMessageHidesRatisInternals() {
         CompletableFuture<RaftClientReply> closed =
                 CompletableFuture.failedFuture(new AlreadyClosedException("SlidingWindow$Client"));
         assertThatThrownBy(

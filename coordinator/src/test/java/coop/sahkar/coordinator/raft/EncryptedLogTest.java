@@ -40,7 +40,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Three coordinators whose log is encrypted, and who may not speak there. */
+/** Tests three coordinators that replicate their log over TLS, and which peers they refuse. */
 class EncryptedLogTest {
     private static final long DAY = Duration.ofDays(1).toMillis();
 
@@ -74,16 +74,16 @@ class EncryptedLogTest {
         return CertificateAuthority.create("test", System.currentTimeMillis(), new SecureRandom());
     }
 
-    private static NodeTls node(CertificateAuthority by, Role role, String id)
+    private static NodeTls node(CertificateAuthority issuer, Role role, String id)
             throws GeneralSecurityException {
         KeyPair pair = Credentials.newKey();
         NodeName name = NodeName.of("test", role, id, pair.getPublic().getEncoded());
         return new NodeTls(
                 Credentials.of(
                         pair.getPrivate(),
-                        by.issue(
+                        issuer.issue(
                                 name, pair.getPublic(), List.of(), System.currentTimeMillis(), DAY),
-                        by.certificate()),
+                        issuer.certificate()),
                 System::currentTimeMillis);
     }
 
@@ -98,19 +98,19 @@ class EncryptedLogTest {
     }
 
     @Test
-    void coordinatorsAgreeAndStrangersAreRefused() throws Exception {
-        agree("w1");
-        refused(node(authority(), Role.COORDINATOR, "c1"), "TLSv1.3");
-        refused(node(authority, Role.WORKER, "c1"), "TLSv1.3");
-        refused(node(authority, Role.COORDINATOR, "c9"), "TLSv1.2");
+    void coordinatorsReplicateAndOtherPeersAreRefused() throws Exception {
+        assertReplicates("w1");
+        assertRefused(node(authority(), Role.COORDINATOR, "c1"), "TLSv1.3");
+        assertRefused(node(authority, Role.WORKER, "c1"), "TLSv1.3");
+        assertRefused(node(authority, Role.COORDINATOR, "c9"), "TLSv1.2");
         try (Socket socket = new Socket(InetAddress.getLoopbackAddress(), port())) {
             socket.setSoTimeout((int) TestDefaults.HANG.toMillis());
             socket.getOutputStream()
                     .write("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".getBytes(StandardCharsets.US_ASCII));
             assertThat(socket.getInputStream().readNBytes(64).length).isLessThan(64);
         }
-        agree("w2");
-        try (SSLSocket socket = dial(node(authority, Role.COORDINATOR, "c9"), "TLSv1.3")) {
+        assertReplicates("w2");
+        try (SSLSocket socket = connect(node(authority, Role.COORDINATOR, "c9"), "TLSv1.3")) {
             assertThat(socket.getInputStream().read()).isGreaterThanOrEqualTo(0);
         }
     }
@@ -119,7 +119,7 @@ class EncryptedLogTest {
         return addresses.getFirst().port();
     }
 
-    private void agree(String worker) {
+    private void assertReplicates(String worker) {
         assertThat(nodes.getFirst().propose(new RegisterWorker(Fixtures.worker(worker, 1, 1))))
                 .isEmpty();
         await().untilAsserted(() ->
@@ -127,10 +127,10 @@ class EncryptedLogTest {
                         .allSatisfy(log -> assertThat(log.state().workers()).containsKey(worker)));
     }
 
-    private void refused(NodeTls as, String protocol) {
+    private void assertRefused(NodeTls identity, String protocol) {
         assertThatThrownBy(
                         () -> {
-                            try (SSLSocket socket = dial(as, protocol)) {
+                            try (SSLSocket socket = connect(identity, protocol)) {
                                 if (socket.getInputStream().read() >= 0) {
                                     return;
                                 }
@@ -141,11 +141,11 @@ class EncryptedLogTest {
                 .isNotInstanceOf(SocketTimeoutException.class);
     }
 
-    private SSLSocket dial(NodeTls as, String protocol) throws Exception {
+    private SSLSocket connect(NodeTls identity, String protocol) throws Exception {
         NodeTls trusting = node(authority, Role.COORDINATOR, "trusting");
         SSLContext context = SSLContext.getInstance("TLS");
         context.init(
-                new KeyManager[] {as.keyManager()},
+                new KeyManager[] {identity.keyManager()},
                 new TrustManager[] {trusting.trust(PeerRule.COORDINATOR)},
                 null);
         Socket plain = new Socket(InetAddress.getLoopbackAddress(), port());

@@ -73,7 +73,7 @@ class RatisLogTest {
     }
 
     @Test
-    void handsRefusalsBackAsValues() throws IOException {
+    void returnsRefusalsAsValues() throws IOException {
         try (RatisLog log = start(FreePort.pick())) {
             fill(log);
             Placement stale = new Placement(1, 0, new TreeMap<>());
@@ -105,7 +105,7 @@ class RatisLogTest {
     }
 
     @Test
-    void goesOnTwiceWhereAFullDiskHasLeftItsVoteEmpty() throws IOException {
+    void recoversRepeatedlyFromAVoteFileEmptiedByAFullDisk() throws IOException {
         byte[] before;
         try (RatisLog log = start(FreePort.pick())) {
             fill(log);
@@ -156,7 +156,7 @@ class RatisLogTest {
     }
 
     @Test
-    void saysThatThePortIsTaken() throws IOException {
+    void reportsThatThePortIsTaken() throws IOException {
         try (ServerSocket taken = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
             assertThatThrownBy(() -> start(taken.getLocalPort()))
                     .isInstanceOf(LogUnavailableException.class)

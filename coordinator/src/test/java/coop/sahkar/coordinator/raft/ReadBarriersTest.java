@@ -13,7 +13,10 @@ import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 
-/** Many readers wait for one entry of the log, but none for one that was sent before it came. */
+/**
+ * Tests that concurrent readers share one barrier entry in the log, but never one that was sent
+ * before they arrived.
+ */
 class ReadBarriersTest {
     private static final int READERS = 20;
 
@@ -27,12 +30,12 @@ class ReadBarriersTest {
     }
 
     @Test
-    void whoComesWhileOneIsUnderWayWaitsForTheNextAndSharesIt() {
-        CompletableFuture<Void> first = pass();
+    void readersArrivingDuringABarrierShareTheNextOne() {
+        CompletableFuture<Void> first = awaitAsync();
         await().until(() -> sent.get() == 1);
         List<CompletableFuture<Void>> others = new ArrayList<>();
         for (int i = 0; i < READERS; i++) {
-            others.add(pass());
+            others.add(awaitAsync());
         }
         await().until(() -> barriers.queueLength() == READERS);
         written.release();
@@ -45,7 +48,7 @@ class ReadBarriersTest {
     }
 
     @Test
-    void oneThatFailsAnswersNobody() {
+    void aFailedBarrierIsNotReused() {
         ReadBarriers failing =
                 new ReadBarriers(() -> {
                     if (sent.incrementAndGet() == 1) {
@@ -59,15 +62,15 @@ class ReadBarriersTest {
     }
 
     @Test
-    void nobodyWaitsForEver() {
-        CompletableFuture<Void> first = pass();
+    void waitingTimesOut() {
+        CompletableFuture<Void> first = awaitAsync();
         await().until(() -> sent.get() == 1);
         assertThatThrownBy(() -> barriers.await(1)).isInstanceOf(LogUnavailableException.class);
         written.release();
         first.join();
     }
 
-    private CompletableFuture<Void> pass() {
+    private CompletableFuture<Void> awaitAsync() {
         CompletableFuture<Void> passed = new CompletableFuture<>();
         Thread.ofVirtual()
                 .start(() -> {

@@ -93,11 +93,11 @@ class ThreeNodesTest {
                                 assertThat(SnapshotCodec.write(n.state())).isEqualTo(expected)));
     }
 
-    /** Ratis' client takes nothing more once it has given up one command. */
+    /** The Ratis client accepts no further commands once it has given up on one. */
     @Test
-    void aNodeThatReachedNobodyForTooLongWritesAgainWhenItDoes() throws IOException {
+    void aNodeWritesAgainAfterALongLossOfQuorum() throws IOException {
         ManualTime time = new ManualTime();
-        clocks.put("c1", time); // not stretched: its proposals are to time out
+        clocks.put("c1", time); // no timeout factor: its proposals must time out
         startAll();
         register("w1", "c2");
         for (String id : List.of("c2", "c3")) {
@@ -117,7 +117,7 @@ class ThreeNodesTest {
     }
 
     @Test
-    void whoDidNotHearOfItsRemovalIsToldWhenItWantsToLead() throws IOException {
+    void aNodeRemovedWhileOfflineLearnsItWhenItStartsAnElection() throws IOException {
         startAll();
         String away = node("c1").leaderId().equals("c3") ? "c2" : "c3";
         node(away).close();
@@ -131,9 +131,9 @@ class ThreeNodesTest {
         }
     }
 
-    /** So does one whose first word was carried out, but not answered in time. */
+    /** This also covers the retry of a request that was applied but timed out. */
     @Test
-    void whoAsksForAChangeThatIsMadeIsContent() throws IOException {
+    void aDuplicateMembershipChangeSucceeds() throws IOException {
         startAll();
         String away = node("c1").leaderId().equals("c3") ? "c2" : "c3";
         List<CompletableFuture<Void>> both =

@@ -33,7 +33,7 @@ class RelayRulesTest {
     }
 
     @Test
-    void nobodyElseIs() {
+    void otherCallsAreRefused() {
         assertThat(RelayRules.checkCall("x", "b", TICKET).orElseThrow().kind())
                 .isEqualTo(Problem.Kind.UNAUTHORIZED);
         assertThat(RelayRules.checkCall("a", "x", TICKET).orElseThrow().kind())
@@ -43,14 +43,14 @@ class RelayRulesTest {
     }
 
     @Test
-    void withoutATicketOnlyWhatThePlacementAsksForIsFetched() {
+    void withoutATicketOnlyAssignedShardsMayBeFetched() {
         assertThat(RelayRules.checkCallWithoutTicket("a", "b", true)).isEmpty();
         assertThat(RelayRules.checkCallWithoutTicket("a", "b", false).orElseThrow().kind())
                 .isEqualTo(Problem.Kind.UNAUTHORIZED);
     }
 
     @Test
-    void aTokenProvesOneWorkerOfOneProcess() {
+    void aTokenIsValidForOneWorkerAndOneCoordinatorProcess() {
         RelayTokens tokens = new RelayTokens(new HmacSecret(new byte[32]));
         RelayTokens restarted =
                 new RelayTokens(new HmacSecret(new byte[] {1, 2, 3, 4, 5, 6, 7, 8, 9, 10}));

@@ -12,19 +12,19 @@ import java.util.Queue;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 
-/** A tunnel between two ends that do as they are told, at a desk without a clock. */
+/** Tests a tunnel between two fake ends, with a manual clock and scheduler. */
 class TunnelTest {
-    private final FakeDesk desk = new FakeDesk();
+    private final FakeContext context = new FakeContext();
     private final FakeEnd caller = new FakeEnd();
     private final FakeEnd worker = new FakeEnd();
-    private final Tunnel tunnel = new Tunnel("w", caller, desk);
+    private final Tunnel tunnel = new Tunnel("w", caller, context);
 
-    private static final class FakeDesk implements Tunnel.Context {
-        final Queue<Runnable> later = new ArrayDeque<>();
+    private static final class FakeContext implements Tunnel.Context {
+        final Queue<Runnable> scheduled = new ArrayDeque<>();
         long nanos;
-        long wait;
+        long delayNanos;
         long bytes;
-        int ended;
+        int closedTunnels;
 
         @Override
         public long nanoTime() {
@@ -32,28 +32,28 @@ class TunnelTest {
         }
 
         @Override
-        public long onBytes(Tunnel which, int count) {
+        public long onBytes(Tunnel source, int count) {
             bytes += count;
-            return wait;
+            return delayNanos;
         }
 
         @Override
         public void schedule(Runnable task, long delay) {
-            later.add(task);
+            scheduled.add(task);
         }
 
         @Override
-        public void onClosed(Tunnel which) {
-            ended++;
+        public void onClosed(Tunnel source) {
+            closedTunnels++;
         }
     }
 
     private static final class FakeEnd implements TunnelEnd {
         final List<ByteString> sent = new ArrayList<>();
         boolean ready = true;
-        int asked;
+        int requested;
         int closed;
-        @Nullable Problem why;
+        @Nullable Problem closeReason;
 
         @Override
         public void bind(Tunnel joined) {}
@@ -70,13 +70,13 @@ class TunnelTest {
 
         @Override
         public void requestChunk() {
-            asked++;
+            requested++;
         }
 
         @Override
         public void close(@Nullable Problem reason) {
             closed++;
-            why = reason;
+            closeReason = reason;
         }
     }
 
@@ -85,17 +85,17 @@ class TunnelTest {
     }
 
     @Test
-    void nothingIsAskedForBeforeTheWorkerTakesTheCall() {
-        assertThat(caller.asked).isZero();
+    void nothingIsRequestedBeforeTheWorkerAccepts() {
+        assertThat(caller.requested).isZero();
 
         assertThat(tunnel.accept(worker)).isTrue();
-        assertThat(caller.asked).isEqualTo(1);
-        assertThat(worker.asked).isEqualTo(1);
+        assertThat(caller.requested).isEqualTo(1);
+        assertThat(worker.requested).isEqualTo(1);
         assertThat(tunnel.accept(new FakeEnd())).as("once only").isFalse();
     }
 
     @Test
-    void piecesPassBothWaysAndAreCounted() {
+    void chunksPassBothWaysAndAreCounted() {
         tunnel.accept(worker);
 
         tunnel.onChunk(caller, bytes(10));
@@ -104,78 +104,80 @@ class TunnelTest {
 
         assertThat(worker.sent).containsExactly(bytes(10));
         assertThat(caller.sent).containsExactly(bytes(20), bytes(30));
-        assertThat(desk.bytes).isEqualTo(60);
-        assertThat(worker.asked).isEqualTo(3);
+        assertThat(context.bytes).isEqualTo(60);
+        assertThat(worker.requested).isEqualTo(3);
     }
 
     @Test
-    void aSlowReaderHoldsBackTheWriterAndNobodyElse() {
+    void backpressureAffectsOnlyOneDirection() {
         tunnel.accept(worker);
         worker.ready = false;
 
         tunnel.onChunk(caller, bytes(1));
         tunnel.onChunk(worker, bytes(1));
-        assertThat(caller.asked).as("no second chunk is requested from the caller").isEqualTo(1);
-        assertThat(worker.asked).isEqualTo(2);
+        assertThat(caller.requested)
+                .as("no second chunk is requested from the caller")
+                .isEqualTo(1);
+        assertThat(worker.requested).isEqualTo(2);
 
         worker.ready = true;
         tunnel.onReady(worker);
         tunnel.onReady(worker);
-        assertThat(caller.asked).as("one request despite repeated onReady calls").isEqualTo(2);
+        assertThat(caller.requested).as("one request despite repeated onReady calls").isEqualTo(2);
     }
 
     @Test
-    void beyondTheRateTheNextPieceWaits() {
+    void aboveTheRateTheNextChunkWaits() {
         tunnel.accept(worker);
-        desk.wait = 5;
+        context.delayNanos = 5;
 
         tunnel.onChunk(caller, bytes(1));
         tunnel.onReady(worker);
-        assertThat(caller.asked).isEqualTo(1);
+        assertThat(caller.requested).isEqualTo(1);
 
-        desk.later.remove().run();
-        assertThat(caller.asked).isEqualTo(2);
+        context.scheduled.remove().run();
+        assertThat(caller.requested).isEqualTo(2);
     }
 
     @Test
-    void whoSendsUnaskedOrTooMuchIsCutOff() {
+    void anUnrequestedChunkClosesTheTunnel() {
         tunnel.accept(worker);
         worker.ready = false;
         tunnel.onChunk(caller, bytes(1));
         tunnel.onChunk(caller, bytes(1));
 
         assertThat(worker.sent).hasSize(1);
-        assertCutOff("before it was requested");
+        assertClosedWith("before it was requested");
     }
 
     @Test
-    void anOversizedPieceIsCutOff() {
+    void anOversizedChunkClosesTheTunnel() {
         tunnel.accept(worker);
         tunnel.onChunk(caller, bytes(Limits.MAX_RELAY_CHUNK_BYTES + 1));
 
         assertThat(worker.sent).isEmpty();
-        assertCutOff("65537 bytes");
+        assertClosedWith("65537 bytes");
     }
 
     @Test
-    void anEmptyPieceIsCutOff() {
+    void anEmptyChunkClosesTheTunnel() {
         tunnel.accept(worker);
         tunnel.onChunk(worker, ByteString.EMPTY);
 
-        assertCutOff("0 bytes");
+        assertClosedWith("0 bytes");
     }
 
-    private void assertCutOff(String why) {
+    private void assertClosedWith(String message) {
         for (FakeEnd end : List.of(caller, worker)) {
             assertThat(end.closed).isEqualTo(1);
-            assertThat(end.why).isNotNull();
-            assertThat(String.valueOf(end.why)).contains(why);
+            assertThat(end.closeReason).isNotNull();
+            assertThat(String.valueOf(end.closeReason)).contains(message);
         }
-        assertThat(desk.ended).isEqualTo(1);
+        assertThat(context.closedTunnels).isEqualTo(1);
     }
 
     @Test
-    void theEndIsToldOnceToBothAndNothingPassesAfterIt() {
+    void closeNotifiesBothEndsOnceAndStopsForwarding() {
         tunnel.accept(worker);
         tunnel.close(null);
         tunnel.close(Problem.of(Problem.Kind.WORKER_LOST, "again"));
@@ -183,23 +185,23 @@ class TunnelTest {
 
         assertThat(caller.closed).isEqualTo(1);
         assertThat(worker.closed).isEqualTo(1);
-        assertThat(worker.why).isNull();
+        assertThat(worker.closeReason).isNull();
         assertThat(worker.sent).isEmpty();
-        assertThat(desk.ended).isEqualTo(1);
+        assertThat(context.closedTunnels).isEqualTo(1);
     }
 
     @Test
-    void aCallThatWasGivenUpIsNotTaken() {
+    void aClosedTunnelCannotBeAccepted() {
         tunnel.close(null);
 
         assertThat(tunnel.accept(worker)).isFalse();
-        assertThat(worker.asked).isZero();
+        assertThat(worker.requested).isZero();
     }
 
     @Test
-    void idlenessCountsFromTheLastPiece() {
+    void idleTimeCountsFromTheLastChunk() {
         tunnel.accept(worker);
-        desk.nanos = 50;
+        context.nanos = 50;
         tunnel.onChunk(caller, bytes(1));
 
         assertThat(tunnel.isIdleSince(50)).isFalse();

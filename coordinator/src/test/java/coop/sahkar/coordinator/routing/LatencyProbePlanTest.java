@@ -40,7 +40,7 @@ class LatencyProbePlanTest {
     private final LatencyTable latencies = new LatencyTable();
 
     @Test
-    void asksForTheNextStagesAndForTheHeadsFromATail() {
+    void workersProbeTheNextStagesAndTailsProbeTheHeads() {
         serve("head", 0, 2);
         serve("middle", 2, 4);
         serve("other", 2, 6);
@@ -53,7 +53,7 @@ class LatencyProbePlanTest {
     }
 
     @Test
-    void ofTooManyItKeepsTheNearestAndTriesOthersInTurn() {
+    void withTooManyPeersKeepsTheNearestAndRotatesTheRest() {
         serve("head", 0, 2);
         TreeMap<String, Integer> known = new TreeMap<>();
         for (int i = 100; i < 300; i++) {

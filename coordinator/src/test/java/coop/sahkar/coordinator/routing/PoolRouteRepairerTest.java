@@ -28,20 +28,22 @@ import java.util.Set;
 import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
 
-/** A model of two parts with one holder each; the session lost the second. */
+/**
+ * Tests repairs for a model of two spans with one replica each, after a session lost the second.
+ */
 class PoolRouteRepairerTest {
     private static final long NOW = 1_000;
 
     private final ModelRecord model = model();
     private final TreeMap<String, WorkerRecord> workers = new TreeMap<>();
     private final LeaseTable leases = new LeaseTable(0);
-    private final long behind;
+    private final long tailAttachment;
     private boolean extendedSampling;
     private Placement placement = new Placement(1, 0, new TreeMap<>());
 
     PoolRouteRepairerTest() {
-        holds("a", new Span(0, 3));
-        behind = holds("b", new Span(3, 6));
+        addWorker("a", new Span(0, 3));
+        tailAttachment = addWorker("b", new Span(3, 6));
     }
 
     private static ModelRecord model() {
@@ -49,11 +51,11 @@ class PoolRouteRepairerTest {
         return new ModelRecord(manifest, List.of(), 1, 0);
     }
 
-    private long holds(String id, Span span) {
-        return holds(id, span, 512);
+    private long addWorker(String id, Span span) {
+        return addWorker(id, span, 512);
     }
 
-    private long holds(String id, Span span, int kvCells) {
+    private long addWorker(String id, Span span, int kvCells) {
         workers.put(id, Fixtures.worker(id, 1L << 30, 1_000_000_000));
         long attachment = leases.attached(id, NOW);
         leases.setProbedReach(id, attachment, Reach.DIRECT);
@@ -109,7 +111,7 @@ class PoolRouteRepairerTest {
     }
 
     @Test
-    void whoeverIsBlamedButReportsAsEverIsWaitedFor() {
+    void waitsForABlamedWorkerThatStillReports() {
         assertThat(repair(Set.of("b"), RepairQuery.HeadPolicy.MAY_REPLACE))
                 .isInstanceOfSatisfying(
                         RouteResult.NoRoute.class,
@@ -120,7 +122,7 @@ class PoolRouteRepairerTest {
 
     @Test
     void aSessionWithExtendedSamplingAvoidsOutdatedWorkers() {
-        leases.setExtendedSampling("old", holds("old", new Span(3, 6)), false);
+        leases.setExtendedSampling("old", addWorker("old", new Span(3, 6)), false);
         assertThat(repair(Set.of("b"), RepairQuery.HeadPolicy.KEEP))
                 .isInstanceOf(RouteResult.Found.class);
 
@@ -132,8 +134,8 @@ class PoolRouteRepairerTest {
                                 assertThat(none.problem().message())
                                         .endsWith("need an upgrade: old."));
 
-        holds("new", new Span(3, 6));
-        leases.setExtendedSampling("b", behind, false); // restarted with an older release
+        addWorker("new", new Span(3, 6));
+        leases.setExtendedSampling("b", tailAttachment, false); // restarted with an older release
         assertThat(repair(Set.of(), RepairQuery.HeadPolicy.KEEP))
                 .isInstanceOfSatisfying(
                         RouteResult.Found.class,
@@ -145,8 +147,8 @@ class PoolRouteRepairerTest {
     }
 
     @Test
-    void whoeverIsAwayIsNot() {
-        leases.onStreamClosed("b", behind, NOW);
+    void doesNotWaitForADisconnectedWorker() {
+        leases.onStreamClosed("b", tailAttachment, NOW);
         assertThat(repair(Set.of("b"), RepairQuery.HeadPolicy.MAY_REPLACE))
                 .isInstanceOfSatisfying(
                         RouteResult.NoRoute.class,
@@ -154,29 +156,29 @@ class PoolRouteRepairerTest {
     }
 
     @Test
-    void theAnswerSaysWhomItWaitsFor() {
+    void theErrorNamesTheMissingWorker() {
         AssignedShard lost = new AssignedShard(model.id(), new Span(3, 6), 512);
         placement = new Placement(1, 0, new TreeMap<>(Map.of("b", List.of(lost))));
-        leases.onStreamClosed("b", behind, NOW);
-        assertThat(why(repair(Set.of("b"), RepairQuery.HeadPolicy.MAY_REPLACE)))
+        leases.onStreamClosed("b", tailAttachment, NOW);
+        assertThat(errorMessage(repair(Set.of("b"), RepairQuery.HeadPolicy.MAY_REPLACE)))
                 .isEqualTo(
                         "No other worker serves layers 3 to 5 of m now. Worker b, which is assigned layers 3 to 5, is away.");
     }
 
     @Test
-    void theAnswerSaysThatItIsTooLongForWhoIsLeft() {
-        holds("c", new Span(3, 6), 64);
-        assertThat(why(repair(Set.of("b"), RepairQuery.HeadPolicy.MAY_REPLACE)))
+    void theErrorSaysThatTheRemainingKvCacheIsTooSmall() {
+        addWorker("c", new Span(3, 6), 64);
+        assertThat(errorMessage(repair(Set.of("b"), RepairQuery.HeadPolicy.MAY_REPLACE)))
                 .isEqualTo(
                         "The workers that are left for layers 3 to 5 of m have less KV cache than the 100 tokens that this session may need.");
     }
 
-    private static String why(RouteResult answer) {
-        return answer instanceof RouteResult.NoRoute(var problem, var _) ? problem.message() : "";
+    private static String errorMessage(RouteResult result) {
+        return result instanceof RouteResult.NoRoute(var problem, var _) ? problem.message() : "";
     }
 
     @Test
-    void aHeadAsksAgainByItself() {
+    void aHeadGetsNoOutlookBecauseItRetriesByItself() {
         assertThat(repair(Set.of("b"), RepairQuery.HeadPolicy.KEEP))
                 .isInstanceOfSatisfying(
                         RouteResult.NoRoute.class,

@@ -51,7 +51,7 @@ class ReadinessTest {
                 TokenTimings.UNKNOWN);
     }
 
-    private Readiness look() {
+    private Readiness readiness() {
         TreeMap<String, ModelRecord> models = new TreeMap<>();
         models.put(model.id(), model);
         PoolState state =
@@ -66,19 +66,19 @@ class ReadinessTest {
     }
 
     @Test
-    void aModelHangsByTheBlockThatFewestServe() {
+    void theReplicaCountIsThatOfTheLeastReplicatedLayer() {
         serves("a", new Span(0, 3));
         serves("b", new Span(0, 3));
-        assertThat(look().holders()).isZero();
+        assertThat(readiness().holders()).isZero();
         serves("c", new Span(3, 6));
-        assertThat(look().holders()).isEqualTo(1);
+        assertThat(readiness().holders()).isEqualTo(1);
         serves("d", new Span(0, 6));
-        assertThat(look().holders()).isEqualTo(2);
+        assertThat(readiness().holders()).isEqualTo(2);
     }
 
     @Test
-    void whoHoldsABlockTwiceIsOneHolder() {
+    void aWorkerThatHoldsALayerTwiceCountsOnce() {
         serves("a", new Span(0, 3), new Span(0, 6));
-        assertThat(look().holders()).isEqualTo(1);
+        assertThat(readiness().holders()).isEqualTo(1);
     }
 }

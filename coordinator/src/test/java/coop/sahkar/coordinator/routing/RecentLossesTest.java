@@ -38,7 +38,7 @@ class RecentLossesTest {
         return losses.penaltyMicros(offer(from, 0, 2), offer(to, 2, 4), nowMillis);
     }
 
-    private String drawn(long nowMillis, StageOffer... offers) {
+    private String selectRoute(long nowMillis, StageOffer... offers) {
         return Router.route(
                         6,
                         List.of(offers),
@@ -50,7 +50,7 @@ class RecentLossesTest {
     }
 
     @Test
-    void theWaysOfALostWorkerBecomeDearThoseToItsNeighboursAboveAll() {
+    void penalizesALostWorkerAndEspeciallyTheLinksToItsNeighbours() {
         losses.recordLoss(route("a", "b", "c"), "b", 0);
         assertThat(micros("a", "b", 1)).isEqualTo(LINK_PENALTY_MICROS + WORKER_PENALTY_MICROS);
         assertThat(micros("b", "a", 1)).isEqualTo(LINK_PENALTY_MICROS);
@@ -62,40 +62,41 @@ class RecentLossesTest {
     }
 
     @Test
-    void aRouteKeepsAwayFromThemWhileThereIsAnother() {
+    void aRouteAvoidsPenalizedLinksIfThereIsAnAlternative() {
         StageOffer[] two = {
             offer("a", 0, 2), offer("b", 2, 4), offer("c", 4, 6), offer("b2", 2, 4, 2_000)
         };
-        assertThat(drawn(0, two)).isEqualTo("a b c");
+        assertThat(selectRoute(0, two)).isEqualTo("a b c");
         losses.recordLoss(route("a", "b", "c"), "b", 0);
-        assertThat(drawn(1, two)).isEqualTo("a b2 c");
-        assertThat(drawn(1, two[0], two[1], two[2])).isEqualTo("a b c");
-        assertThat(drawn(INITIAL_TTL_MILLIS, two)).isEqualTo("a b c");
+        assertThat(selectRoute(1, two)).isEqualTo("a b2 c");
+        assertThat(selectRoute(1, two[0], two[1], two[2])).isEqualTo("a b c");
+        assertThat(selectRoute(INITIAL_TTL_MILLIS, two)).isEqualTo("a b c");
     }
 
     @Test
-    void whereAllWereLostThoseAreTakenWhoWereLostLongestAgo() {
+    void ifAllWereLostTheOldestLossIsPreferred() {
         StageOffer[] two = {
             offer("a", 0, 2), offer("b", 2, 4), offer("c", 4, 6), offer("b2", 2, 4, 2_000)
         };
         losses.recordLoss(route("a", "b2", "c"), "b2", 0);
         losses.recordLoss(route("a", "b", "c"), "b", 20_000);
-        assertThat(drawn(20_001, two)).isEqualTo("a b2 c");
+        assertThat(selectRoute(20_001, two)).isEqualTo("a b2 c");
         losses.recordLoss(route("a", "b2", "c"), "b2", 40_000);
-        assertThat(drawn(40_001, two)).isEqualTo("a b c");
+        assertThat(selectRoute(40_001, two)).isEqualTo("a b c");
     }
 
     @Test
-    void whoWasStartedAgainElsewhereIsNotAvoided() {
+    void aWorkerRestartedAtAnotherEndpointIsNotAvoided() {
         losses.recordLoss(route("a", "b", "c"), "b", 0);
         StageOffer again = new StageOffer("b", "b:2", new Span(2, 4), 1_000, 64, 64, 0, 0);
-        StageOffer dearer = offer("b2", 2, 4, 2_000);
-        assertThat(drawn(1, offer("a", 0, 2), again, dearer, offer("c", 4, 6))).isEqualTo("a b c");
+        StageOffer slower = offer("b2", 2, 4, 2_000);
+        assertThat(selectRoute(1, offer("a", 0, 2), again, slower, offer("c", 4, 6)))
+                .isEqualTo("a b c");
     }
 
-    /** What one worker sends never comes: whoever stands behind it is blamed. */
+    /** One worker's output never arrives, so each downstream worker is blamed in turn. */
     @Test
-    void whoSpoilsItForSeveralNeighboursIsLeftOutInTheEnd() {
+    void aWorkerWhoseNeighboursKeepFailingIsEventuallyAvoided() {
         StageOffer[] all = {
             offer("a", 0, 2),
             offer("a2", 0, 2),
@@ -105,11 +106,11 @@ class RecentLossesTest {
         };
         losses.recordLoss(route("a", "b", "c"), "b", 0);
         losses.recordLoss(route("a", "b2", "c"), "b2", 1);
-        assertThat(drawn(2, all)).startsWith("a2 ");
+        assertThat(selectRoute(2, all)).startsWith("a2 ");
     }
 
     @Test
-    void aLossThatComesBackIsRememberedForLonger() {
+    void aRepeatedLossIsRememberedLonger() {
         Ticket route = route("a", "b");
         losses.recordLoss(route, "b", 0);
         losses.recordLoss(route, "b", 1_000);

@@ -30,18 +30,20 @@ class RecoveryCheckTest {
     private final Map<String, WorkerPresence> workers = new TreeMap<>();
 
     private static WorkerPresence worker(
-            String id, State standing, Reach reach, long heard, Span span, Phase phase) {
+            String id, State state, Reach reach, long lastReportMillis, Span span, Phase phase) {
         ShardStatus shard =
                 new ShardStatus(
                         MODEL, span, phase, 0, 0, "", 0, 0, 0, 0, 0, 0, TokenTimings.UNKNOWN);
-        return new WorkerPresence(id, standing, heard, List.of(shard), 1, Map.of(), reach, "");
+        return new WorkerPresence(
+                id, state, lastReportMillis, List.of(shard), 1, Map.of(), reach, "");
     }
 
-    private void first(State standing, Reach reach, long heard, Span span, Phase phase) {
-        workers.put("a", worker("a", standing, reach, heard, span, phase));
+    private void setFirstWorker(
+            State state, Reach reach, long lastReportMillis, Span span, Phase phase) {
+        workers.put("a", worker("a", state, reach, lastReportMillis, span, phase));
     }
 
-    private boolean underway(String shortfall) {
+    private boolean isRecovering(String shortfall) {
         workers.put("b", worker("b", State.CONNECTED, Reach.DIRECT, SILENT, SECOND, Phase.SERVING));
         TreeMap<String, List<AssignedShard>> assigned = new TreeMap<>();
         assigned.put("a", List.of(new AssignedShard(MODEL, FIRST, 64)));
@@ -61,37 +63,37 @@ class RecoveryCheckTest {
 
     @ParameterizedTest
     @EnumSource(Phase.class)
-    void itIsAsLongAsAShardIsOnItsWay(Phase phase) {
-        first(State.CONNECTED, Reach.DIRECT, SILENT, FIRST, phase);
-        assertThat(underway("")).isEqualTo(phase != Phase.SERVING && phase != Phase.FAILED);
+    void recoveringWhileAShardIsFetchedOrLoaded(Phase phase) {
+        setFirstWorker(State.CONNECTED, Reach.DIRECT, SILENT, FIRST, phase);
+        assertThat(isRecovering("")).isEqualTo(phase != Phase.SERVING && phase != Phase.FAILED);
     }
 
     @Test
-    void itIsUntilAWorkerHoldsWhatThePlacementSays() {
-        first(State.CONNECTED, Reach.DIRECT, SILENT, new Span(0, 2), Phase.SERVING);
-        assertThat(underway("")).isTrue();
+    void recoveringUntilAWorkerHoldsItsAssignment() {
+        setFirstWorker(State.CONNECTED, Reach.DIRECT, SILENT, new Span(0, 2), Phase.SERVING);
+        assertThat(isRecovering("")).isTrue();
     }
 
     @ParameterizedTest
     @EnumSource(State.class)
-    void itIsAsLongAsThePlacementCountsOnAWorkerThatIsNotHere(State standing) {
-        first(standing, Reach.DIRECT, SILENT, FIRST, Phase.SERVING);
-        assertThat(underway("")).isEqualTo(standing != State.CONNECTED);
+    void recoveringWhileAnAssignedWorkerIsNotConnected(State state) {
+        setFirstWorker(state, Reach.DIRECT, SILENT, FIRST, Phase.SERVING);
+        assertThat(isRecovering("")).isEqualTo(state != State.CONNECTED);
     }
 
     @Test
-    void itIsWhenAWorkerHasFallenSilentOrIsBeingDialled() {
-        first(State.CONNECTED, Reach.DIRECT, 0, FIRST, Phase.SERVING);
-        assertThat(underway("")).isFalse();
-        first(State.CONNECTED, Reach.DIRECT, -1, FIRST, Phase.SERVING);
-        assertThat(underway("")).isTrue();
-        first(State.CONNECTED, Reach.TESTING, SILENT, FIRST, Phase.SERVING);
-        assertThat(underway("")).isTrue();
+    void recoveringWhileAWorkerIsSilentOrBeingProbed() {
+        setFirstWorker(State.CONNECTED, Reach.DIRECT, 0, FIRST, Phase.SERVING);
+        assertThat(isRecovering("")).isFalse();
+        setFirstWorker(State.CONNECTED, Reach.DIRECT, -1, FIRST, Phase.SERVING);
+        assertThat(isRecovering("")).isTrue();
+        setFirstWorker(State.CONNECTED, Reach.TESTING, SILENT, FIRST, Phase.SERVING);
+        assertThat(isRecovering("")).isTrue();
     }
 
     @Test
-    void itIsNotWhereThereIsNoRoomForTheModel() {
-        first(State.GONE, Reach.DIRECT, 0, FIRST, Phase.SERVING);
-        assertThat(underway("2 GB are missing.")).isFalse();
+    void notRecoveringIfTheModelDoesNotFit() {
+        setFirstWorker(State.GONE, Reach.DIRECT, 0, FIRST, Phase.SERVING);
+        assertThat(isRecovering("2 GB are missing.")).isFalse();
     }
 }

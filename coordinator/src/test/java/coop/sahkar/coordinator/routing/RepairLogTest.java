@@ -29,7 +29,7 @@ class RepairLogTest {
     }
 
     @Test
-    void aRepairIsAskedForAgainWhileThereIsNoRouteAndFailsOnce() {
+    void retriesWithoutARouteCountAsOneFailure() {
         for (int i = 0; i < 20; i++) {
             begin(SESSION, 2);
             log.onNoRoute(SESSION, 2, "no spare");
@@ -44,7 +44,7 @@ class RepairLogTest {
     }
 
     @Test
-    void aHeadThatWasGivenUpIsToldApartFromTheOneThatTookOver() {
+    void aReplacedHeadIsDistinguishedFromItsSuccessor() {
         begin(SESSION, 17);
         assertThat(log.isSuperseded(SESSION, 2)).as("requested by the head of epoch 1").isTrue();
         assertThat(log.isSuperseded(SESSION, 17)).as("the same repair").isFalse();
@@ -53,7 +53,7 @@ class RepairLogTest {
     }
 
     @Test
-    void aRouteThatIsFoundAfterAllIsNoFailure() {
+    void aSuccessfulRetryIsNotAFailure() {
         begin(SESSION, 2);
         log.onNoRoute(SESSION, 2, "no spare");
         begin(SESSION, 2);
@@ -63,7 +63,7 @@ class RepairLogTest {
     }
 
     @Test
-    void aSessionThatEndsWellDidWithoutTheRouteItWished() {
+    void aSessionThatSucceedsWithoutANewRouteLeavesNoEntry() {
         begin(SESSION, 2);
         log.onNoRoute(SESSION, 2, "nobody can stand in for who leaves");
         log.onSessionEnded(SESSION, true);
@@ -73,7 +73,7 @@ class RepairLogTest {
     }
 
     @Test
-    void aSessionThatEndsBadlyWasNotRepaired() {
+    void aFailedSessionCountsAsAFailedRepair() {
         begin(SESSION, 2);
         log.onNoRoute(SESSION, 2, "no spare");
         log.onSessionEnded(SESSION, false);
@@ -95,7 +95,7 @@ class RepairLogTest {
     }
 
     @Test
-    void withoutAComplaintARepairIsTakenForFinished() {
+    void aRepairCountsAsFinishedAfterAQuietPeriod() {
         begin(SESSION, 2);
         nowMillis += RepairLog.QUIET_MILLIS - 1;
         assertThat(log.view().running()).isEqualTo(1);

@@ -36,11 +36,11 @@ class RepairRouterTest {
     }
 
     private static String repair(
-            RouteCriteria terms,
+            RouteCriteria criteria,
             boolean keepHead,
             List<RouteStage> surviving,
             StageOffer... offers) {
-        return RepairRouter.route(6, surviving, List.of(offers), keepHead, terms, LinkCosts.NONE)
+        return RepairRouter.route(6, surviving, List.of(offers), keepHead, criteria, LinkCosts.NONE)
                 .map(route -> String.join(" ", route.stream().map(StageOffer::workerId).toList()))
                 .orElse("none");
     }
@@ -57,17 +57,18 @@ class RepairRouterTest {
     }
 
     @Test
-    void whoSurvivesTakesWhatIsLostIfAllOfTheRouteCanBeSeveralStages() {
+    void aSurvivorTakesTheLostSpanIfAllWorkersSupportMultiStage() {
         StageOffer[] all = {offer("a", 0, 2), offer("a", 2, 4), offer("c", 4, 6)};
         assertThat(repair(List.of(A, C), all)).isEqualTo("none");
         assertThat(
                         repair(
-                                RouteCriteria.capacityOnly(10).withMultiStage(several("a")),
+                                RouteCriteria.capacityOnly(10).withMultiStage(multiStage("a")),
                                 true,
                                 List.of(A, C),
                                 all))
                 .isEqualTo("none");
-        RouteCriteria both = RouteCriteria.capacityOnly(10).withMultiStage(several("a", "b", "c"));
+        RouteCriteria both =
+                RouteCriteria.capacityOnly(10).withMultiStage(multiStage("a", "b", "c"));
         assertThat(repair(both, true, List.of(A, C), all)).isEqualTo("a a c");
         StageOffer far = offer("b", 2, 4, 900_000, 64);
         assertThat(repair(both, true, List.of(A, C), all[0], all[1], all[2], far))
@@ -75,30 +76,30 @@ class RepairRouterTest {
                 .isEqualTo("a b c");
     }
 
-    private static SortedSet<String> several(String... workers) {
+    private static SortedSet<String> multiStage(String... workers) {
         return new TreeSet<>(List.of(workers));
     }
 
     @Test
-    void aHoleMayBeFilledByOtherCuts() {
+    void aGapMayBeFilledByDifferentSpans() {
         assertThat(repair(List.of(A, C), offer("x", 2, 3), offer("y", 3, 4))).isEqualTo("a x y c");
         assertThat(repair(List.of(A), offer("x", 2, 6))).isEqualTo("a x");
     }
 
     @Test
-    void survivorsNeedNoRoomAndNewcomersDo() {
+    void onlyReplacementsNeedFreeKvCache() {
         assertThat(repair(List.of(A, C), offer("full", 2, 4, 1, 9), offer("b2", 2, 4)))
                 .isEqualTo("a b2 c");
         assertThat(repair(List.of(A, C), offer("full", 2, 4, 1, 9))).isEqualTo("none");
     }
 
     @Test
-    void aSurvivorDoesNotStandInForAnotherStage() {
+    void aSurvivorDoesNotReplaceAnotherStage() {
         assertThat(repair(List.of(A, C), offer("c", 2, 4))).isEqualTo("none");
     }
 
     @Test
-    void wherePartsOverlapTheHeadStaysAndAsManyOthersAsTheyCan() {
+    void withOverlappingSpansKeepsTheHeadAndAsManyStagesAsPossible() {
         assertThat(repair(List.of(A, C), offer("x", 2, 6), offer("h", 0, 2, 1, 64)))
                 .isEqualTo("a x");
         assertThat(repair(List.of(A, B), offer("x", 2, 6))).isEqualTo("a x");
@@ -106,16 +107,16 @@ class RepairRouterTest {
     }
 
     @Test
-    void aHeadThatNothingFitsBehindMayGoWhereThatIsAllowed() {
-        StageOffer[] cutAnew = {offer("x", 0, 3), offer("a", 3, 6)};
-        assertThat(repair(true, List.of(A), cutAnew)).isEqualTo("none");
-        assertThat(repair(false, List.of(A), cutAnew)).isEqualTo("x a");
+    void aHeadWithoutAMatchingDownstreamIsReplacedIfAllowed() {
+        StageOffer[] resharded = {offer("x", 0, 3), offer("a", 3, 6)};
+        assertThat(repair(true, List.of(A), resharded)).isEqualTo("none");
+        assertThat(repair(false, List.of(A), resharded)).isEqualTo("x a");
         StageOffer[] fitting = {offer("x", 0, 3, 1, 64), offer("y", 3, 6, 1, 64), offer("z", 2, 6)};
         assertThat(repair(false, List.of(A), fitting)).isEqualTo("a z");
     }
 
     @Test
-    void nothingFitsWhereAHoleStays() {
+    void findsNoRouteIfAGapRemains() {
         assertThat(repair(List.of(A, C))).isEqualTo("none");
         assertThat(repair(List.of(A, C), offer("x", 2, 3))).isEqualTo("none");
     }

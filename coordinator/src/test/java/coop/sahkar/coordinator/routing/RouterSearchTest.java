@@ -11,15 +11,15 @@ import java.util.Random;
 import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
 
-/** The router against a search that tries everything, over random pools. */
+/** Compares the router with an exhaustive search over random pools. */
 class RouterSearchTest {
     private static final int SEEDS = 2_000;
     private static final int BLOCKS = 6;
 
-    /** One pool with its distances. */
-    private record Pool(List<StageOffer> offers, RouteCriteria terms, LinkCosts distances) {
+    /** A random pool with its link costs. */
+    private record Pool(List<StageOffer> offers, RouteCriteria criteria, LinkCosts linkCosts) {
         Optional<Router.Route> route() {
-            return Router.route(BLOCKS, offers, terms, distances);
+            return Router.route(BLOCKS, offers, criteria, linkCosts);
         }
     }
 
@@ -79,21 +79,21 @@ class RouterSearchTest {
                             random.nextInt(4),
                             random.nextInt(64)));
         }
-        TreeMap<String, Long> ways = new TreeMap<>();
-        LinkCosts distances =
+        TreeMap<String, Long> latencies = new TreeMap<>();
+        LinkCosts linkCosts =
                 (from, to) ->
-                        ways.computeIfAbsent(
+                        latencies.computeIfAbsent(
                                 from.workerId() + " " + to.workerId(),
                                 _ -> (long) random.nextInt(30_000));
         for (StageOffer from : offers) {
-            offers.forEach(to -> distances.micros(from, to));
+            offers.forEach(to -> linkCosts.micros(from, to));
         }
         List<PreferredStage> prefer =
                 random.nextBoolean()
                         ? List.of(new PreferredStage("w1", null), new PreferredStage("w3", null))
                         : List.of();
         return new Pool(
-                offers, RouteCriteria.of(300, prefer, 15_000, random.nextLong()), distances);
+                offers, RouteCriteria.of(300, prefer, 15_000, random.nextLong()), linkCosts);
     }
 
     private static OptionalLong best(Pool pool, List<StageOffer> chain) {
@@ -105,7 +105,7 @@ class RouterSearchTest {
         for (StageOffer offer : pool.offers()) {
             boolean fits =
                     offer.span().first() == at
-                            && offer.freePositions() >= pool.terms().positions()
+                            && offer.freePositions() >= pool.criteria().positions()
                             && chain.stream().noneMatch(s -> s.workerId().equals(offer.workerId()));
             if (fits) {
                 List<StageOffer> longer = new ArrayList<>(chain);
@@ -119,13 +119,16 @@ class RouterSearchTest {
         return best;
     }
 
-    /** What a token's trip costs: prices, the ways between, and the way back. */
+    /**
+     * The cost of one token's round trip: the stages, the links between them, and the link back to
+     * the head.
+     */
     private static long cost(Pool pool, List<StageOffer> chain) {
         long cost = 0;
         for (int i = 0; i < chain.size(); i++) {
-            cost += StageCost.micros(chain.get(i), pool.terms());
+            cost += StageCost.micros(chain.get(i), pool.criteria());
             if (chain.size() > 1) {
-                cost += pool.distances().micros(chain.get(i), chain.get((i + 1) % chain.size()));
+                cost += pool.linkCosts().micros(chain.get(i), chain.get((i + 1) % chain.size()));
             }
         }
         return cost;

@@ -20,7 +20,7 @@ class RouterTest {
     }
 
     @Test
-    void findsNoneWhenABlockIsMissing() {
+    void findsNoneWhenALayerIsMissing() {
         assertThat(route(6, offer("a", 0, 2), offer("c", 4, 6))).isEqualTo("none");
         assertThat(route(6, offer("a", 0, 3), offer("c", 2, 6))).isEqualTo("none");
     }
@@ -41,7 +41,7 @@ class RouterTest {
     }
 
     @Test
-    void keepsToWorkersWithRoom() {
+    void usesOnlyWorkersWithFreeKvCache() {
         StageOffer full = new StageOffer("a", "a:1", new Span(0, 4), 1, 64, 9, 0, 0);
         StageOffer unknown =
                 new StageOffer("b", "b:1", new Span(0, 4), 9000, 0, StageOffer.UNKNOWN, 0, 0);
@@ -69,32 +69,32 @@ class RouterTest {
     }
 
     @Test
-    void goesTheShortWayAndCountsTheWayBack() {
+    void prefersFastLinksAndCountsTheReturnLink() {
         List<StageOffer> offers =
                 List.of(offer("h", 0, 2), offer("near", 2, 4), offer("far", 2, 4));
-        assertThat(through(offers, (from, to) -> way(from, to, "h near", "near h")))
+        assertThat(routeWith(offers, (from, to) -> latency(from, to, "h near", "near h")))
                 .isEqualTo("h near");
-        assertThat(through(offers, (from, to) -> way(from, to, "h near", "h far", "far h")))
+        assertThat(routeWith(offers, (from, to) -> latency(from, to, "h near", "h far", "far h")))
                 .as("the return link from near is slow")
                 .isEqualTo("h far");
     }
 
-    private static String through(List<StageOffer> offers, LinkCosts distances) {
+    private static String routeWith(List<StageOffer> offers, LinkCosts linkCosts) {
         return names(
-                Router.route(4, offers, RouteCriteria.capacityOnly(1), distances)
+                Router.route(4, offers, RouteCriteria.capacityOnly(1), linkCosts)
                         .map(Router.Route::stages));
     }
 
-    private static long way(StageOffer from, StageOffer to, String... shortWays) {
-        return List.of(shortWays).contains(from.workerId() + " " + to.workerId()) ? 100 : 50_000;
+    private static long latency(StageOffer from, StageOffer to, String... fastLinks) {
+        return List.of(fastLinks).contains(from.workerId() + " " + to.workerId()) ? 100 : 50_000;
     }
 
     @Test
     void takesFewStagesOnlyWhereThatIsFast() {
         StageOffer slowWhole = new StageOffer("s", "s:1", new Span(0, 4), 90_000, 64, 64, 0, 0);
         List<StageOffer> offers = List.of(slowWhole, offer("a", 0, 2), offer("b", 2, 4));
-        assertThat(through(offers, (_, _) -> 10_000)).isEqualTo("a b");
-        assertThat(through(offers, (_, _) -> 60_000)).isEqualTo("s");
+        assertThat(routeWith(offers, (_, _) -> 10_000)).isEqualTo("a b");
+        assertThat(routeWith(offers, (_, _) -> 60_000)).isEqualTo("s");
     }
 
     @Test
@@ -108,14 +108,15 @@ class RouterTest {
         assertThat(preferring(List.of(swamped, idle), 10_000)).isEqualTo("idle");
     }
 
-    private static String preferring(List<StageOffer> offers, long keptMicros) {
-        RouteCriteria terms =
-                RouteCriteria.of(1, List.of(new PreferredStage("held", null)), keptMicros, 7);
-        return names(Router.route(4, offers, terms, LinkCosts.NONE).map(Router.Route::stages));
+    private static String preferring(List<StageOffer> offers, long affinityBonusMicros) {
+        RouteCriteria criteria =
+                RouteCriteria.of(
+                        1, List.of(new PreferredStage("held", null)), affinityBonusMicros, 7);
+        return names(Router.route(4, offers, criteria, LinkCosts.NONE).map(Router.Route::stages));
     }
 
     @Test
-    void requestsOfTheSameMomentGoToDifferentReplicas() {
+    void simultaneousRequestsGoToDifferentReplicas() {
         List<StageOffer> offers = new ArrayList<>();
         for (int i = 0; i < 40; i++) {
             offers.add(offer("head" + i, 0, 2));
@@ -123,8 +124,8 @@ class RouterTest {
         }
         Map<String, Integer> taken = new TreeMap<>();
         for (int seed = 0; seed < 400; seed++) {
-            RouteCriteria terms = RouteCriteria.of(1, List.of(), 0, seed);
-            Router.route(4, offers, terms, LinkCosts.NONE)
+            RouteCriteria criteria = RouteCriteria.of(1, List.of(), 0, seed);
+            Router.route(4, offers, criteria, LinkCosts.NONE)
                     .orElseThrow()
                     .stages()
                     .forEach(stage -> taken.merge(stage.workerId(), 1, Integer::sum));
@@ -134,14 +135,14 @@ class RouterTest {
     }
 
     @Test
-    void aReplicaThatIsClearlyBusierIsNotTakenByChance() {
+    void noiseNeverSelectsAClearlyBusierReplica() {
         StageOffer busy = new StageOffer("b", "b:1", new Span(0, 4), 8_000, 64, 64, 2, 0);
         StageOffer idle = new StageOffer("i", "i:1", new Span(0, 4), 8_000, 64, 64, 0, 0);
         for (int seed = 0; seed < 200; seed++) {
-            RouteCriteria terms = RouteCriteria.of(1, List.of(), 0, seed);
+            RouteCriteria criteria = RouteCriteria.of(1, List.of(), 0, seed);
             assertThat(
                             names(
-                                    Router.route(4, List.of(busy, idle), terms, LinkCosts.NONE)
+                                    Router.route(4, List.of(busy, idle), criteria, LinkCosts.NONE)
                                             .map(Router.Route::stages)))
                     .isEqualTo("i");
         }
@@ -165,12 +166,12 @@ class RouterTest {
                             0));
         }
         AtomicLong links = new AtomicLong();
-        LinkCosts distances =
+        LinkCosts linkCosts =
                 (from, to) -> {
                     links.incrementAndGet();
                     return 500 + StageCost.noise(from.workerId(), to.span().first());
                 };
-        assertThat(Router.route(80, offers, RouteCriteria.capacityOnly(1), distances)).isPresent();
+        assertThat(Router.route(80, offers, RouteCriteria.capacityOnly(1), linkCosts)).isPresent();
         // For each head: the links between the cheapest replicas of 16 adjacent stages.
         long maxLinks =
                 16L
@@ -179,7 +180,7 @@ class RouterTest {
                         * Router.MAX_REPLICAS_PER_SPAN;
         for (int seed = 0; seed < 20; seed++) {
             links.set(0);
-            Router.route(80, offers, RouteCriteria.of(1, List.of(), 0, seed), distances);
+            Router.route(80, offers, RouteCriteria.of(1, List.of(), 0, seed), linkCosts);
             assertThat(links)
                     .as("links priced with seed %s", seed)
                     .hasValueLessThanOrEqualTo(maxLinks);
@@ -187,7 +188,7 @@ class RouterTest {
     }
 
     @Test
-    void namesMissingBlocks() {
+    void namesMissingLayers() {
         List<Span> missing = Coverage.missing(8, List.of(new Span(1, 3), new Span(4, 6)));
         assertThat(missing).containsExactly(new Span(0, 1), new Span(3, 4), new Span(6, 8));
         assertThat(Coverage.describe(missing)).isEqualTo("layer 0, layer 3 and layers 6 to 7");

@@ -33,7 +33,7 @@ class DraftModelRulesTest {
     }
 
     @Test
-    void aSmallModelGuessesUntilItIsTakenAway() {
+    void aDraftModelCanBeSetReplacedAndCleared() {
         accept(new SetDraftModel(LARGE.id(), SMALL.id()));
         assertThat(draftOf(LARGE)).isEqualTo(SMALL.id());
         assertThat(draftOf(SMALL)).isEmpty();
@@ -44,7 +44,7 @@ class DraftModelRulesTest {
     }
 
     @Test
-    void itStaysWhateverElseChangesOfTheModel() {
+    void theDraftModelSurvivesOtherChangesToTheModel() {
         accept(new SetDraftModel(LARGE.id(), SMALL.id()));
         accept(new PublishModel(LARGE, List.of("http://elsewhere/f"), 2, 99));
         accept(new ScheduleWithdrawal(LARGE.id(), 0, Long.MAX_VALUE));
@@ -52,7 +52,7 @@ class DraftModelRulesTest {
     }
 
     @Test
-    void whoIsWithdrawnGuessesForNobodyAnyMore() {
+    void aWithdrawnModelStopsBeingADraftModel() {
         accept(new SetDraftModel(LARGE.id(), SMALL.id()));
         accept(new SetDraftModel(SMALL.id(), TINY.id()));
         accept(new WithdrawModel(SMALL.id()));
@@ -65,7 +65,7 @@ class DraftModelRulesTest {
     }
 
     @Test
-    void refusesWhatCouldNotHelpAndSaysWhatCould() {
+    void refusesUnsuitableDraftModelsWithARemedy() {
         refuse(LARGE.id(), "other", Reason.NOT_FOUND, "no model other is published");
         refuse("other", SMALL.id(), Reason.NOT_FOUND, "no model other is published");
         refuse("other", "", Reason.NOT_FOUND, "no model other is published");
@@ -79,17 +79,25 @@ class DraftModelRulesTest {
     @Test
     void vocabulariesMayDifferByTheirPaddingOnly() {
         ModelManifest padded = manifest("padded", 2, 980);
-        ModelManifest stranger = manifest("stranger", 2, 979);
-        ModelManifest richer = manifest("richer", 2, 1_021);
-        List.of(padded, stranger, richer).forEach(this::publish);
+        ModelManifest smallerVocabulary = manifest("stranger", 2, 979);
+        ModelManifest largerVocabulary = manifest("richer", 2, 1_021);
+        List.of(padded, smallerVocabulary, largerVocabulary).forEach(this::publish);
         accept(new SetDraftModel(LARGE.id(), padded.id()));
-        refuse(LARGE.id(), stranger.id(), Reason.INVALID, "a small model of the same family");
-        refuse(LARGE.id(), richer.id(), Reason.INVALID, "has 1021 tokens and large has 1000");
+        refuse(
+                LARGE.id(),
+                smallerVocabulary.id(),
+                Reason.INVALID,
+                "a small model of the same family");
+        refuse(
+                LARGE.id(),
+                largerVocabulary.id(),
+                Reason.INVALID,
+                "has 1021 tokens and large has 1000");
         assertThat(draftOf(LARGE)).isEqualTo(padded.id());
     }
 
     @Test
-    void aSnapshotKeepsItAndAnOlderOneHasNone() throws IOException {
+    void snapshotsKeepTheDraftModelAndOlderSnapshotsHaveNone() throws IOException {
         PoolState before = state;
         accept(new SetDraftModel(LARGE.id(), SMALL.id()));
         byte[] snapshot = SnapshotCodec.write(state);
@@ -122,10 +130,10 @@ class DraftModelRulesTest {
         state = outcome.state();
     }
 
-    private void refuse(String model, String draft, Reason reason, String words) {
+    private void refuse(String model, String draft, Reason reason, String message) {
         Refusal refusal = Objects.requireNonNull(apply(new SetDraftModel(model, draft)).refusal());
         assertThat(refusal.reason()).isEqualTo(reason);
-        assertThat(refusal.message()).contains(words);
+        assertThat(refusal.message()).contains(message);
     }
 
     private Outcome apply(Command command) {

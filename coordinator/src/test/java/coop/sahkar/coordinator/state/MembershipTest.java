@@ -21,7 +21,10 @@ class MembershipTest {
     private PoolState state = PoolState.EMPTY;
     private long ids;
 
-    /** Applies a command as it comes back from the log, and takes the state through a snapshot. */
+    /**
+     * Applies a command after a round trip through the log codec, then round-trips the state
+     * through a snapshot. Returns the refusal message, if any.
+     */
     private Optional<String> apply(Command command) throws IOException {
         LoggedCommand logged = new LoggedCommand(new CommandId(1, ++ids), command);
         LoggedCommand read = CommandCodec.read(ByteBuffer.wrap(CommandCodec.write(logged)));
@@ -45,7 +48,7 @@ class MembershipTest {
     }
 
     @Test
-    void aTokenIsGoodForSoManyUntilItsTime() throws IOException {
+    void aTokenIsLimitedByUsesAndExpiry() throws IOException {
         assertThat(apply(token(2, 5000))).isEmpty();
         assertThat(apply(enrol("a", 1, 2000))).isEmpty();
         assertThat(apply(enrol("b", 2, 5000)).orElse("")).contains("time is over");
@@ -56,7 +59,7 @@ class MembershipTest {
     }
 
     @Test
-    void aTokenThatWasRefusedIsNotUsed() throws IOException {
+    void aRefusedEnrolmentDoesNotConsumeTheToken() throws IOException {
         assertThat(apply(token(1, 5000))).isEmpty();
         EnrolNode other =
                 new EnrolNode(
@@ -80,7 +83,7 @@ class MembershipTest {
     }
 
     @Test
-    void whatHasExpiredIsForgotten() throws IOException {
+    void expiredTokensAndRevocationsArePurged() throws IOException {
         assertThat(apply(token(1, 1500))).isEmpty();
         IssueToken later =
                 new IssueToken(new JoinTokenRecord("cd".repeat(32), Role.WORKER, 2, 9000), 2000);

@@ -64,7 +64,8 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /**
- * Random sequences of commands, from a seed: what always holds, and that replaying gives the same.
+ * Applies seeded random command sequences, and checks the invariants and that replay is
+ * deterministic.
  */
 class TransitionPropertyTest {
     private static final int COMMANDS = 400;
@@ -97,7 +98,7 @@ class TransitionPropertyTest {
     }
 
     @Test
-    void everyKindOfCommandIsAmongThemAndSomeOfEachAreAccepted() {
+    void everyCommandTypeIsGeneratedAndAcceptedAtLeastOnce() {
         Set<Class<?>> accepted = new LinkedHashSet<>();
         for (long seed = 1; seed <= SEEDS; seed++) {
             Random random = new Random(seed);
@@ -115,7 +116,7 @@ class TransitionPropertyTest {
         assertThat(accepted).containsExactlyInAnyOrder(Command.class.getPermittedSubclasses());
     }
 
-    /** Random commands as they stand in the log. */
+    /** Returns random commands, encoded as log entries. */
     static List<byte[]> log(long seed) {
         Random random = new Random(seed);
         List<byte[]> log = new ArrayList<>();
@@ -201,13 +202,13 @@ class TransitionPropertyTest {
         };
     }
 
-    /** One of three, each larger than the one before. */
+    /** Returns one of three models of increasing size. */
     private static ModelManifest model(Random random) {
         int number = random.nextInt(3);
         return Fixtures.model("m" + number, 4 + number);
     }
 
-    /** Mostly of two published models, in any order. */
+    /** Usually pairs two published models, in any order. */
     private static SetDraftModel draftModel(Random random, PoolState state) {
         List<String> published = List.copyOf(state.models().keySet());
         if (published.isEmpty() || random.nextInt(5) == 0) {

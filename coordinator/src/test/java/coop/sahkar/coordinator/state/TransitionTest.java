@@ -47,7 +47,7 @@ class TransitionTest {
     private long lastId;
 
     @Test
-    void publishesAndComputesWhatTheBlocksWeigh() {
+    void publishingComputesLayerSizes() {
         accept(new PublishModel(TINY, SOURCES, 3, 11));
         ModelRecord model = Objects.requireNonNull(state.models().get(TINY.id()));
         assertThat(model.footprint().blockBytes()).hasSize(6).containsOnly(Fixtures.BLOCK_BYTES);
@@ -58,7 +58,7 @@ class TransitionTest {
     }
 
     @Test
-    void aSnapshotFromBeforeThereWereAccountsServesEverybody() throws IOException {
+    void aSnapshotWithoutAccountsAllowsAnonymousAccess() throws IOException {
         accept(new PublishModel(TINY, SOURCES, 3, 11));
         PoolSnapshot old =
                 PoolSnapshot.parseFrom(SnapshotCodec.write(state)).toBuilder()
@@ -71,7 +71,7 @@ class TransitionTest {
     }
 
     @Test
-    void anAccountHasABoundedNumberOfKeysAndRevokedOnesGiveWay() {
+    void keysPerAccountAreLimitedAndRevokedKeysAreEvicted() {
         accept(new PutAccount(new Account("acct-1", "asha", Role.MEMBER, AccessPolicy.MEMBER, 1)));
         for (int i = 0; i < AccountRules.MAX_KEYS_PER_ACCOUNT; i++) {
             accept(new AddKey(key(i)));
@@ -88,8 +88,8 @@ class TransitionTest {
         refuse(new PutAccount(namesake), Reason.INVALID, "called asha already");
         Account commons = new Account("acct-2", "commons", Role.MEMBER, AccessPolicy.MEMBER, 1);
         refuse(new PutAccount(commons), Reason.INVALID, "not commons");
-        Account lost = new Account("acct-2", "bela", Role.MEMBER, "gold", 1);
-        refuse(new PutAccount(lost), Reason.NOT_FOUND, "no tier 'gold'");
+        Account unknownTier = new Account("acct-2", "bela", Role.MEMBER, "gold", 1);
+        refuse(new PutAccount(unknownTier), Reason.NOT_FOUND, "no tier 'gold'");
     }
 
     private static ApiKey key(int number) {
@@ -107,7 +107,7 @@ class TransitionTest {
     }
 
     @Test
-    void aModelGoesNoSoonerThanWasPromised() {
+    void withdrawalRespectsTheNoticePeriod() {
         accept(new PublishModel(TINY, SOURCES, 3, 11));
         long promised = 1_000L * state.policy().withdrawalNoticeSeconds();
         assertThat(refuse(new ScheduleWithdrawal(TINY.id(), 50, 49 + promised)).message())
@@ -150,7 +150,7 @@ class TransitionTest {
     }
 
     @Test
-    void whatAnExcludedWorkerEarnedLatelyIsWithheldOnceAllCoordinatorsKnowHow() {
+    void recentEarningsOfAnExcludedWorkerAreWithheldFromTheRequiredFeatureLevel() {
         accept(new RegisterWorker(Fixtures.worker("w1", 1 << 20, 1)));
         String own = state.accountOf("w1");
         Exclusion exclusion = new Exclusion("w1", "it computes wrongly", 7);
@@ -184,7 +184,7 @@ class TransitionTest {
     }
 
     @Test
-    void takesBlocksThatOnlyPredictOnceEveryCoordinatorDoes() {
+    void acceptsPredictionLayersOnceAllCoordinatorsSupportThem() {
         Manifest predicting = Fixtures.manifest("tiny", 6).toBuilder().setBlockCount(5).build();
         ModelManifest model = ManifestReader.read(predicting.toByteArray());
         PublishModel publish = new PublishModel(model, SOURCES, 0, 1);
@@ -202,7 +202,7 @@ class TransitionTest {
     }
 
     @Test
-    void refusesManifestsThatLie() {
+    void refusesInvalidManifests() {
         refuseManifest(m -> m.setName("no spaces"), "the name must be");
         refuseManifest(m -> m.clearDigest(), "the digest must be");
         refuseManifest(m -> m.setBlockCount(7), "layer 6 has no tensor");
@@ -224,7 +224,7 @@ class TransitionTest {
     }
 
     @Test
-    void refusesSourcesNobodyCanFetchFrom() {
+    void refusesInvalidSources() {
         for (String source : List.of("", "file:///etc/passwd", "http://", "x".repeat(5000))) {
             Refusal refusal = refuse(new PublishModel(TINY, List.of(source), 0, 1));
             assertThat(refusal.reason()).isEqualTo(Reason.INVALID);
@@ -264,7 +264,7 @@ class TransitionTest {
     }
 
     @Test
-    void forgetsOnlyWorkersWithoutAPart() {
+    void forgetsOnlyWorkersWithoutShards() {
         accept(new PublishModel(TINY, SOURCES, 0, 1));
         accept(new RegisterWorker(Fixtures.worker("w1", 1000, 1)));
         AssignedShard all = new AssignedShard(TINY.id(), new Span(0, 6), 64);
@@ -296,12 +296,12 @@ class TransitionTest {
         assertThat(state.recent()).hasSize(Transition.MAX_RECENT);
     }
 
-    private void refuseManifest(Consumer<Manifest.Builder> lie, String sentence) {
+    private void refuseManifest(Consumer<Manifest.Builder> mutation, String expected) {
         Manifest.Builder manifest = Fixtures.manifest("tiny", 6).toBuilder();
-        lie.accept(manifest);
+        mutation.accept(manifest);
         ModelManifest read = ManifestReader.read(manifest.build().toByteArray());
         Refusal refusal = refuse(new PublishModel(read, SOURCES, 0, 1));
-        assertThat(refusal.message()).contains(sentence);
+        assertThat(refusal.message()).contains(expected);
         assertThat(refusal.reason()).isEqualTo(Reason.INVALID);
     }
 
@@ -316,10 +316,10 @@ class TransitionTest {
         state = outcome.state();
     }
 
-    private void refuse(Command command, Reason reason, String words) {
+    private void refuse(Command command, Reason reason, String expected) {
         Refusal refusal = refuse(command);
         assertThat(refusal.reason()).isEqualTo(reason);
-        assertThat(refusal.message()).contains(words);
+        assertThat(refusal.message()).contains(expected);
     }
 
     private Refusal refuse(Command command) {

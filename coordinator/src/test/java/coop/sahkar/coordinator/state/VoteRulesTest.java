@@ -28,7 +28,7 @@ import java.util.Optional;
 import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
 
-/** Members decide: who may, on what, and what comes of it. */
+/** Voting rules: who may propose and vote, on which settings, and how a proposal ends. */
 class VoteRulesTest {
     private static final String PRICE = "ledger.answer_price_micros";
     private static final String MEMBERS_DECIDE = "votes.members_decide";
@@ -70,7 +70,7 @@ class VoteRulesTest {
     }
 
     @Test
-    void onlyThoseVoteWhoWereMembersWhenItWasProposed() {
+    void onlyMembersAtProposalTimeMayVote() {
         join("asha", Role.MEMBER, 1);
         join("gone", Role.MEMBER, 1);
         join("script", Role.SERVICE, 1);
@@ -79,8 +79,8 @@ class VoteRulesTest {
         accept(new OpenProposal(proposal("p1", "asha", PRICE, "5")));
         join("late", Role.MEMBER, OPENED);
         accept(new RevokeKey("key-gone", OPENED));
-        for (String stranger : List.of("late", "gone", "script", "nobody")) {
-            assertThat(refusal(new CastVote("p1", stranger, true, OPENED + 1)))
+        for (String ineligible : List.of("late", "gone", "script", "nobody")) {
+            assertThat(refusal(new CastVote("p1", ineligible, true, OPENED + 1)))
                     .contains("who were members when it was made");
         }
         long closes = proposal("p1", "asha", PRICE, "5").closesAtMillis();
@@ -91,7 +91,7 @@ class VoteRulesTest {
     }
 
     @Test
-    void whatCannotBeIsNotProposedAndWhatCannotBeAnyMoreIsNotDone() {
+    void invalidChangesAreRefusedWhenProposedAndWhenApplied() {
         join("asha", Role.MEMBER, 1);
         assertThat(refusal(new OpenProposal(proposal("p1", "asha", PRICE, "-1"))))
                 .contains("lies between 0");
@@ -106,7 +106,7 @@ class VoteRulesTest {
     }
 
     @Test
-    void aProgramsKeyGivesItsHolderNoVoteButAnotherOfHisDoes() {
+    void aMemberKeyGrantsAVoteButAServiceKeyDoesNot() {
         accept(new PutAccount(new Account("asha", "asha", Role.MEMBER, AccessPolicy.MEMBER, 1)));
         accept(new AddKey(key("robot", "asha", Role.SERVICE)));
         assertThat(VoteRules.eligibleVoters(log.state(), OPENED)).isEmpty();
@@ -120,7 +120,7 @@ class VoteRulesTest {
     }
 
     @Test
-    void nobodyFillsTheTableWithProposals() {
+    void openProposalsPerAuthorAreLimited() {
         join("asha", Role.MEMBER, 1);
         for (int i = 0; i < ProposalRegistry.MAX_OPEN_PER_AUTHOR; i++) {
             accept(new OpenProposal(proposal("p" + i, "asha", PRICE, "5")));

@@ -17,17 +17,17 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** What goes to the log of what was counted, and that it counts once whatever the log answers. */
+/** Batching of usage for the Raft log. Usage is never counted twice, whatever the log responds. */
 class UsageBufferTest {
     private static final LedgerPolicy POLICY = LedgerPolicy.DEFAULT;
-    private final UsageBuffer book = new UsageBuffer("c1", 7);
+    private final UsageBuffer buffer = new UsageBuffer("c1", 7);
 
     @Test
-    void addsUpWhatAccountsUsedAndWorkersDid() {
-        book.record(use("alice", 10, 5));
-        book.record(use("alice", 0, 1));
-        book.record(use("bob", 2, 2));
-        UsageBatch batch = book.nextBatch(41, 99).orElseThrow();
+    void sumsUsagePerAccountAndWorkPerWorker() {
+        buffer.record(use("alice", 10, 5));
+        buffer.record(use("alice", 0, 1));
+        buffer.record(use("bob", 2, 2));
+        UsageBatch batch = buffer.nextBatch(41, 99).orElseThrow();
         assertThat(batch.sequence()).isEqualTo(42);
         assertThat(batch.atMillis()).isEqualTo(99);
         assertThat(batch.payers()).containsEntry("alice", new Work(60, 36));
@@ -38,87 +38,87 @@ class UsageBufferTest {
     }
 
     @Test
-    void whatNobodyProvesIsWrittenToNoWorker() {
-        book.record(new UsageEvent("alice", "m", 6, 2, List.of(), 0, 4));
-        UsageBatch batch = book.nextBatch(0, 0).orElseThrow();
+    void unprovenWorkIsCreditedToNoWorker() {
+        buffer.record(new UsageEvent("alice", "m", 6, 2, List.of(), 0, 4));
+        UsageBatch batch = buffer.nextBatch(0, 0).orElseThrow();
         assertThat(batch.workers()).isEmpty();
         assertThat(batch.unproven()).isEqualTo(new Work(0, 24));
     }
 
     @Test
-    void theBatchUnderWayStaysTheSameUntilItsEndIsKnown() {
-        assertThat(book.nextBatch(0, 0)).isEmpty();
-        book.record(use("alice", 0, 1));
-        Optional<UsageBatch> first = book.nextBatch(0, 10);
-        book.record(use("alice", 0, 2));
-        assertThat(book.nextBatch(0, 20)).isEqualTo(first);
-        book.onBatchDone();
-        UsageBatch second = book.nextBatch(0, 30).orElseThrow();
+    void theInFlightBatchIsUnchangedUntilItsOutcomeIsKnown() {
+        assertThat(buffer.nextBatch(0, 0)).isEmpty();
+        buffer.record(use("alice", 0, 1));
+        Optional<UsageBatch> first = buffer.nextBatch(0, 10);
+        buffer.record(use("alice", 0, 2));
+        assertThat(buffer.nextBatch(0, 20)).isEqualTo(first);
+        buffer.onBatchDone();
+        UsageBatch second = buffer.nextBatch(0, 30).orElseThrow();
         assertThat(second.sequence()).as("the local view of the log is stale").isEqualTo(2);
         assertThat(second.payers()).containsEntry("alice", new Work(0, 12));
     }
 
     @Test
-    void whoseNumberIsTakenGoesOnUnderAnother() {
-        book.record(use("alice", 0, 1));
-        UsageBatch first = book.nextBatch(0, 0).orElseThrow();
-        book.onSequenceConflict(5);
-        UsageBatch again = book.nextBatch(0, 0).orElseThrow();
+    void aSequenceConflictRenumbersTheBatch() {
+        buffer.record(use("alice", 0, 1));
+        UsageBatch first = buffer.nextBatch(0, 0).orElseThrow();
+        buffer.onSequenceConflict(5);
+        UsageBatch again = buffer.nextBatch(0, 0).orElseThrow();
         assertThat(again).isEqualTo(first.withSequence(6));
-        book.onSequenceConflict(0);
-        assertThat(book.nextBatch(0, 0).orElseThrow().sequence()).isEqualTo(7);
+        buffer.onSequenceConflict(0);
+        assertThat(buffer.nextBatch(0, 0).orElseThrow().sequence()).isEqualTo(7);
     }
 
     @Test
     void manyAccountsGoInSeveralBatchesThatAllBalance() {
-        int uses = 3 * UsageBatch.MAX_ENTRIES / 2;
-        for (int i = 0; i < uses; i++) {
-            book.record(use("a" + i, 0, 1));
+        int events = 3 * UsageBatch.MAX_ENTRIES / 2;
+        for (int i = 0; i < events; i++) {
+            buffer.record(use("a" + i, 0, 1));
         }
         Ledger ledger = Ledger.EMPTY;
         int batches = 0;
-        for (Optional<UsageBatch> next = book.nextBatch(0, 1);
+        for (Optional<UsageBatch> next = buffer.nextBatch(0, 1);
                 next.isPresent();
-                next = book.nextBatch(ledger.lastSequence("c1"), 1)) {
+                next = buffer.nextBatch(ledger.lastSequence("c1"), 1)) {
             Result result = ledger.post(next.get(), id -> id, POLICY);
             assertThat(result).isInstanceOf(Result.Posted.class);
             ledger = ((Result.Posted) result).next();
-            book.onBatchDone();
+            buffer.onBatchDone();
             batches++;
         }
         assertThat(batches).isEqualTo(2);
         assertThat(ledger.sumMicros()).isZero();
-        assertThat(ledger.account("w1").earnedMicros()).isEqualTo(uses * 4L * 10);
+        assertThat(ledger.account("w1").earnedMicros()).isEqualTo(events * 4L * 10);
     }
 
     @Test
-    void isBoundedWhileTheLogIsAway() {
+    void isBoundedWhileTheLogIsUnavailable() {
         for (int i = 0; i < (UsageBuffer.MAX_PENDING_BATCHES + 1) * UsageBatch.MAX_ENTRIES; i++) {
-            book.record(use("a" + i, 0, 1));
+            buffer.record(use("a" + i, 0, 1));
         }
-        assertThat(book.droppedEvents()).isPositive();
+        assertThat(buffer.droppedEvents()).isPositive();
     }
 
-    /** Acknowledgements are lost, commands arrive late or twice, the coordinator starts anew. */
+    /** Acknowledgements are lost, commands arrive late or twice, and the coordinator restarts. */
     @ParameterizedTest
     @ValueSource(longs = {1, 2, 3, 4, 5, 6, 7, 8, 9, 10})
     void everythingCountsOnceOrIsLostWithAProcess(long seed) {
-        new Course(seed).run();
+        new Simulation(seed).run();
     }
 
-    /** A log that is cruel, and a count of what may be in it. */
-    private static final class Course {
+    /** Simulates an unreliable log, and tracks the bounds of the usage that the ledger may hold. */
+    private static final class Simulation {
         private final Random random;
         private Ledger ledger = Ledger.EMPTY;
         private Ledger seen = Ledger.EMPTY;
         private final ArrayDeque<UsageBatch> late = new ArrayDeque<>();
-        private UsageBuffer book = new UsageBuffer("c1", 0);
-        private long mostUsed;
-        private long leastUsed;
+        private UsageBuffer buffer = new UsageBuffer("c1", 0);
+        private long maxUsed;
+        private long minUsed;
         private long unsent;
         private long unknown;
 
-        Course(long seed) {
+        Simulation(long seed) {
             random = new Random(seed);
         }
 
@@ -126,33 +126,35 @@ class UsageBufferTest {
             for (int step = 0; step < 2000; step++) {
                 switch (random.nextInt(12)) {
                     case 0, 1, 2, 3, 4 -> use();
-                    case 5 -> late();
+                    case 5 -> deliverLate();
                     case 6 -> seen = ledger;
                     case 7 -> restart(step);
                     default -> send();
                 }
                 assertThat(ledger.sumMicros()).isZero();
-                assertThat(ledger.account("alice").spentMicros()).isLessThanOrEqualTo(mostUsed);
+                assertThat(ledger.account("alice").spentMicros()).isLessThanOrEqualTo(maxUsed);
             }
             seen = ledger;
-            for (int i = 0; i < 50 && book.nextBatch(seen.lastSequence("c1"), 1).isPresent(); i++) {
-                answered(post(book.nextBatch(seen.lastSequence("c1"), 1).orElseThrow()));
+            for (int i = 0;
+                    i < 50 && buffer.nextBatch(seen.lastSequence("c1"), 1).isPresent();
+                    i++) {
+                onResult(post(buffer.nextBatch(seen.lastSequence("c1"), 1).orElseThrow()));
             }
             unsent = 0;
-            assertThat(ledger.account("alice").spentMicros()).isBetween(leastUsed, mostUsed);
-            assertThat(leastUsed).isPositive();
+            assertThat(ledger.account("alice").spentMicros()).isBetween(minUsed, maxUsed);
+            assertThat(minUsed).isPositive();
         }
 
         private void use() {
             long micros = 60;
-            book.record(UsageBufferTest.use("alice", 0, 1));
-            mostUsed += micros;
-            leastUsed += micros;
+            buffer.record(UsageBufferTest.use("alice", 0, 1));
+            maxUsed += micros;
+            minUsed += micros;
             unsent += micros;
         }
 
         private void send() {
-            Optional<UsageBatch> next = book.nextBatch(seen.lastSequence("c1"), 1);
+            Optional<UsageBatch> next = buffer.nextBatch(seen.lastSequence("c1"), 1);
             if (next.isEmpty()) {
                 return;
             }
@@ -164,11 +166,11 @@ class UsageBufferTest {
                 case 0 -> late.add(next.get());
                 case 1 -> post(next.get());
                 case 2 -> {}
-                default -> answered(post(next.get()));
+                default -> onResult(post(next.get()));
             }
         }
 
-        private void late() {
+        private void deliverLate() {
             if (!late.isEmpty()) {
                 post(random.nextBoolean() ? late.removeFirst() : late.getFirst());
             }
@@ -182,31 +184,31 @@ class UsageBufferTest {
             return result;
         }
 
-        private void answered(Result result) {
+        private void onResult(Result result) {
             if (result instanceof Result.StaleSequence) {
-                book.onSequenceConflict(seen.lastSequence("c1"));
+                buffer.onSequenceConflict(seen.lastSequence("c1"));
             } else {
-                book.onBatchDone();
+                buffer.onBatchDone();
                 unknown = 0;
             }
         }
 
         private void restart(int step) {
             if (random.nextInt(4) == 0) {
-                leastUsed -= unsent + unknown;
+                minUsed -= unsent + unknown;
                 unsent = 0;
                 unknown = 0;
                 seen = ledger;
-                book = new UsageBuffer("c1", step + 1);
+                buffer = new UsageBuffer("c1", step + 1);
             }
         }
     }
 
-    private static UsageEvent use(String account, long prompt, long answer) {
+    private static UsageEvent use(String account, long prompt, long completion) {
         List<RouteStage> stages =
                 List.of(
                         new RouteStage("w1", "h:1", new Span(0, 4)),
                         new RouteStage("w2", "h:2", new Span(4, 6)));
-        return new UsageEvent(account, "m@d", 6, 1, stages, prompt, answer);
+        return new UsageEvent(account, "m@d", 6, 1, stages, prompt, completion);
     }
 }

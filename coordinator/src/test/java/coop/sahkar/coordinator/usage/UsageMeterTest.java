@@ -10,10 +10,10 @@ import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
-/** What one generation is counted as. */
+/** The usage events that one generation produces. */
 class UsageMeterTest {
-    private final List<UsageEvent> uses = new ArrayList<>();
-    private final UsageMeter meter = new UsageMeter("alice", 9, uses::add);
+    private final List<UsageEvent> events = new ArrayList<>();
+    private final UsageMeter meter = new UsageMeter("alice", 9, events::add);
 
     @Test
     void thePromptCountsOnceAndEachTokenForItsRoute() {
@@ -23,58 +23,58 @@ class UsageMeterTest {
         meter.onTokens(4, 10);
         meter.flush();
         meter.flush();
-        assertThat(uses).hasSize(2);
-        assertUse(uses.getFirst(), 1, "b", 9, 3);
-        assertUse(uses.getLast(), 2, "c", 0, 4);
+        assertThat(events).hasSize(2);
+        assertEvent(events.getFirst(), 1, "b", 9, 3);
+        assertEvent(events.getLast(), 2, "c", 0, 4);
     }
 
     @Test
-    void whatDeliveredNothingCostsNothing() {
+    void aGenerationThatDeliveredNothingIsFree() {
         meter.setRoute(ticket(1, "a", "b"), true);
         meter.setRoute(ticket(17, "c", "d"), true);
         meter.onTokens(0, 5000);
         meter.flush();
-        assertThat(uses).isEmpty();
+        assertThat(events).isEmpty();
     }
 
     @Test
-    void anAnswerWithoutATokenCostsItsPrompt() {
+    void anEmptyCompletionCostsItsPrompt() {
         meter.setRoute(ticket(1, "a", "b"), true);
         meter.onPromptProcessed(0);
         meter.flush();
-        assertUse(uses.getFirst(), 1, "b", 9, 0);
+        assertEvent(events.getFirst(), 1, "b", 9, 0);
     }
 
     @Test
-    void nobodyEarnsAlongARouteThatNobodySigned() {
+    void noWorkerEarnsOnAnUnsignedRoute() {
         meter.setRoute(ticket(1, "a", "b"), true);
         meter.onTokens(1, 0);
         meter.setRoute(ticket(2, "a", "friend"), false);
         meter.onTokens(5, 0);
         meter.flush();
-        assertThat(uses.getLast().stages()).isEmpty();
-        assertThat(uses.getLast().completionTokens()).isEqualTo(5);
+        assertThat(events.getLast().stages()).isEmpty();
+        assertThat(events.getLast().completionTokens()).isEqualTo(5);
     }
 
     @Test
-    void aLongAnswerIsToldEverySecond() {
+    void aLongGenerationIsReportedEverySecond() {
         meter.setRoute(ticket(1, "a", "b"), true);
         for (int millis = 0; millis <= 5000; millis += 100) {
             meter.onTokens(1, millis);
         }
-        assertThat(uses).hasSizeBetween(4, 6);
+        assertThat(events).hasSizeBetween(4, 6);
         meter.flushIfDue(5000 + UsageMeter.MAX_BUFFER_MILLIS);
-        assertThat(uses.stream().mapToLong(UsageEvent::completionTokens).sum()).isEqualTo(51);
-        assertThat(uses.stream().mapToLong(UsageEvent::promptTokens).sum()).isEqualTo(9);
+        assertThat(events.stream().mapToLong(UsageEvent::completionTokens).sum()).isEqualTo(51);
+        assertThat(events.stream().mapToLong(UsageEvent::promptTokens).sum()).isEqualTo(9);
     }
 
-    private static void assertUse(
-            UsageEvent use, int epoch, String tail, long prompt, long answer) {
-        assertThat(use.account()).isEqualTo("alice");
-        assertThat(use.epoch()).isEqualTo(epoch);
-        assertThat(use.stages().getLast().workerId()).isEqualTo(tail);
-        assertThat(use.promptTokens()).isEqualTo(prompt);
-        assertThat(use.completionTokens()).isEqualTo(answer);
+    private static void assertEvent(
+            UsageEvent event, int epoch, String tail, long prompt, long completion) {
+        assertThat(event.account()).isEqualTo("alice");
+        assertThat(event.epoch()).isEqualTo(epoch);
+        assertThat(event.stages().getLast().workerId()).isEqualTo(tail);
+        assertThat(event.promptTokens()).isEqualTo(prompt);
+        assertThat(event.completionTokens()).isEqualTo(completion);
     }
 
     private static Ticket ticket(int epoch, String head, String tail) {

@@ -9,11 +9,11 @@ import org.junit.jupiter.api.Test;
 
 class FaultReportTest {
     private static final Verdict SAME = new Verdict.Same();
-    private static final Verdict OTHER_WORDS = new Verdict.Diverged(57, 0.25);
+    private static final Verdict DIVERGED = new Verdict.Diverged(57, 0.25);
 
     @Test
-    void otherWordsAreCountedAndRight() {
-        FaultReport report = report(strike(true, SAME), strike(true, OTHER_WORDS));
+    void divergenceAtANearTieIsCountedAndPasses() {
+        FaultReport report = report(trial(true, SAME), trial(true, DIVERGED));
 
         assertThat(report.passed()).isTrue();
         assertThat(report.table())
@@ -26,21 +26,21 @@ class FaultReportTest {
     }
 
     @Test
-    void aTokenThatTheModelWouldNotHaveChosenIsNot() {
-        assertThat(report(strike(true, new Verdict.Wrong(3, 4))).passed()).isFalse();
+    void aTokenThatTheModelWouldNotHaveChosenFails() {
+        assertThat(report(trial(true, new Verdict.Wrong(3, 4))).passed()).isFalse();
     }
 
     @Test
-    void anAnswerThatBrokeOffIsNot() {
-        assertThat(report(strike(false, SAME)).passed()).isFalse();
+    void anAbortedGenerationFails() {
+        assertThat(report(trial(false, SAME)).passed()).isFalse();
     }
 
-    private static FaultReport report(FaultReport.Trial... strikes) {
+    private static FaultReport report(FaultReport.Trial... trials) {
         List<String> targets = List.of("head", "middle", "tail");
-        return new FaultReport("KILL", 300, 40, 0, targets, Stream.of(strikes).toList());
+        return new FaultReport("KILL", 300, 40, 0, targets, Stream.of(trials).toList());
     }
 
-    private static FaultReport.Trial strike(boolean finished, Verdict verdict) {
+    private static FaultReport.Trial trial(boolean finished, Verdict verdict) {
         return new FaultReport.Trial(0, 5, finished, true, verdict, 900, 50, 1, 0, 305, "lost");
     }
 }

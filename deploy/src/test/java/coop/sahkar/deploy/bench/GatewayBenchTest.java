@@ -9,37 +9,43 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 
-/** Many streams at once through a real gateway: what must hold on any machine, however slow. */
+/**
+ * Runs many concurrent streams through a real gateway, and asserts only what holds on a machine of
+ * any speed.
+ */
 class GatewayBenchTest {
     private static final GatewayBench.Plan PLAN = new GatewayBench.Plan(100, 5, 6, 10);
 
-    /** What the kernel keeps for one connection, at both ends, and the gateway itself. */
-    private static final long MOST_HELD_BACK_BYTES = 16L * 1024 * 1024;
+    /**
+     * Upper bound on the data buffered for one connection: both kernel socket buffers, plus the
+     * gateway's own.
+     */
+    private static final long MAX_BUFFERED_BYTES = 16L * 1024 * 1024;
 
-    /** It tells of every answer that is given up half sent, with a stack trace. */
+    /** Silenced because it logs a stack trace for every response that is cancelled midway. */
     private static final Logger GRPC = Logger.getLogger("io.grpc");
 
     @BeforeAll
-    static void silence() {
+    static void silenceGrpcLog() {
         GRPC.setLevel(Level.OFF);
     }
 
     @AfterAll
-    static void speak() {
+    static void restoreGrpcLog() {
         GRPC.setLevel(null);
     }
 
     @Test
-    void aHundredReadersGetEveryTokenOnceBesideSomeThatTakeNothing() throws Exception {
-        GatewayReport figures;
+    void aHundredClientsGetEveryTokenOnceDespiteStalledClients() throws Exception {
+        GatewayReport report;
         try (GatewayBench bench = new GatewayBench(PLAN, _ -> {}, TestDefaults.TIME)) {
-            figures = bench.run();
+            report = bench.run();
         }
-        assertThat(figures.faults()).isEmpty();
-        assertThat(figures.many().whole()).isEqualTo(PLAN.connections());
-        assertThat(figures.besideSlow().whole()).isEqualTo(PLAN.connections());
-        assertThat(figures.besideSlow().tokens())
+        assertThat(report.faults()).isEmpty();
+        assertThat(report.many().whole()).isEqualTo(PLAN.connections());
+        assertThat(report.besideSlow().whole()).isEqualTo(PLAN.connections());
+        assertThat(report.besideSlow().tokens())
                 .isEqualTo(PLAN.connections() * (PLAN.tokens() - 1));
-        assertThat(figures.heldBackBytes()).isBetween(1L, MOST_HELD_BACK_BYTES);
+        assertThat(report.heldBackBytes()).isBetween(1L, MAX_BUFFERED_BYTES);
     }
 }

@@ -8,10 +8,11 @@ import org.junit.jupiter.api.Test;
 
 class PairedSpeedsTest {
     /**
-     * The machine is half as fast for the second pair, which the ratio of medians would not know.
+     * The machine runs at half speed for the second pair, which a ratio of medians would not cancel
+     * out.
      */
     @Test
-    void aSlowWhileMeetsBothOfAPair() {
+    void aSlowPeriodAffectsBothRunsOfAPair() {
         PairedSpeeds pairs =
                 new PairedSpeeds(List.of(100.0, 50.0, 100.0), List.of(90.0, 40.0, 95.0));
         assertThat(pairs.ratio()).isEqualTo(0.90);
@@ -20,7 +21,7 @@ class PairedSpeedsTest {
     }
 
     @Test
-    void quantilesLieBetweenPairsInProportion() {
+    void quantilesAreInterpolatedLinearly() {
         PairedSpeeds pairs = new PairedSpeeds(List.of(1.0, 1.0, 1.0), List.of(2.0, 4.0, 3.0));
         assertThat(pairs.quantile(0)).isEqualTo(2);
         assertThat(pairs.quantile(0.25)).isEqualTo(2.5);
@@ -28,7 +29,7 @@ class PairedSpeedsTest {
     }
 
     @Test
-    void whatHasNoPartnerIsRefused() {
+    void unpairedMeasurementsAreRefused() {
         assertThatThrownBy(() -> new PairedSpeeds(List.of(1.0), List.of()))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessage("1 baseline measurements but 0 others");

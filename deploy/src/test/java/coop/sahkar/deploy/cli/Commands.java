@@ -8,11 +8,11 @@ import picocli.CommandLine;
 import picocli.CommandLine.Model.OptionSpec;
 import picocli.CommandLine.ParameterException;
 
-/** What {@code sahkar} takes, for tests of what is said about it. */
+/** The commands and options of {@code sahkar}, for tests of the documentation. */
 public final class Commands {
     private final CommandLine root = Sahkar.fullCommandLine();
 
-    /** Every command and command of a command, by its words, such as {@code coordinator init}. */
+    /** Returns every command and subcommand by its full name, such as {@code coordinator init}. */
     public Map<String, CommandLine> all() {
         Map<String, CommandLine> all = new java.util.LinkedHashMap<>();
         root.getSubcommands()
@@ -24,12 +24,14 @@ public final class Commands {
         return all;
     }
 
-    /** Its options that people are told of. */
+    /** Returns the command's options that are not hidden. */
     public static List<OptionSpec> options(CommandLine command) {
         return command.getCommandSpec().options().stream().filter(o -> !o.hidden()).toList();
     }
 
-    /** What the environment may call an option of a command, or of all that have it. */
+    /**
+     * Returns the environment variables for an option: the global one and the command-specific one.
+     */
     public static List<String> variables(String command, OptionSpec option) {
         String name = option.longestName().replaceFirst("^-+", "");
         return List.of(variable(name), variable(command.replaceFirst(" .*", "") + "." + name));
@@ -39,35 +41,35 @@ public final class Commands {
         return "SAHKAR_" + setting.toUpperCase(Locale.ROOT).replaceAll("[-.]", "_");
     }
 
-    /** What is wrong with a command line, as its user would be told; empty if nothing is. */
-    public String fault(List<String> arguments) {
-        List<String> asked = new ArrayList<>(arguments);
-        if (!asked.contains("--help")) { // with it, what is lacking may be left out
-            asked.add(Math.min(1, asked.size()), "--help");
+    /** Returns the parse error for a command line, or an empty string if it is valid. */
+    public String parseError(List<String> arguments) {
+        List<String> withHelp = new ArrayList<>(arguments);
+        if (!withHelp.contains("--help")) { // with --help, required arguments may be omitted
+            withHelp.add(Math.min(1, withHelp.size()), "--help");
         }
         try {
-            root.parseArgs(asked.toArray(String[]::new));
+            root.parseArgs(withHelp.toArray(String[]::new));
             return "";
-        } catch (ParameterException wrong) {
-            return String.valueOf(wrong.getMessage());
+        } catch (ParameterException e) {
+            return String.valueOf(e.getMessage());
         }
     }
 
-    /** The words of a command line that say what is to be done, such as {@code keys create}. */
-    public List<String> deed(List<String> arguments) {
+    /** Returns the command and action of a command line, such as {@code keys create}. */
+    public List<String> commandAndAction(List<String> arguments) {
         CommandLine command =
                 arguments.isEmpty() ? null : root.getSubcommands().get(arguments.getFirst());
         if (command == null || arguments.size() == 1) {
             return arguments;
         }
-        boolean acts =
+        boolean hasAction =
                 command.getSubcommands().containsKey(arguments.get(1))
                         || command.getCommandSpec().positionalParameters().stream()
                                 .anyMatch(word -> word.paramLabel().equals("ACTION"));
-        return arguments.subList(0, acts && !arguments.get(1).startsWith("-") ? 2 : 1);
+        return arguments.subList(0, hasAction && !arguments.get(1).startsWith("-") ? 2 : 1);
     }
 
-    /** Numbers that scripts see, with what they mean, such as {@code 0:done}. */
+    /** Returns the exit codes with their meanings, such as {@code 0:done}. */
     public static List<String> exitCodes() {
         return ExitCode.DESCRIPTIONS;
     }

@@ -33,10 +33,11 @@ class ConnectionDiagnosisTest {
         "PLAINTEXT_NO_QUORUM, false, '', cannot reach a majority",
         "PLAINTEXT_NO_QUORUM, false, no majority in 8 s, no majority in 8 s"
     })
-    void eachCauseIsNamed(AddressProbe who, boolean encrypted, String itsWords, String named) {
+    void eachCauseIsNamed(
+            AddressProbe probe, boolean encrypted, String serverMessage, String expected) {
         CoordinatorAddress at = new CoordinatorAddress("pool.example", 7311);
-        assertThat(ConnectionDiagnosis.describe(at, who, encrypted, itsWords))
-                .contains(named, "pool.example:7311")
+        assertThat(ConnectionDiagnosis.describe(at, probe, encrypted, serverMessage))
+                .contains(expected, "pool.example:7311")
                 .endsWith(".");
     }
 
@@ -47,19 +48,20 @@ class ConnectionDiagnosisTest {
         "'220 mail.example ready\r\n', OTHER_SERVICE",
         "'', OTHER_SERVICE"
     })
-    void whoListensIsToldByWhatItSays(String says, AddressProbe who) throws IOException {
+    void theListenerIsIdentifiedByItsResponse(String response, AddressProbe probe)
+            throws IOException {
         try (ServerSocket listener = new ServerSocket(0, 5, InetAddress.getLoopbackAddress())) {
-            Thread.ofPlatform().daemon().start(() -> answer(listener, says));
+            Thread.ofPlatform().daemon().start(() -> respond(listener, response));
             assertThat(AddressProbe.probe(at(listener.getLocalPort()), TestDefaults.TIME))
-                    .isEqualTo(who);
+                    .isEqualTo(probe);
         }
     }
 
-    private static void answer(ServerSocket listener, String says) {
+    private static void respond(ServerSocket listener, String response) {
         while (!listener.isClosed()) {
             try (Socket caller = listener.accept()) {
                 caller.getInputStream().readNBytes(10);
-                caller.getOutputStream().write(says.getBytes(StandardCharsets.US_ASCII));
+                caller.getOutputStream().write(response.getBytes(StandardCharsets.US_ASCII));
                 caller.shutdownOutput();
                 caller.getInputStream().readAllBytes();
             } catch (IOException expected) {
@@ -69,12 +71,12 @@ class ConnectionDiagnosisTest {
     }
 
     @Test
-    void whereNothingListensEveryCommandSaysSo() {
+    void everyCommandReportsARefusedConnection() {
         int port = closed.port();
         assertThat(AddressProbe.probe(at(port))).isEqualTo(AddressProbe.CONNECTION_REFUSED);
         for (String command :
                 new String[] {"status", "models", "keys", "policy", "ledger", "workers", "usage"}) {
-            Inside.Run run = Inside.run(Map.of(), command, "-c", "127.0.0.1:" + port);
+            InProcessCli.Run run = InProcessCli.run(Map.of(), command, "-c", "127.0.0.1:" + port);
             assertThat(run.exitCode()).as(command).isEqualTo(ExitCode.UNREACHABLE);
             assertThat(run.err())
                     .as(command)

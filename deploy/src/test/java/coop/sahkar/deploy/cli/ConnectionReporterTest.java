@@ -17,17 +17,18 @@ class ConnectionReporterTest {
     private static final String REFUSED = "Connection refused";
 
     private final List<String> lines = new ArrayList<>();
-    private final Queue<Runnable> looks = new ArrayDeque<>();
+    private final Queue<Runnable> pendingProbes = new ArrayDeque<>();
     private long now;
-    private AddressProbe found = AddressProbe.CONNECTION_REFUSED;
+    private AddressProbe probeResult = AddressProbe.CONNECTION_REFUSED;
 
-    private ConnectionReporter missed(boolean encrypted) {
-        return new ConnectionReporter(_ -> found, encrypted, looks::add, () -> now, lines::add);
+    private ConnectionReporter reporter(boolean encrypted) {
+        return new ConnectionReporter(
+                _ -> probeResult, encrypted, pendingProbes::add, () -> now, lines::add);
     }
 
-    private void look() {
-        while (!looks.isEmpty()) {
-            looks.remove().run();
+    private void runProbes() {
+        while (!pendingProbes.isEmpty()) {
+            pendingProbes.remove().run();
         }
     }
 
@@ -42,72 +43,72 @@ class ConnectionReporterTest {
         "PLAINTEXT, false, has not admitted this worker yet",
         "PLAINTEXT_NO_QUORUM, false, start the coordinators that are down"
     })
-    void eachCauseComesWithWhatHelps(AddressProbe who, boolean encrypted, String remedy) {
-        found = who;
-        missed(encrypted).onDetached(AT, REFUSED, DetachCause.CONNECTION_LOST);
-        look();
+    void eachCauseComesWithARemedy(AddressProbe probe, boolean encrypted, String remedy) {
+        probeResult = probe;
+        reporter(encrypted).onDetached(AT, REFUSED, DetachCause.CONNECTION_LOST);
+        runProbes();
         assertThat(lines).singleElement().asString().contains(AT, remedy);
     }
 
     @Test
     void certificatesAreBlamedOnlyWhenOneWasRejected() {
-        found = AddressProbe.TLS;
-        ConnectionReporter missed = missed(true);
-        for (String why : List.of(REFUSED, REFUSED, "it has not answered", "no leader")) {
-            missed.onDetached(AT, why, DetachCause.CONNECTION_LOST);
-            look();
+        probeResult = AddressProbe.TLS;
+        ConnectionReporter reporter = reporter(true);
+        for (String reason : List.of(REFUSED, REFUSED, "it has not answered", "no leader")) {
+            reporter.onDetached(AT, reason, DetachCause.CONNECTION_LOST);
+            runProbes();
         }
         assertThat(lines)
                 .as("a restarting coordinator")
                 .isNotEmpty()
                 .noneMatch(line -> line.contains("certificate"));
-        missed.onDetached(AT, "certificate_unknown", DetachCause.CERTIFICATE_REJECTED);
-        look();
+        reporter.onDetached(AT, "certificate_unknown", DetachCause.CERTIFICATE_REJECTED);
+        runProbes();
         assertThat(lines.getLast()).contains(AT, "sahkar identity list");
     }
 
     @Test
-    void whatACoordinatorSaysIsToldInItsWords() {
-        missed(false).onDetached(AT, "its answers are garbled", DetachCause.REFUSED);
-        look();
+    void theCoordinatorsRefusalIsQuoted() {
+        reporter(false).onDetached(AT, "its answers are garbled", DetachCause.REFUSED);
+        runProbes();
         assertThat(lines).singleElement().asString().contains(AT, "its answers are garbled");
     }
 
     @Test
-    void oneThatStaysAwayIsToldOfOnceAndSeldomAgain() {
-        ConnectionReporter missed = missed(false);
+    void aLastingOutageIsReportedOnceAndThenRarely() {
+        ConnectionReporter reporter = reporter(false);
         long end = Duration.ofMinutes(11).toMillis();
         for (now = 0; now < end; now += 4_000) {
-            missed.onDetached(AT, REFUSED, DetachCause.CONNECTION_LOST);
-            look();
+            reporter.onDetached(AT, REFUSED, DetachCause.CONNECTION_LOST);
+            runProbes();
         }
         assertThat(lines).hasSize(2);
         assertThat(lines.getLast()).contains("nothing listens there", "for 10 minutes");
     }
 
     @Test
-    void anotherCauseIsToldAtOnceAndTheSameUnderAnotherNameIsNot() {
-        ConnectionReporter missed = missed(false);
-        missed.onDetached(AT, REFUSED, DetachCause.CONNECTION_LOST);
-        look();
-        missed.onDetached(AT, "it has not answered", DetachCause.CONNECTION_LOST);
-        look();
+    void aNewCauseIsReportedImmediatelyButANewMessageIsNot() {
+        ConnectionReporter reporter = reporter(false);
+        reporter.onDetached(AT, REFUSED, DetachCause.CONNECTION_LOST);
+        runProbes();
+        reporter.onDetached(AT, "it has not answered", DetachCause.CONNECTION_LOST);
+        runProbes();
         assertThat(lines).hasSize(1);
-        found = AddressProbe.NO_RESPONSE;
-        missed.onDetached(AT, "No route to host", DetachCause.CONNECTION_LOST);
-        look();
+        probeResult = AddressProbe.NO_RESPONSE;
+        reporter.onDetached(AT, "No route to host", DetachCause.CONNECTION_LOST);
+        runProbes();
         assertThat(lines).hasSize(2);
     }
 
     @Test
-    void oneThatIsBackBeforeItWasLookedForIsNotWorthALine() {
-        ConnectionReporter missed = missed(false);
-        missed.onDetached(AT, REFUSED, DetachCause.CONNECTION_LOST);
-        missed.onAttached(AT);
-        look();
+    void aReconnectBeforeTheProbeIsNotReported() {
+        ConnectionReporter reporter = reporter(false);
+        reporter.onDetached(AT, REFUSED, DetachCause.CONNECTION_LOST);
+        reporter.onAttached(AT);
+        runProbes();
         assertThat(lines).isEmpty();
-        missed.onDetached(AT, REFUSED, DetachCause.CONNECTION_LOST);
-        look();
+        reporter.onDetached(AT, REFUSED, DetachCause.CONNECTION_LOST);
+        runProbes();
         assertThat(lines).as("lost again").hasSize(1);
     }
 }

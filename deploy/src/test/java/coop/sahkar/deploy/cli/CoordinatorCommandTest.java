@@ -8,9 +8,12 @@ import java.util.Set;
 import org.junit.jupiter.api.Test;
 
 class CoordinatorCommandTest {
-    /** The others still know how far it was, and it looks as if it followed. */
+    /**
+     * The others still remember its log position, so it would otherwise look like a healthy
+     * follower.
+     */
     @Test
-    void aCoordinatorThatDoesNotAnswerIsShownAsSuch() {
+    void anUnreachableCoordinatorIsMarked() {
         GroupReply group =
                 GroupReply.newBuilder()
                         .setLeaderId("a")

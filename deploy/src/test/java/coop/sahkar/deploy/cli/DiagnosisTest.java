@@ -21,7 +21,7 @@ import java.util.Optional;
 import java.util.function.Consumer;
 import org.junit.jupiter.api.Test;
 
-/** Pools that are broken in one way each: the first line names the cause. */
+/** Diagnoses pools that have one fault each. The first finding must name the cause. */
 class DiagnosisTest {
     private static final Instant NOW = Instant.parse("2026-03-01T12:00:00Z");
     private static final long GIB = 1L << 30;
@@ -36,63 +36,70 @@ class DiagnosisTest {
                     .addWorkers(worker("here", 0, 4))
                     .addWorkers(worker("there", 0, 4));
     private long freeBytes = 100 * GIB;
-    private Instant certificateEnds = NOW.plus(Duration.ofDays(20));
+    private Instant certificateExpiry = NOW.plus(Duration.ofDays(20));
     private Optional<Instant> backup = Optional.of(NOW.minus(Duration.ofHours(20)));
     private boolean refused;
-    private String unanswered = "";
+    private String connectionError = "";
     private Map<String, Optional<PoolStatus>> others = Map.of();
 
     @Test
-    void nothingIsWrongWithAPoolThatIsWell() {
+    void aHealthyPoolHasNoFindings() {
         assertThat(findings()).isEmpty();
     }
 
     @Test
     void disks() {
         freeBytes = GIB;
-        first(Urgency.SOON, "The disk of /data/worker is almost full: 1.0 GiB");
+        assertFirst(Urgency.SOON, "The disk of /data/worker is almost full: 1.0 GiB");
         freeBytes = 0;
-        unanswered = "No coordinator answers at 10.0.0.1:7311: nothing listens there.";
-        first(Urgency.NOW, "The disk of /data/worker is full");
-        assertThat(findings()).hasSize(2).last().satisfies(f -> names(f, "No coordinator answers"));
+        connectionError = "No coordinator answers at 10.0.0.1:7311: nothing listens there.";
+        assertFirst(Urgency.NOW, "The disk of /data/worker is full");
+        assertThat(findings())
+                .hasSize(2)
+                .last()
+                .satisfies(f -> assertFinding(f, "No coordinator answers"));
     }
 
     @Test
     void clocks() {
         pool.setUnixMillis(NOW.minus(Duration.ofMinutes(1)).toEpochMilli());
-        first(Urgency.LATER, "This machine's clock is 1 minute ahead of that of coordinator alpha");
+        assertFirst(
+                Urgency.LATER,
+                "This machine's clock is 1 minute ahead of that of coordinator alpha");
         pool.setUnixMillis(NOW.plus(Duration.ofHours(3)).toEpochMilli());
-        first(Urgency.NOW, "This machine's clock is 3 hours behind");
+        assertFirst(Urgency.NOW, "This machine's clock is 3 hours behind");
         pool.setUnixMillis(0);
         assertThat(findings()).as("an older release reports no time").isEmpty();
     }
 
     @Test
     void certificates() {
-        certificateEnds = NOW.plus(Duration.ofDays(3));
-        first(Urgency.SOON, "worker/here of forest expires on 2026-03-04 and has not been renewed");
-        certificateEnds = NOW.minus(Duration.ofDays(3));
-        first(Urgency.NOW, "worker/here of forest expired on 2026-02-26");
+        certificateExpiry = NOW.plus(Duration.ofDays(3));
+        assertFirst(
+                Urgency.SOON,
+                "worker/here of forest expires on 2026-03-04 and has not been renewed");
+        certificateExpiry = NOW.minus(Duration.ofDays(3));
+        assertFirst(Urgency.NOW, "worker/here of forest expired on 2026-02-26");
     }
 
     @Test
-    void aRevokedCertificateIsTheCauseOfWhatFollows() {
+    void aRevokedCertificateIsListedBeforeItsEffects() {
         refused = true;
         change("here", worker -> worker.clearShards());
         change("there", worker -> worker.clearShards());
-        first(Urgency.NOW, "The pool refuses the certificate of worker/here of forest");
+        assertFirst(Urgency.NOW, "The pool refuses the certificate of worker/here of forest");
         assertThat(findings().getFirst().remedy()).contains("/data/worker/tls");
-        certificateEnds = NOW.minus(Duration.ofDays(3));
-        first(Urgency.NOW, "worker/here of forest expired on");
+        certificateExpiry = NOW.minus(Duration.ofDays(3));
+        assertFirst(Urgency.NOW, "worker/here of forest expired on");
         assertThat(findings()).noneMatch(found -> found.type() == FindingType.CERTIFICATE_REFUSED);
     }
 
     @Test
     void coordinators() {
         pool.setLeaderId("");
-        first(Urgency.NOW, "Coordinator alpha cannot reach a majority");
-        unanswered = "The coordinator at 10.0.0.1:7311 speaks encrypted only.";
-        first(Urgency.NOW, "The coordinator at 10.0.0.1:7311 speaks encrypted only");
+        assertFirst(Urgency.NOW, "Coordinator alpha cannot reach a majority");
+        connectionError = "The coordinator at 10.0.0.1:7311 speaks encrypted only.";
+        assertFirst(Urgency.NOW, "The coordinator at 10.0.0.1:7311 speaks encrypted only");
         assertThat(findings().getFirst().remedy()).isEqualTo("sahkar doctor --ca FILE");
     }
 
@@ -103,12 +110,12 @@ class DiagnosisTest {
         assertThat(findings()).isEmpty();
         beta.setSoftware("0.9");
         others = Map.of("10.0.0.2:7311", Optional.of(beta.build()));
-        first(Urgency.LATER, "Coordinator beta runs sahkar 0.9, and this is 1.0");
+        assertFirst(Urgency.LATER, "Coordinator beta runs sahkar 0.9, and this is 1.0");
         beta.setUnixMillis(NOW.minus(Duration.ofMinutes(9)).toEpochMilli());
         others = Map.of("10.0.0.2:7311", Optional.of(beta.build()));
-        first(Urgency.NOW, "clock is 9 minutes ahead of that of coordinator beta");
+        assertFirst(Urgency.NOW, "clock is 9 minutes ahead of that of coordinator beta");
         others = Map.of("10.0.0.2:7311", Optional.empty());
-        first(Urgency.SOON, "The coordinator at 10.0.0.2:7311 does not answer");
+        assertFirst(Urgency.SOON, "The coordinator at 10.0.0.2:7311 does not answer");
     }
 
     @Test
@@ -116,30 +123,35 @@ class DiagnosisTest {
         PoolStatus.Builder beta = pool.clone().setCoordinatorId("beta");
         beta.getModelsBuilder(0).setFault("It produced NaN.");
         others = Map.of("10.0.0.2:7311", Optional.of(beta.build()));
-        first(Urgency.NOW, "Model tiny failed on every route: It produced NaN");
+        assertFirst(Urgency.NOW, "Model tiny failed on every route: It produced NaN");
         pool.getModelsBuilder(0).setFault("It produced infinity.");
         assertThat(findings()).hasSize(1);
     }
 
     @Test
-    void partsOfModels() {
+    void layerCoverage() {
         change("there", worker -> worker.clearShards());
-        first(Urgency.SOON, "Only one worker serves layers 0-3 of tiny");
+        assertFirst(Urgency.SOON, "Only one worker serves layers 0-3 of tiny");
         change("here", worker -> worker.clearShards());
         pool.getModelsBuilder(0).setExplanation("no worker has room for it.");
-        first(Urgency.NOW, "No worker serves layers 0-3 of tiny (no worker has room for it)");
+        assertFirst(Urgency.NOW, "No worker serves layers 0-3 of tiny (no worker has room for it)");
         String twice =
                 "No worker serves blocks 0 to 3 of qwen2.5 (4 in all). It waits for workers.";
         pool.addModels(0, pool.getModels(0).toBuilder().setModelId("a").setExplanation("other."));
         pool.getModelsBuilder(1).setModelId("qwen2.5@1").setExplanation(twice);
         assertThat(findings())
                 .anySatisfy(f ->
-                        names(f, "No worker serves layers 0-3 of qwen2.5 (It waits for workers)"));
+                        assertFinding(
+                                f,
+                                "No worker serves layers 0-3 of qwen2.5 (It waits for workers)"));
     }
 
-    /** Another worker is no help where the one there is fetches, or where the bytes are gone. */
+    /**
+     * Another worker does not help while the assigned one is downloading, or if no source has the
+     * weights.
+     */
     @Test
-    void whatHelpsAModelDependsOnWhatItLacks() {
+    void theRemedyDependsOnWhyLayersAreUnserved() {
         pool.clearWorkers();
         Map.of(
                         "Worker a is fetching blocks 0 to 3 (60 %).", "wait",
@@ -148,56 +160,56 @@ class DiagnosisTest {
                         "Worker a, which is to serve blocks 0 to 3, is away.", "start that worker",
                         "Worker a failed with blocks 0 to 3: no disk.", "that worker's machine",
                         "It needs 3 GB more.", "sahkar worker")
-                .forEach((why, mend) -> {
-                    pool.getModelsBuilder(0).setExplanation(why);
-                    assertThat(findings().getFirst().remedy()).contains(mend);
+                .forEach((explanation, remedy) -> {
+                    pool.getModelsBuilder(0).setExplanation(explanation);
+                    assertThat(findings().getFirst().remedy()).contains(remedy);
                 });
     }
 
     @Test
-    void whoIsKeptOutMayBeWhyBlocksAreLacking() {
+    void anExcludedWorkerMayExplainMissingLayers() {
         change("there", worker -> worker.setExcluded("an operator has decided so."));
         assertThat(findings()).isEmpty();
         change("here", worker -> worker.setExcluded("its answers differ."));
-        first(Urgency.SOON, "This machine's worker here is excluded: its answers differ");
+        assertFirst(Urgency.SOON, "This machine's worker here is excluded: its answers differ");
         change("here", worker -> worker.clearExcluded().clearShards());
         change("there", WorkerStatus.Builder::clearShards);
-        first(Urgency.NOW, "Worker there is excluded: an operator has decided so");
+        assertFirst(Urgency.NOW, "Worker there is excluded: an operator has decided so");
     }
 
     @Test
     void workers() {
         change("there", worker -> worker.setAttachments(7));
-        first(Urgency.SOON, "Worker there keeps reconnecting: 7 times");
+        assertFirst(Urgency.SOON, "Worker there keeps reconnecting: 7 times");
         change("there", worker -> worker.setAttachments(1));
         change("here", worker -> worker.setReach(ReachState.REACH_STATE_UNREACHABLE));
-        first(Urgency.SOON, "Other machines cannot reach this machine's worker at here:7400");
+        assertFirst(Urgency.SOON, "Other machines cannot reach this machine's worker at here:7400");
         change("here", worker -> worker.setReach(ReachState.REACH_STATE_RELAYED));
-        first(Urgency.LATER, "every token goes through a relay");
+        assertFirst(Urgency.LATER, "every token goes through a relay");
         change("here", worker -> worker.getHelloBuilder().setEndpoint("127.0.0.1:40112"));
-        first(Urgency.LATER, "listens at 127.0.0.1:40112, which other machines cannot reach");
+        assertFirst(Urgency.LATER, "listens at 127.0.0.1:40112, which other machines cannot reach");
         assertThat(findings().getFirst().remedy()).contains("--listen ADDRESS");
         change("here", worker -> worker.setReach(ReachState.REACH_STATE_DIRECT));
         change("here", worker -> worker.getHelloBuilder().setMemoryBytes(900 * GIB));
-        first(Urgency.SOON, "offers 900.0 GiB of memory, but the machine has 8.0 GiB");
+        assertFirst(Urgency.SOON, "offers 900.0 GiB of memory, but the machine has 8.0 GiB");
     }
 
     @Test
     void versionsAndBackups() {
         pool.setSoftware("0.9");
-        first(Urgency.LATER, "Coordinator alpha runs sahkar 0.9, and this is 1.0");
+        assertFirst(Urgency.LATER, "Coordinator alpha runs sahkar 0.9, and this is 1.0");
         pool.setSoftware("1.0");
         change("there", worker -> worker.getHelloBuilder().setSoftware("0.8"));
-        first(Urgency.LATER, "1 worker runs sahkar 0.8, and this is 1.0");
+        assertFirst(Urgency.LATER, "1 worker runs sahkar 0.8, and this is 1.0");
         change("there", worker -> worker.getHelloBuilder().setSoftware("1.0"));
         backup = Optional.of(NOW.minus(Duration.ofDays(5)));
-        first(Urgency.LATER, "The newest backup is from 2026-02-24");
+        assertFirst(Urgency.LATER, "The newest backup is from 2026-02-24");
         backup = Optional.empty();
-        first(Urgency.LATER, "There is no backup");
+        assertFirst(Urgency.LATER, "There is no backup");
     }
 
     @Test
-    void programsAndOtherLanguagesGetTheValuesBesideTheSentence() {
+    void findingsCarryStructuredValuesWithTheMessage() {
         freeBytes = GIB;
         assertThat(findings().getFirst().fields())
                 .containsEntry("code", "disk_fills")
@@ -205,17 +217,17 @@ class DiagnosisTest {
                 .containsEntry("values", Map.of("folder", "/data/worker", "free_bytes", GIB));
     }
 
-    private void first(Urgency urgency, String what) {
+    private void assertFirst(Urgency urgency, String expected) {
         assertThat(findings())
                 .first()
                 .satisfies(finding -> {
                     assertThat(finding.urgency()).isEqualTo(urgency);
-                    names(finding, what);
+                    assertFinding(finding, expected);
                 });
     }
 
-    private static void names(Finding finding, String what) {
-        assertThat(finding.message()).contains(what).doesNotEndWith(".").doesNotContain("{");
+    private static void assertFinding(Finding finding, String expected) {
+        assertThat(finding.message()).contains(expected).doesNotEndWith(".").doesNotContain("{");
         assertThat(finding.remedy()).isNotBlank().doesNotContain("{");
     }
 
@@ -231,20 +243,20 @@ class DiagnosisTest {
                         "here",
                         backup,
                         true,
-                        unanswered,
-                        unanswered.isEmpty() ? Optional.of(pool.build()) : Optional.empty(),
+                        connectionError,
+                        connectionError.isEmpty() ? Optional.of(pool.build()) : Optional.empty(),
                         others));
     }
 
     private HealthSnapshot.Certificate certificate() {
         return new HealthSnapshot.Certificate(
-                "worker/here of forest", Path.of("/data/worker/tls"), certificateEnds);
+                "worker/here of forest", Path.of("/data/worker/tls"), certificateExpiry);
     }
 
-    private void change(String id, Consumer<WorkerStatus.Builder> how) {
+    private void change(String id, Consumer<WorkerStatus.Builder> edit) {
         pool.getWorkersBuilderList().stream()
                 .filter(worker -> worker.getHello().getWorkerId().equals(id))
-                .forEach(how);
+                .forEach(edit);
     }
 
     private static WorkerStatus worker(String id, int first, int end) {

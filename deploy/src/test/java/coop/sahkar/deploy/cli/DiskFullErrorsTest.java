@@ -8,11 +8,11 @@ import org.junit.jupiter.api.Test;
 
 class DiskFullErrorsTest {
     @Test
-    void aSentenceWithoutAPlaceGetsOneAndARemedy() {
+    void aMessageWithoutAPathGetsAPathAndARemedy() {
         assertThat(DiskFullErrors.lacksPath("No space left on device")).isTrue();
         assertThat(DiskFullErrors.lacksPath("/srv/x: No space left on device")).isFalse();
         assertThat(DiskFullErrors.lacksPath("the port is taken")).isFalse();
-        // Nobody can write there: the system says that it has no room.
+        // /proc is not writable and reports no free space.
         Path full = Path.of("/proc/self/folder");
         assertThat(
                         DiskFullErrors.withFullFolders(

@@ -11,21 +11,22 @@ import java.util.Set;
 import org.junit.jupiter.api.Test;
 
 class FindingTypeTest {
-    /** Their whole sentence is a value. */
-    private static final Set<FindingType> ONLY_A_REASON =
+    /** Finding types whose whole message is a parameter, so there is nothing to translate. */
+    private static final Set<FindingType> REASON_ONLY =
             EnumSet.of(FindingType.UNREADABLE, FindingType.UNANSWERED);
 
     @Test
-    void theBrowserPagesKnowWhateverIsFoundOnACoordinatorsMachine() throws Exception {
-        String words;
+    void theBrowserPagesHaveATextForEveryFindingOnACoordinatorsMachine() throws Exception {
+        String pageTexts;
         try (InputStream stream =
                 Objects.requireNonNull(PageFiles.class.getResourceAsStream("words.js"))) {
-            words = new String(stream.readAllBytes(), StandardCharsets.UTF_8);
+            pageTexts = new String(stream.readAllBytes(), StandardCharsets.UTF_8);
         }
-        Set<FindingType> shown = EnumSet.complementOf(EnumSet.copyOf(ONLY_A_REASON));
-        shown.removeIf(fault -> fault.scope() == Finding.Scope.POOL);
+        Set<FindingType> shown = EnumSet.complementOf(EnumSet.copyOf(REASON_ONLY));
+        shown.removeIf(type -> type.scope() == Finding.Scope.POOL);
         assertThat(shown)
                 .isNotEmpty()
-                .allSatisfy(fault -> assertThat(words).contains(" finding_" + fault.code() + ": "));
+                .allSatisfy(
+                        type -> assertThat(pageTexts).contains(" finding_" + type.code() + ": "));
     }
 }

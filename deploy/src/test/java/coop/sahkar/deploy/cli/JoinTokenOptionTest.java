@@ -39,20 +39,20 @@ class JoinTokenOptionTest {
                 "> %s\n> %s\n",
                 "Your token:\n\n  %s%s\n\nSee you there!\n"
             })
-    void tokensAreReadAsTheyComeInLetters(String letter) throws IOException {
+    void tokensPastedFromEmailAreRead(String template) throws IOException {
         int half = token.length() / 2;
-        String text = letter.formatted(token.substring(0, half), token.substring(half));
+        String text = template.formatted(token.substring(0, half), token.substring(half));
         Path file = Files.writeString(folder.resolve("token"), text);
         assertThat(read(file.toString())).isEqualTo(token);
     }
 
     @Test
-    void theEnvironmentMayHaveQuotesAroundIt() {
+    void aTokenMayBeQuoted() {
         assertThat(read("'" + token + "'")).isEqualTo(token);
     }
 
     @Test
-    void aWorkerSaysWhetherItsTokenIsUsed() throws Exception {
+    void aWorkerReportsWhetherItsTokenIsUsed() throws Exception {
         long now = TestDefaults.TIME.unixMillis();
         CertificateAuthority forest =
                 CertificateAuthority.create("forest", now, new SecureRandom());
@@ -73,14 +73,14 @@ class JoinTokenOptionTest {
     }
 
     @Test
-    void halfATokenIsNone() {
+    void aTruncatedTokenIsRefused() {
         assertThatThrownBy(() -> read(token.substring(0, token.length() / 2)))
                 .isInstanceOf(CommandFailure.class)
                 .hasMessageContaining("--join: the join token");
     }
 
     @Test
-    void aFolderIsNotATokenThatIsTooLong() {
+    void aDirectoryIsReportedAsSuch() {
         assertThatThrownBy(() -> read(folder.toString())).hasMessageContaining("directory");
     }
 

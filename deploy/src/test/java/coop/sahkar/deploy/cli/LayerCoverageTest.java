@@ -16,22 +16,22 @@ class LayerCoverageTest {
     private static final ShardState SERVING = ShardState.SHARD_STATE_SERVING;
 
     @Test
-    void tellsWhatWouldBeMissingWithoutAWorker() {
+    void listsLayersThatWouldBeMissingWithoutAWorker() {
         PoolStatus.Builder pool = pool(6);
         pool.addWorkers(worker("a", true, 0, 4, SERVING));
         pool.addWorkers(worker("b", true, 2, 6, SERVING));
         pool.addWorkers(worker("c", true, 0, 6, ShardState.SHARD_STATE_LOADING));
         pool.addWorkers(worker("d", false, 0, 6, SERVING));
-        LayerCoverage holders = new LayerCoverage(pool.build());
-        assertThat(holders.servedOnlyBy("a")).asString().isEqualTo("[layers 0-1 of tiny]");
-        assertThat(holders.servedOnlyBy("b")).asString().isEqualTo("[layers 4-5 of tiny]");
-        assertThat(holders.servedOnlyBy("c")).isEmpty();
-        assertThat(holders.unreplicated()).asString().isEqualTo("[layers 0-1, 4-5 of tiny]");
-        assertThat(holders.missing()).isEmpty();
+        LayerCoverage coverage = new LayerCoverage(pool.build());
+        assertThat(coverage.servedOnlyBy("a")).asString().isEqualTo("[layers 0-1 of tiny]");
+        assertThat(coverage.servedOnlyBy("b")).asString().isEqualTo("[layers 4-5 of tiny]");
+        assertThat(coverage.servedOnlyBy("c")).isEmpty();
+        assertThat(coverage.unreplicated()).asString().isEqualTo("[layers 0-1, 4-5 of tiny]");
+        assertThat(coverage.missing()).isEmpty();
     }
 
     @Test
-    void tellsWhatIsMissing() {
+    void listsMissingLayers() {
         PoolStatus.Builder pool = pool(3);
         assertThat(new LayerCoverage(pool.build()).missing())
                 .asString()
@@ -43,7 +43,7 @@ class LayerCoverageTest {
     }
 
     @Test
-    void aDrainSaysWhatWouldBeMissingAndWhatIs() {
+    void drainReportsMissingLayersBeforeAndAfter() {
         PoolStatus alone = pool(6).addWorkers(worker("a", true, 0, 6, SERVING)).build();
         PoolStatus both = alone.toBuilder().addWorkers(worker("b", true, 0, 4, SERVING)).build();
         PoolStatus left = pool(6).addWorkers(worker("b", true, 0, 4, SERVING)).build();
@@ -70,10 +70,10 @@ class LayerCoverageTest {
     }
 
     private static WorkerStatus worker(
-            String id, boolean here, int first, int end, ShardState state) {
+            String id, boolean present, int first, int end, ShardState state) {
         return WorkerStatus.newBuilder()
                 .setHello(WorkerHello.newBuilder().setWorkerId(id))
-                .setPresent(here)
+                .setPresent(present)
                 .addShards(
                         ShardReport.newBuilder()
                                 .setModelId("tiny@1")

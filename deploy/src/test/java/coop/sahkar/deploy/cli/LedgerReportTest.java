@@ -13,7 +13,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 class LedgerReportTest {
-    private static final LedgerSnapshot BOOKS =
+    private static final LedgerSnapshot LEDGER =
             new LedgerSnapshot(
                     LedgerHead.newBuilder()
                             .setAtMillis(1_700_000_000_000L)
@@ -44,26 +44,26 @@ class LedgerReportTest {
         "1500000, 1.500000",
         "-12345678, -12.345678",
     })
-    void creditsAreWrittenExactly(long micros, String words) {
-        assertThat(LedgerReport.credits(micros)).isEqualTo(words);
+    void creditsAreWrittenExactly(long micros, String expected) {
+        assertThat(LedgerReport.credits(micros)).isEqualTo(expected);
     }
 
     @Test
-    void tablesSayWhatEverybodyHasAndThatItIsZeroTogether() {
-        assertThat(LedgerReport.balances(BOOKS))
+    void tablesShowAllBalancesAndTheirZeroSum() {
+        assertThat(LedgerReport.balances(LEDGER))
                 .contains("commons    -1.500000", "worker/w1  1.500000", "are zero");
-        assertThat(LedgerReport.statement(BOOKS)).contains("2023-11-14T22:13:20Z  c1");
+        assertThat(LedgerReport.statement(LEDGER)).contains("2023-11-14T22:13:20Z  c1");
     }
 
     @Test
     void exportsHoldAccountsAndPostings() {
-        assertThat(LedgerReport.csv(BOOKS).lines())
+        assertThat(LedgerReport.csv(LEDGER).lines())
                 .contains(
                         "account,commons,2023-11-14T22:13:20Z,,,0,1500000,-1500000",
                         "posting,commons,2023-11-14T22:13:20Z,c1,7,0,1500000,",
                         "posting,worker/w1,2023-11-14T22:13:20Z,c1,7,1500000,0,")
                 .hasSize(5);
-        assertThat(Json.write(LedgerReport.fields(BOOKS)))
+        assertThat(Json.write(LedgerReport.fields(LEDGER)))
                 .contains("\"sum_micros\"", "\"worker/w1\"");
     }
 

@@ -17,7 +17,7 @@ import org.junit.jupiter.api.Test;
 class MemoryEstimateTest {
     private static final long GIB = 1L << 30;
 
-    /** Ten blocks of 1 GiB each. */
+    /** Ten layers of 1 GiB each. */
     private static ModelSizes model(int grain) {
         return new ModelSizes(
                 Collections.nCopies(10, GIB),
@@ -44,7 +44,7 @@ class MemoryEstimateTest {
                 .build();
     }
 
-    private static String said(int grain, WorkerStatus.Builder... workers) {
+    private static String describe(int grain, WorkerStatus.Builder... workers) {
         PoolStatus.Builder pool = PoolStatus.newBuilder();
         for (WorkerStatus.Builder one : workers) {
             pool.addWorkers(one);
@@ -53,26 +53,26 @@ class MemoryEstimateTest {
     }
 
     @Test
-    void whatIsMissingIsSaid() {
-        assertThat(said(1)).contains("about 10.0 GiB").contains("No worker is connected");
-        assertThat(said(1, worker(12).setPresent(false))).contains("No worker is connected");
-        assertThat(said(1, worker(4), worker(3)))
+    void reportsTheMissingMemory() {
+        assertThat(describe(1)).contains("about 10.0 GiB").contains("No worker is connected");
+        assertThat(describe(1, worker(12).setPresent(false))).contains("No worker is connected");
+        assertThat(describe(1, worker(4), worker(3)))
                 .contains(
                         "; 2 workers lend 7.0 GiB. The model is ready once workers lend 3.0 GiB more.");
-        assertThat(said(1, worker(8), worker(8))).endsWith("; 2 workers lend 16.0 GiB.");
-        assertThat(said(1, worker(4).setCardBytes(8 * GIB)))
+        assertThat(describe(1, worker(8), worker(8))).endsWith("; 2 workers lend 16.0 GiB.");
+        assertThat(describe(1, worker(4).setCardBytes(8 * GIB)))
                 .as("GPU memory counts, too")
                 .endsWith("; 1 worker lends 12.0 GiB.");
     }
 
     @Test
-    void copiesOfOtherModelsGiveWayAndSoDoesWhatIsThereOfThisOne() {
+    void replicasOfOtherModelsAndShardsOfThisModelCountAsFree() {
         WorkerStatus.Builder busy = worker(8).addShards(shard("other@1", 5));
-        assertThat(said(1, busy, busy))
+        assertThat(describe(1, busy, busy))
                 .contains("lend 16.0 GiB, of which other models use 5.0 GiB")
                 .doesNotContain("is ready once workers lend");
         WorkerStatus.Builder own = worker(8).addShards(shard("large@1", 5));
-        assertThat(said(1, own, own)).doesNotContain("other models");
+        assertThat(describe(1, own, own)).doesNotContain("other models");
     }
 
     @Test
@@ -95,8 +95,8 @@ class MemoryEstimateTest {
     }
 
     @Test
-    void aPartThatIsLargerThanAnyWorkerIsSaid() {
-        assertThat(said(5, worker(4), worker(4), worker(4)))
+    void reportsAPartThatFitsNoWorker() {
+        assertThat(describe(5, worker(4), worker(4), worker(4)))
                 .contains("The model is ready once a single worker lends 5.0 GiB");
     }
 }

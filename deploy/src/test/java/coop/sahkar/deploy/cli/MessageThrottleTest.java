@@ -14,36 +14,36 @@ import org.junit.jupiter.api.Test;
 class MessageThrottleTest {
     private static final long MINUTE = Duration.ofMinutes(1).toMillis();
 
-    private final MessageThrottle seldom = new MessageThrottle();
+    private final MessageThrottle throttle = new MessageThrottle();
 
     @Test
-    void whatLastsIsSaidTheMoreSeldomTheLongerItLasts() {
-        List<Long> saidAt = new ArrayList<>();
+    void aPersistentMessageIsRepeatedWithExponentialBackoff() {
+        List<Long> reportedAt = new ArrayList<>();
         for (long minute = 0; minute <= 5 * 24 * 60; minute++) {
-            if (seldom.tryReport("no majority", minute * MINUTE).isPresent()) {
-                saidAt.add(minute);
+            if (throttle.tryReport("no majority", minute * MINUTE).isPresent()) {
+                reportedAt.add(minute);
             }
         }
-        assertThat(saidAt)
+        assertThat(reportedAt)
                 .containsExactly(
                         0L, 10L, 20L, 40L, 80L, 160L, 320L, 640L, 1280L, 2560L, 4000L, 5440L,
                         6880L);
     }
 
     @Test
-    void itTellsHowLongItHasBeenSo() {
-        assertThat(seldom.tryReport("no majority", 5)).contains(Duration.ZERO);
-        assertThat(seldom.tryReport("no majority", 9 * MINUTE)).isEmpty();
-        assertThat(seldom.tryReport("no majority", 5 + 10 * MINUTE))
+    void returnsHowLongTheMessageHasPersisted() {
+        assertThat(throttle.tryReport("no majority", 5)).contains(Duration.ZERO);
+        assertThat(throttle.tryReport("no majority", 9 * MINUTE)).isEmpty();
+        assertThat(throttle.tryReport("no majority", 5 + 10 * MINUTE))
                 .contains(Duration.ofMinutes(10));
     }
 
     @Test
-    void whatIsNewOrComesBackIsSaidAtOnce() {
-        assertThat(seldom.tryReport("no majority", 0)).isPresent();
-        assertThat(seldom.tryReport("disk full", 1)).isPresent();
-        assertThat(seldom.tryReport("no majority", 2)).isEmpty();
-        assertThat(seldom.tryReport("no majority", 2 + 10 * MINUTE)).contains(Duration.ZERO);
+    void aNewOrRecurringMessageIsReportedImmediately() {
+        assertThat(throttle.tryReport("no majority", 0)).isPresent();
+        assertThat(throttle.tryReport("disk full", 1)).isPresent();
+        assertThat(throttle.tryReport("no majority", 2)).isEmpty();
+        assertThat(throttle.tryReport("no majority", 2 + 10 * MINUTE)).contains(Duration.ZERO);
     }
 
     @Test

@@ -25,7 +25,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** What people name when they want a model. */
+/** Resolves the files, folders and names by which users specify a model. */
 class ModelLocatorTest {
     private static final Path MODEL =
             Path.of("src/main/models/sahkar-tiny/sahkar-tiny-draft-F16.gguf");
@@ -40,8 +40,8 @@ class ModelLocatorTest {
         }
     }
 
-    private static ModelOrigin open(String named) throws InterruptedException {
-        return ModelLocator.open(named, Map.of(), _ -> {});
+    private static ModelOrigin open(String location) throws InterruptedException {
+        return ModelLocator.open(location, Map.of(), _ -> {});
     }
 
     @ParameterizedTest
@@ -71,14 +71,14 @@ class ModelLocatorTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"tiny-q8_0.gguf", "tinny-Q8_0.gguf", "Tiny-Q8"})
-    void aFileOfNearlyThatNameIsPointedOut(String named) throws Exception {
+    void aFileWithASimilarNameIsSuggested(String location) throws Exception {
         write("Tiny-Q8_0.gguf", "large-Q4_K_M.gguf");
-        assertThatThrownBy(() -> open(folder.resolve(named).toString()))
+        assertThatThrownBy(() -> open(folder.resolve(location).toString()))
                 .hasMessageEndingWith("did you mean %s?", folder.resolve("Tiny-Q8_0.gguf"));
     }
 
-    private String nameOf(String named) throws InterruptedException {
-        try (ModelOrigin found = open(folder.resolve(named).toString())) {
+    private String nameOf(String location) throws InterruptedException {
+        try (ModelOrigin found = open(folder.resolve(location).toString())) {
             return found.defaultName();
         }
     }
@@ -161,7 +161,7 @@ class ModelLocatorTest {
     @Test
     void anOllamaStoreResolvesThroughItsManifests() throws Exception {
         pull("registry.ollama.ai/library/tiny3.2/1b", "a", "projector", "model", "template");
-        for (String named :
+        for (String location :
                 List.of(
                         "",
                         "/models",
@@ -169,7 +169,7 @@ class ModelLocatorTest {
                         "/models/blobs/sha256-" + "a".repeat(63) + "1",
                         "/models/manifests/registry.ollama.ai/library/tiny3.2",
                         "/models/manifests/registry.ollama.ai/library/tiny3.2/1b")) {
-            assertThat(nameOf(".ollama" + named)).as(named).isEqualTo("tiny3.2-1b");
+            assertThat(nameOf(".ollama" + location)).as(location).isEqualTo("tiny3.2-1b");
         }
         pull("hf.co/user/Other-GGUF/latest", "b", "model");
         assertThat(nameOf(".ollama/models/manifests/hf.co")).isEqualTo("other");
@@ -202,14 +202,14 @@ class ModelLocatorTest {
     }
 
     @Test
-    void severalModelsInAFolderAreNamed() throws Exception {
+    void severalModelsInAFolderAreListed() throws Exception {
         write("Q4_0/a.gguf", "Q8_0/a.gguf");
         assertThatThrownBy(() -> open(folder.toString()))
                 .hasMessageContaining("Q4_0/a.gguf, Q8_0/a.gguf");
     }
 
     @Test
-    void aFolderWithAModelInAnotherFormSaysWhatToTake() throws Exception {
+    void aSafetensorsFolderSuggestsGguf() throws Exception {
         Files.write(
                 folder.resolve("model.safetensors"), "\20\0\0\0\0\0\0\0{\"a\":{}}".getBytes(UTF_8));
         assertThatThrownBy(() -> open(folder.toString()))
@@ -217,23 +217,24 @@ class ModelLocatorTest {
     }
 
     @Test
-    void anAddressThatIsNoHubsIsFetchedFirst() {
+    void aNonHubUrlMustBeDownloadedFirst() {
         assertThatThrownBy(() -> open("https://models.example/a.gguf"))
                 .hasMessageContaining("download the file and publish it, adding --url");
     }
 
     @Test
-    void aNameThatOtherProgramsTakeIsLookedForAtTheHub() throws Exception {
+    void anOllamaStyleNameIsSearchedOnTheHub() throws Exception {
         HttpServer hub =
                 HttpServer.create(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), 0);
         hub.createContext(
                 "/",
                 exchange -> {
-                    boolean asked = exchange.getRequestURI().getQuery().contains("search=some-8b&");
-                    byte[] answer =
-                            (asked ? "[{\"id\":\"user/Some-8B-GGUF\"}]" : "[]").getBytes(UTF_8);
-                    exchange.sendResponseHeaders(200, answer.length);
-                    exchange.getResponseBody().write(answer);
+                    boolean matches =
+                            exchange.getRequestURI().getQuery().contains("search=some-8b&");
+                    byte[] response =
+                            (matches ? "[{\"id\":\"user/Some-8B-GGUF\"}]" : "[]").getBytes(UTF_8);
+                    exchange.sendResponseHeaders(200, response.length);
+                    exchange.getResponseBody().write(response);
                     exchange.close();
                 });
         hub.start();

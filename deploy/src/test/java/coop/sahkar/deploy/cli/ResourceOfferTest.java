@@ -14,16 +14,16 @@ class ResourceOfferTest {
     private final List<String> notes = new ArrayList<>();
 
     @Test
-    void whatIsThereIsLentAsItIsSaid() {
-        ResourceOffer said = new ResourceOffer(7 * GIB, 4);
-        assertThat(said.clampTo(SMALL, 4, false, notes::add)).isEqualTo(said);
-        ResourceOffer nothing = new ResourceOffer(null, null);
-        assertThat(nothing.clampTo(SMALL, 4, false, notes::add)).isEqualTo(nothing);
+    void anOfferThatFitsTheMachineIsUnchanged() {
+        ResourceOffer requested = new ResourceOffer(7 * GIB, 4);
+        assertThat(requested.clampTo(SMALL, 4, false, notes::add)).isEqualTo(requested);
+        ResourceOffer unspecified = new ResourceOffer(null, null);
+        assertThat(unspecified.clampTo(SMALL, 4, false, notes::add)).isEqualTo(unspecified);
         assertThat(notes).isEmpty();
     }
 
     @Test
-    void whatIsNotThereIsCorrectedAndSaid() {
+    void anExcessiveOfferIsClampedAndReported() {
         ResourceOffer lent = new ResourceOffer(900 * GIB, 64).clampTo(SMALL, 4, false, notes::add);
         assertThat(lent).isEqualTo(new ResourceOffer(SMALL.defaultLentBytes(), 4));
         assertThat(notes).hasSize(2);
@@ -32,9 +32,9 @@ class ResourceOfferTest {
     }
 
     @Test
-    void memoryOfGraphicsCardsMayBeMeant() {
-        ResourceOffer said = new ResourceOffer(24 * GIB, 2);
-        assertThat(said.clampTo(SMALL, 4, true, notes::add)).isEqualTo(said);
+    void memoryIsNotClampedWithAGpu() {
+        ResourceOffer requested = new ResourceOffer(24 * GIB, 2);
+        assertThat(requested.clampTo(SMALL, 4, true, notes::add)).isEqualTo(requested);
         assertThat(notes).isEmpty();
     }
 }

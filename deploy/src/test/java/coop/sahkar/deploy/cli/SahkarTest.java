@@ -47,8 +47,8 @@ class SahkarTest {
                 "prepare",
                 "version"
             })
-    void everyCommandTeaches(String command) {
-        Inside.Run result = run(command, "--help");
+    void everyCommandHasHelpWithExamples(String command) {
+        InProcessCli.Run result = run(command, "--help");
         assertThat(result.exitCode()).isZero();
         assertThat(result.out())
                 .contains("Usage: sahkar " + command, "Example")
@@ -57,30 +57,30 @@ class SahkarTest {
     }
 
     @Test
-    void nothingToDoIsAUsageError() {
+    void noCommandIsAUsageError() {
         assertThat(run())
                 .matches(r -> r.exitCode() == ExitCode.USAGE && r.err().contains("--help"));
     }
 
     @Test
-    void aMistypedCommandIsAUsageErrorWithAGuess() {
-        Inside.Run result = run("modles");
+    void aMistypedCommandIsAUsageErrorWithASuggestion() {
+        InProcessCli.Run result = run("modles");
         assertThat(result.exitCode()).isEqualTo(ExitCode.USAGE);
         assertThat(result.err()).contains("models").doesNotContain("\tat ");
     }
 
     @Test
-    void nobodyThereHasItsOwnExitCode() {
+    void anUnreachableCoordinatorHasItsOwnExitCode() {
         String address = closed.address();
         for (String command : new String[] {"models", "status"}) {
-            Inside.Run result = run(command, "--coordinator", address);
+            InProcessCli.Run result = run(command, "--coordinator", address);
             assertThat(result.exitCode()).isEqualTo(ExitCode.UNREACHABLE);
             assertThat(result.err()).contains(address).hasLineCount(1);
         }
     }
 
     @Test
-    void theCommandLineGoesBeforeTheEnvironmentAndThatBeforeTheFile() throws IOException {
+    void flagsOverrideTheEnvironmentWhichOverridesTheFile() throws IOException {
         String file = closed.address();
         String environment = closed.address();
         String flag = closed.address();
@@ -107,9 +107,9 @@ class SahkarTest {
     }
 
     @Test
-    void anUnknownSettingIsNamed() throws IOException {
+    void anUnknownSettingIsReported() throws IOException {
         Path settings = Files.writeString(folder.resolve("s.properties"), "worker.memroy=8G");
-        Inside.Run result = run("version", "--config", settings.toString());
+        InProcessCli.Run result = run("version", "--config", settings.toString());
         assertThat(result.exitCode()).isEqualTo(ExitCode.USAGE);
         assertThat(result.err())
                 .contains("worker.memroy in " + settings, "did you mean 'worker.memory'?");
@@ -120,47 +120,47 @@ class SahkarTest {
         "memory=8G\\nmemory=4G, 'memory is set twice, to 8G and to 4G; the last value is used'",
         "log-disk=1G\\nLOG_DISK=2G, 'LOG_DISK is set twice, to 1G and to 2G; the last value is used'",
     })
-    void whatASettingsFileSetsTwiceIsNamed(String lines, String said) throws IOException {
+    void aDuplicateSettingIsReported(String lines, String expected) throws IOException {
         Path settings = Files.writeString(folder.resolve("s"), lines.replace("\\n", "\n"));
-        Inside.Run result = run("version", "--config", settings.toString());
+        InProcessCli.Run result = run("version", "--config", settings.toString());
         assertThat(result.exitCode()).isZero();
-        assertThat(result.err()).contains(said);
+        assertThat(result.err()).contains(expected);
     }
 
     @Test
-    void ofTwoLinesThatSetTheSameTheLastCounts() throws IOException {
-        String there = closed.address();
-        String lines = "; old\nCOORDINATOR=nowhere.invalid\n; new\ncoordinator=" + there;
+    void theLastDuplicateSettingWins() throws IOException {
+        String address = closed.address();
+        String lines = "; old\nCOORDINATOR=nowhere.invalid\n; new\ncoordinator=" + address;
         Path settings = Files.writeString(folder.resolve("s"), lines);
         assertThat(run("models", "--config", settings.toString()).err())
-                .contains("at " + there + ": nothing listens")
+                .contains("at " + address + ": nothing listens")
                 .hasLineCount(2);
     }
 
-    /** A section is no mistyped option. */
+    /** A section header must not be reported as a mistyped option. */
     @ParameterizedTest
     @CsvSource({
         "[worker]\\nmemory=4G, worker.memory=8G",
         "worker:\\n  memory: 4G, worker.memory=8G"
     })
-    void whatASettingsFileCannotMeanIsNamed(String lines, String said) throws IOException {
+    void iniAndYamlSectionsAreReported(String lines, String expected) throws IOException {
         Path settings = Files.writeString(folder.resolve("s"), lines.replace("\\n", "\n"));
-        Inside.Run result = run("version", "--config", settings.toString());
+        InProcessCli.Run result = run("version", "--config", settings.toString());
         assertThat(result.exitCode()).isEqualTo(ExitCode.USAGE);
-        assertThat(result.err()).contains(said).doesNotContain("did you mean");
+        assertThat(result.err()).contains(expected).doesNotContain("did you mean");
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"UTF-8", "UTF-16LE", "UTF-16BE"})
-    void settingsAreReadAsPeopleSaveThem(String charset) throws IOException {
-        String there = closed.address();
-        String saved = "\uFEFFcoordinator = %s\r\n# मेरा\r\n".formatted(there);
+    void settingsAreReadWithByteOrderMarksAndCrlf(String charset) throws IOException {
+        String address = closed.address();
+        String saved = "\uFEFFcoordinator = %s\r\n# मेरा\r\n".formatted(address);
         Path settings = Files.writeString(folder.resolve("s"), saved, Charset.forName(charset));
-        Inside.Run result = run("models", "--config", settings.toString());
-        assertThat(result.err()).contains(there).hasLineCount(1);
+        InProcessCli.Run result = run("models", "--config", settings.toString());
+        assertThat(result.err()).contains(address).hasLineCount(1);
     }
 
-    /** Those that run until they are ended, or whose result is no table and no facts. */
+    /** The exceptions run until they are stopped, or have no structured result. */
     @Test
     void allOtherCommandsPrintJsonForPrograms() {
         Set<String> without =
@@ -184,7 +184,9 @@ class SahkarTest {
         assertThat(run("version", "--json").out()).startsWith("{").contains("\"protocol\" : ");
     }
 
-    /** As they stand in other programs' files, and in the environment. */
+    /**
+     * Accepts the spellings of other programs' configuration files and of environment variables.
+     */
     @ParameterizedTest
     @ValueSource(
             strings = {
@@ -198,15 +200,15 @@ class SahkarTest {
                 "coordinator=%s\nworker.log_disk=1G\nmodels.json=yes",
                 "models.coordinator=%s\nworker.memory=\nkey="
             })
-    void settingsMayBeWrittenAsElsewhere(String lines) throws IOException {
-        String there = closed.address();
-        Path settings = Files.writeString(folder.resolve("s"), lines.formatted(there));
-        Inside.Run result = run("models", "--config", settings.toString());
-        assertThat(result.err()).contains("at " + there + ": nothing listens").hasLineCount(1);
+    void settingsAcceptCommonSyntaxVariants(String lines) throws IOException {
+        String address = closed.address();
+        Path settings = Files.writeString(folder.resolve("s"), lines.formatted(address));
+        InProcessCli.Run result = run("models", "--config", settings.toString());
+        assertThat(result.err()).contains("at " + address + ": nothing listens").hasLineCount(1);
     }
 
     @Test
-    void anEmptySettingStandsForWhatIsBuiltIn() throws IOException {
+    void anEmptySettingMeansTheDefault() throws IOException {
         Path settings = Files.writeString(folder.resolve("s"), "coordinator=nowhere.invalid");
         // The built-in default is the address that this machine's coordinator last listened on.
         String local = closed.address();
@@ -220,7 +222,7 @@ class SahkarTest {
     }
 
     @Test
-    void aWrongSettingIsNamedWithItsPlace() throws IOException {
+    void anInvalidSettingIsReportedWithItsSource() throws IOException {
         Path settings = Files.writeString(folder.resolve("s"), "threads=four");
         String config = "--config=" + settings;
         assertThat(run("worker", config).err())
@@ -232,9 +234,9 @@ class SahkarTest {
                 .doesNotContain(settings.toString());
     }
 
-    /** Where no shell has read it. */
+    /** Also where no shell has expanded it. */
     @Test
-    void aTildeIsOnesHome() throws IOException {
+    void aTildeExpandsToTheHomeDirectory() throws IOException {
         Path settings = Files.writeString(folder.resolve("s"), "chat-template = ~/absent.jinja");
         String home = System.getProperty("user.home");
         assertThat(run("version", "--config", "~/absent.s").err()).contains(home + "/absent.s");
@@ -250,44 +252,44 @@ class SahkarTest {
     }
 
     @Test
-    void aMissingSettingsFileIsNamed() {
-        Inside.Run result = run("version", "--config", folder.resolve("absent").toString());
+    void aMissingSettingsFileIsReported() {
+        InProcessCli.Run result = run("version", "--config", folder.resolve("absent").toString());
         assertThat(result.exitCode()).isEqualTo(ExitCode.USAGE);
         assertThat(result.err()).contains("absent");
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"coordinator", "worker"})
-    void listeningBeyondThisMachineTakesPlainWords(String command) {
-        Inside.Run result =
+    void exposingPlaintextRequiresAnExplicitFlag(String command) {
+        InProcessCli.Run result =
                 run(command, "--listen", "0.0.0.0:0", "--data", folder.resolve("d").toString());
         assertThat(result.exitCode()).isEqualTo(ExitCode.USAGE);
         assertThat(result.err()).contains("--expose-without-encryption");
         assertThat(folder.resolve("d")).doesNotExist();
     }
 
-    /** 192.0.2.1 is for examples in texts (RFC 5737), and no machine's. */
+    /** 192.0.2.1 is reserved for documentation (RFC 5737), so no machine has it. */
     @ParameterizedTest
     @CsvSource({
         "192.0.2.1:7311, add --advertise",
         "nowhere.invalid:7311, Unknown host nowhere.invalid"
     })
-    void onlyThisMachineCanBeListenedAt(String listen, String said) {
+    void theListenAddressMustBeLocal(String listen, String expected) {
         for (String command : new String[] {"coordinator", "worker"}) {
-            Inside.Run result = run(command, "--listen", listen, "--data", folder.toString());
+            InProcessCli.Run result = run(command, "--listen", listen, "--data", folder.toString());
             assertThat(result.exitCode()).isEqualTo(ExitCode.USAGE);
-            assertThat(result.err()).contains(said).doesNotContain("--expose");
+            assertThat(result.err()).contains(expected).doesNotContain("--expose");
         }
     }
 
-    /** Its authority would be there already, and the token of who joins be spent. */
+    /** Otherwise the CA would already exist, or a joining coordinator's token would be spent. */
     @Test
-    void nothingIsFoundedWhereNothingCanListen() throws IOException {
+    void initCreatesNothingIfAPortIsInUse() throws IOException {
         try (ServerSocket taken = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
             String at = "127.0.0.1:" + taken.getLocalPort();
             String any = "127.0.0.1:0";
             for (List<String> addresses : List.of(List.of(at, any), List.of(any, at))) {
-                Inside.Run result =
+                InProcessCli.Run result =
                         run(
                                 "coordinator",
                                 "init",
@@ -305,7 +307,7 @@ class SahkarTest {
     }
 
     @Test
-    void whyAFileCannotBeUsedIsSaid() throws IOException {
+    void fileErrorsIncludeTheCause() throws IOException {
         String absent = folder.resolve("absent").toString();
         assertThat(run("coordinator", "restore", absent, "--data", folder.toString()).err())
                 .contains(absent + " cannot be read: there is no such file");
@@ -314,58 +316,59 @@ class SahkarTest {
                 .containsPattern("cannot be created \\((?!/).+\\); choose another with --data");
     }
 
-    /** It would serve its own pool, and be taken for a member of the other. */
+    /** Otherwise it would serve its own pool while appearing to be a member of the other. */
     @Test
-    void whoHasAPoolOfItsOwnDoesNotJoinAnother() throws IOException {
+    void aCoordinatorWithItsOwnPoolCannotJoinAnother() throws IOException {
         Path own = Files.createDirectories(folder.resolve("coordinator"));
         String founder =
                 "sahkar coordinator 1\nfirst\ngroup 9392cc5f-451a-47af-a9e8-8703c7e9cbca\n";
         Files.writeString(own.resolve("identity"), founder);
-        Inside.Run result =
+        InProcessCli.Run result =
                 run("coordinator", "join", closed.address(), "--data", folder.toString());
         assertThat(result.exitCode()).isEqualTo(ExitCode.FAILED);
         assertThat(result.err()).contains("a pool of its own", "first", "--data");
     }
 
-    /** The key or the question would go over the wire for all to read. */
+    /** Otherwise the API key or the prompt would be sent in plaintext. */
     @Test
-    void whoSaysHttpsIsNotServedWithoutEncryption() {
-        Map<String, String> nobody = Map.of("XDG_DATA_HOME", folder.toString());
+    void httpsNeverFallsBackToPlaintext() {
+        Map<String, String> noCertificate = Map.of("XDG_DATA_HOME", folder.toString());
         String at = "https://" + closed.address() + "/v1";
         for (String command : new String[] {"status", "worker", "models"}) {
-            Inside.Run result = Inside.run(nobody, command, "-c", at);
+            InProcessCli.Run result = InProcessCli.run(noCertificate, command, "-c", at);
             assertThat(result.exitCode()).isEqualTo(ExitCode.USAGE);
             assertThat(result.err()).contains("the co-operative's CA certificate");
         }
     }
 
-    /** On a busy machine it takes a minute until a node is ready, or says that it cannot be. */
+    /** On a busy machine a node can take a minute to become ready or to report a failure. */
     @Test
-    void nodesSayAtOnceThatTheyStart() throws IOException {
+    void nodesPrintAStartMessageImmediately() throws IOException {
         String data = folder.toString();
         Files.createDirectories(folder.resolve("coordinator/lock"));
         String any = "127.0.0.1:0";
-        Inside.Run coordinator =
+        InProcessCli.Run coordinator =
                 run("coordinator", "--data", data, "--listen", any, "--raft-listen", any);
         assertThat(coordinator.exitCode()).isEqualTo(ExitCode.FAILED);
         assertThat(coordinator.err()).startsWith("coordinator: starting at " + any);
         assertThat(coordinator.out()).isEmpty();
-        Inside.Run worker = runIsolated("worker", "--data", data, "--llama", folder + "/absent");
+        InProcessCli.Run worker =
+                runIsolated("worker", "--data", data, "--llama", folder + "/absent");
         assertThat(worker.exitCode()).isEqualTo(ExitCode.FAILED);
         assertThat(worker.err()).startsWith("worker: starting ...");
     }
 
     @Test
-    void aFileThatIsNotThereCannotBePublished() {
-        Inside.Run result = runIsolated("publish", folder.resolve("no.gguf").toString());
+    void aMissingFileCannotBePublished() {
+        InProcessCli.Run result = runIsolated("publish", folder.resolve("no.gguf").toString());
         assertThat(result.exitCode()).isEqualTo(ExitCode.USAGE);
         assertThat(result.err()).contains("no.gguf");
     }
 
     @Test
-    void whatIsNoModelIsRefusedWithWhatToTakeInstead() throws IOException {
+    void aNonModelFileIsRefusedWithAHint() throws IOException {
         Path text = Files.writeString(folder.resolve("README.md"), "# A model\n\nRead me first.");
-        Inside.Run file = runIsolated("publish", text.toString());
+        InProcessCli.Run file = runIsolated("publish", text.toString());
         assertThat(file.exitCode()).isEqualTo(ExitCode.FAILED);
         assertThat(file.err()).contains("README.md", "give a .gguf file");
         assertThat(runIsolated("publish", folder.toString()).err())
@@ -381,7 +384,7 @@ class SahkarTest {
 
     @Test
     void aSecondModelIsForDraftsOnly() {
-        for (String[] words :
+        for (String[] testCase :
                 new String[][] {
                     {"draft", "", "Specify the model"},
                     {"draft large", "", "or use --none"},
@@ -389,16 +392,16 @@ class SahkarTest {
                     {"withdraw one other", "", "Only draft takes a second model"},
                     {"keep one", "--none", "Only draft takes a second model"}
                 }) {
-            String line = "models %s %s".formatted(words[0], words[1]).strip();
-            Inside.Run result = runIsolated(line.split(" +"));
+            String line = "models %s %s".formatted(testCase[0], testCase[1]).strip();
+            InProcessCli.Run result = runIsolated(line.split(" +"));
             assertThat(result.exitCode()).as(line).isEqualTo(ExitCode.USAGE);
-            assertThat(result.err()).as(line).contains(words[2]);
+            assertThat(result.err()).as(line).contains(testCase[2]);
         }
     }
 
     @Test
-    void aSimulationIsDrawnFromItsSeed() {
-        Inside.Run result =
+    void aSimulationIsGeneratedFromItsSeed() {
+        InProcessCli.Run result =
                 run(
                         "simulate",
                         "--workers",
@@ -411,21 +414,21 @@ class SahkarTest {
                         "5");
         assertThat(result.exitCode()).isZero();
         assertThat(result.out()).contains("seed 5", "generations");
-        Inside.Run sized = run("simulate", "--sessions", "--workers", "3");
+        InProcessCli.Run sized = run("simulate", "--sessions", "--workers", "3");
         assertThat(sized.exitCode()).isEqualTo(ExitCode.USAGE);
         assertThat(sized.err()).contains("--sessions");
     }
 
-    private static Inside.Run run(String... arguments) {
+    private static InProcessCli.Run run(String... arguments) {
         return run(Map.of(), arguments);
     }
 
-    private static Inside.Run run(Map<String, String> environment, String... arguments) {
-        return Inside.run(environment, arguments);
+    private static InProcessCli.Run run(Map<String, String> environment, String... arguments) {
+        return InProcessCli.run(environment, arguments);
     }
 
     /** Keeps a command away from the default coordinator address and the user's data folder. */
-    private Inside.Run runIsolated(String... arguments) {
+    private InProcessCli.Run runIsolated(String... arguments) {
         String data = folder.resolve("data").toString();
         return run(Map.of("SAHKAR_COORDINATOR", closed.address(), "SAHKAR_DATA", data), arguments);
     }

@@ -14,19 +14,20 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 class SavedAddressesTest {
-    private static final Endpoint USUAL = new Endpoint("127.0.0.1", 7311);
+    private static final Endpoint DEFAULT = new Endpoint("127.0.0.1", 7311);
     private static final Endpoint LAN = new Endpoint("10.0.0.1", 7400);
 
     @TempDir private Path data = Path.of("");
 
     @Test
-    void aNodeListensWhereItDidWhenNobodySaysOtherwise() {
-        assertThat(SavedAddresses.resolve(data, null, List.of(), USUAL).listen()).isEqualTo(USUAL);
-        SavedAddresses.resolve(data, LAN, List.of("pool.example:7311"), USUAL)
+    void aNodeReusesItsPreviousAddressesByDefault() {
+        assertThat(SavedAddresses.resolve(data, null, List.of(), DEFAULT).listen())
+                .isEqualTo(DEFAULT);
+        SavedAddresses.resolve(data, LAN, List.of("pool.example:7311"), DEFAULT)
                 .withPort(7400)
                 .write(data);
 
-        SavedAddresses again = SavedAddresses.resolve(data, null, List.of(), USUAL);
+        SavedAddresses again = SavedAddresses.resolve(data, null, List.of(), DEFAULT);
         assertThat(again.listen()).isEqualTo(LAN);
         assertThat(again.advertised()).containsExactly("pool.example:7311");
         assertThat(again.restored()).isTrue();
@@ -42,36 +43,37 @@ class SavedAddressesTest {
     }
 
     @Test
-    void whatIsSaidGoesBeforeWhatWas() {
-        SavedAddresses.resolve(data, LAN, List.of("pool.example:7311"), USUAL).write(data);
-        assertThat(SavedAddresses.resolve(data, LAN, List.of(), USUAL).advertised())
+    void optionsOverrideSavedAddresses() {
+        SavedAddresses.resolve(data, LAN, List.of("pool.example:7311"), DEFAULT).write(data);
+        assertThat(SavedAddresses.resolve(data, LAN, List.of(), DEFAULT).advertised())
                 .containsExactly("pool.example:7311");
-        assertThat(SavedAddresses.resolve(data, null, List.of("other:1"), USUAL).advertised())
+        assertThat(SavedAddresses.resolve(data, null, List.of("other:1"), DEFAULT).advertised())
                 .containsExactly("other:1");
         Endpoint moved = new Endpoint("::1", 7400);
-        SavedAddresses elsewhere = SavedAddresses.resolve(data, moved, List.of(), USUAL);
+        SavedAddresses elsewhere = SavedAddresses.resolve(data, moved, List.of(), DEFAULT);
         assertThat(elsewhere.advertised())
                 .as("they were advertised for another listen address")
                 .isEmpty();
         elsewhere.write(data);
-        assertThat(SavedAddresses.resolve(data, null, List.of(), USUAL).listen()).isEqualTo(moved);
+        assertThat(SavedAddresses.resolve(data, null, List.of(), DEFAULT).listen())
+                .isEqualTo(moved);
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"", "listen=", "listen=here", "advertise=pool.example:1", "\\u00"})
-    void aFileThatSaysNothingIsNamed(String content) throws IOException {
+    void anInvalidFileIsReported(String content) throws IOException {
         Path file = Files.writeString(data.resolve("addresses"), content);
-        assertThatThrownBy(() -> SavedAddresses.resolve(data, null, List.of(), USUAL))
+        assertThatThrownBy(() -> SavedAddresses.resolve(data, null, List.of(), DEFAULT))
                 .isInstanceOf(CommandFailure.class)
                 .hasMessageContainingAll(file.toString(), "--listen");
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"coordinator", "worker"})
-    void leaveToListenUnencryptedIsNotKept(String command) throws IOException {
+    void permissionToListenUnencryptedIsNotSaved(String command) throws IOException {
         Path folder = Files.createDirectory(data.resolve(command));
         new SavedAddresses(new Endpoint("0.0.0.0", 7400), List.of(), false).write(folder);
-        Inside.Run run = Inside.run(Map.of(), command, "--data", data.toString());
+        InProcessCli.Run run = InProcessCli.run(Map.of(), command, "--data", data.toString());
         assertThat(run.exitCode()).isEqualTo(ExitCode.USAGE);
         assertThat(run.err())
                 .contains(

@@ -12,7 +12,7 @@ import org.junit.jupiter.api.Test;
 
 class StatusReportTest {
     @Test
-    void aHeadShowsWhichDraftModelGuessesThereOrWhyNoneDoes() {
+    void aHeadShowsItsDraftModelOrWhyItHasNone() {
         PoolStatus status =
                 PoolStatus.newBuilder()
                         .addWorkers(worker("w1", head().setDraftModel("small@12")))
@@ -28,7 +28,7 @@ class StatusReportTest {
     }
 
     @Test
-    void memoryOfGraphicsCardsIsLentToo() {
+    void gpuMemoryCountsAsLent() {
         WorkerStatus worker =
                 worker("w1", head()).toBuilder()
                         .setHello(WorkerHello.newBuilder().setMemoryBytes(4L << 30))

@@ -31,23 +31,23 @@ class UsageErrorsTest {
                 "worker --data= | the path is empty",
                 "worker --memory 8X | '8X' is not an amount of memory",
             })
-    void whatWasProbablyMeantIsNamed(String line, String said) {
-        Inside.Run run = Inside.run(Map.of(), line.split(" "));
+    void usageErrorsSuggestACorrection(String line, String expected) {
+        InProcessCli.Run run = InProcessCli.run(Map.of(), line.split(" "));
         assertThat(run.exitCode()).isEqualTo(ExitCode.USAGE);
-        assertThat(run.err()).startsWith("sahkar: ").contains(said);
+        assertThat(run.err()).startsWith("sahkar: ").contains(expected);
     }
 
     @Test
-    void whatIsLikeNothingIsNotGuessed() {
-        assertThat(Inside.run(Map.of(), "status", "--frobnicate").err())
+    void nothingIsSuggestedWithoutASimilarName() {
+        assertThat(InProcessCli.run(Map.of(), "status", "--frobnicate").err())
                 .doesNotContain("did you mean");
     }
 
     @ParameterizedTest
     @CsvSource({"--version", "-V"})
     void theVersionIsAnOptionToo(String option) {
-        Inside.Run asked = Inside.run(Map.of(), option);
-        assertThat(asked).isEqualTo(Inside.run(Map.of(), "version"));
-        assertThat(asked.exitCode()).isZero();
+        InProcessCli.Run run = InProcessCli.run(Map.of(), option);
+        assertThat(run).isEqualTo(InProcessCli.run(Map.of(), "version"));
+        assertThat(run.exitCode()).isZero();
     }
 }

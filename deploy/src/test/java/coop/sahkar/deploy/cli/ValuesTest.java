@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import coop.sahkar.client.CoordinatorAddress;
-import coop.sahkar.deploy.e2e.NetworksHere;
+import coop.sahkar.deploy.e2e.NamespaceSupport;
 import coop.sahkar.deploy.network.NamespaceNetwork;
 import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
@@ -34,20 +34,20 @@ class ValuesTest {
         "'1,5 GB', 1610612736",
         "8\u00A0GB, 8589934592"
     })
-    void memoryIsReadAsPeopleWriteIt(String text, long bytes) {
+    void memorySizesAcceptCommonNotations(String text, long bytes) {
         assertThat(new MemorySize.Converter().convert(text).bytes()).isEqualTo(bytes);
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"", "0", "-1G", "8", "16", "8X", "lots", "1,500M", "99999999999G"})
-    void otherMemoryIsRefused(String text) {
+    void invalidMemorySizesAreRefused(String text) {
         assertThatThrownBy(() -> new MemorySize.Converter().convert(text))
                 .isInstanceOf(TypeConversionException.class);
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"0", "0G", "0,0 GB"})
-    void nothingNeedsNoUnit(String text) {
+    void zeroIsReportedAsZeroWithOrWithoutAUnit(String text) {
         assertThatThrownBy(() -> new MemorySize.Converter().convert(text))
                 .hasMessageContaining("is zero");
     }
@@ -62,13 +62,13 @@ class ValuesTest {
         "::1, [::1]:7311",
         "[::1]:7300, [::1]:7300"
     })
-    void coordinatorsAreFoundByWhatTheySayOfThemselves(String text, String shown) {
+    void coordinatorAddressesAcceptHostsAndUrls(String text, String shown) {
         assertThat(CoordinatorAddressParser.parse(text)).hasToString(shown);
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"", "http://", "host:x", "http://host/page", "ftp://host:80", "a b"})
-    void otherAddressesAreNoCoordinators(String text) {
+    void invalidCoordinatorAddressesAreRefused(String text) {
         assertThatThrownBy(() -> CoordinatorAddressParser.parse(text))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining("host:port");
@@ -98,23 +98,24 @@ class ValuesTest {
         "2001:db8::1, 2001:db8::1",
         "[2001:db8::1]:7400, 2001:db8::1"
     })
-    void aWorkersNameIsTakenAsPeopleCopyIt(String text, String name, @TempDir Path folder) {
+    void theAdvertisedHostIsExtractedFromUrlsAndEndpoints(
+            String text, String name, @TempDir Path folder) {
         assertThat(advertised(text).resolveWithSaved(folder).advertised()).containsExactly(name);
         assertThat(advertised(text).advertised()).isEqualTo(name);
     }
 
     @Test
-    void aWorkerIsReachedAtThePortItListensAt() {
+    void theAdvertisedPortMustBeTheListenPort() {
         assertThatThrownBy(() -> advertised("home.example:80").advertised())
                 .hasMessageContaining("without a port")
                 .hasMessageContaining("80");
     }
 
-    /** Workers of other machines fetch from whoever publishes. */
+    /** Workers on other machines download from the publisher. */
     @Test
     @SystemStage
-    void whoPublishesListensWhereTheCoordinatorSeesIt() throws IOException {
-        NetworksHere.orSkip("non-loopback addresses");
+    void aPublisherListensOnTheAddressFacingTheCoordinator() throws IOException {
+        NamespaceSupport.orSkip("non-loopback addresses");
         try (NamespaceNetwork network = NamespaceNetwork.create()) {
             assertPublisherChooses(network.localAddress());
         }
@@ -138,7 +139,7 @@ class ValuesTest {
     }
 
     @Test
-    void allAddressesAreReachedUnderTheMachinesName() {
+    void aWildcardAddressIsAdvertisedAsTheHostName() {
         for (String wildcard : List.of("0.0.0.0", "::")) {
             assertThat(new Endpoint(wildcard, 7311).advertised())
                     .isEqualTo(new Endpoint(hostName().orElse(wildcard), 7311));
@@ -168,14 +169,14 @@ class ValuesTest {
                 "ftp://host:80",
                 "a b:80"
             })
-    void otherEndpointsAreRefused(String text) {
+    void invalidEndpointsAreRefused(String text) {
         assertThatThrownBy(() -> new Endpoint.Converter().convert(text))
                 .isInstanceOf(TypeConversionException.class)
                 .hasMessageContaining("HOST:PORT");
     }
 
     @Test
-    void anOriginIsWrittenAsBrowsersNameIt() {
+    void corsOriginsAreNormalized() {
         List<String> notes = new ArrayList<>();
         assertThat(CoordinatorRunner.normalizeOrigin(" HTTPS://Example.org/ ", notes::add))
                 .isEqualTo("https://example.org");

@@ -10,17 +10,17 @@ import org.junit.jupiter.api.Test;
 
 class WorkerConsoleTest {
     private final List<String> lines = new ArrayList<>();
-    private final WorkerConsole screen = new WorkerConsole(false, lines::add);
+    private final WorkerConsole console = new WorkerConsole(false, lines::add);
 
-    /** A forwarded port is no help to a worker that listens to its own machine only. */
+    /** A forwarded port does not help a worker that listens on loopback only. */
     @Test
-    void aDonorHearsHowOthersWouldComeDirectly() {
-        screen.onReady(self("127.0.0.1:40112"));
-        screen.onRelayed("127.0.0.1:7311", "nobody answers at 127.0.0.1:40112");
+    void aRelayedWorkerExplainsHowToAllowDirectConnections() {
+        console.onReady(self("127.0.0.1:40112"));
+        console.onRelayed("127.0.0.1:7311", "nobody answers at 127.0.0.1:40112");
         assertThat(lines.getLast())
                 .endsWith("That is slower; --listen 127.0.0.1:7400 may allow direct connections");
-        screen.onReady(self("home.example:7400"));
-        screen.onRelayed("127.0.0.1:7311", "nobody answers at home.example:7400");
+        console.onReady(self("home.example:7400"));
+        console.onRelayed("127.0.0.1:7311", "nobody answers at home.example:7400");
         assertThat(lines.getLast())
                 .endsWith(
                         "That is slower; --advertise and a forwarded port allow direct connections");

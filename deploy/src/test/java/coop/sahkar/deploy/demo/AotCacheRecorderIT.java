@@ -14,17 +14,17 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** What 'sahkar prepare' has recorded changes nothing but speed. */
+/** The AOT caches that {@code sahkar prepare} records affect only speed. */
 @SystemStage
 class AotCacheRecorderIT {
     @TempDir private Path scratch = Path.of("");
 
     @Test
     @CampaignOnly
-    void damagedRecordsDoNoHarm() throws Exception {
+    void corruptCachesAreHarmless() throws Exception {
         Distribution sahkar = new Distribution(scratch);
         assertThat(sahkar.run("prepare").exitCode()).isZero();
-        Path launcher = installationWithDamagedRecords();
+        Path launcher = installationWithCorruptCaches();
 
         Path out = scratch.resolve("answer.txt");
         Path err = scratch.resolve("said.txt");
@@ -46,9 +46,9 @@ class AotCacheRecorderIT {
         assertThat(err).content().contains("worker-1").doesNotContainIgnoringCase("error", "aot");
     }
 
-    /** Also what parses the command line, which comes as classes too old for a record. */
+    /** This includes picocli, whose released class files are too old for an AOT cache. */
     @Test
-    void shortCommandsGoOnFromTheirRecord() throws Exception {
+    void shortCommandsLoadClassesFromTheCache() throws Exception {
         Distribution sahkar = new Distribution(scratch);
         assertThat(sahkar.run("prepare").exitCode()).isZero();
         Path loaded = scratch.resolve("loaded.txt");
@@ -66,17 +66,20 @@ class AotCacheRecorderIT {
                 .allMatch(line -> line.contains("shared objects file"));
     }
 
-    /** The built libraries and records, under another roof. */
-    private Path installationWithDamagedRecords() throws IOException {
+    /**
+     * Copies the built distribution to the scratch folder, corrupts its AOT caches, and returns its
+     * launcher.
+     */
+    private Path installationWithCorruptCaches() throws IOException {
         Path built = Distribution.launcher().resolve("../..").normalize();
         Path home = Files.createDirectory(scratch.resolve("sahkar"));
         copy(built.resolve("bin"), home.resolve("bin"));
         copy(built.resolve("lib"), home.resolve("lib"));
         try (DirectoryStream<Path> builds = Files.newDirectoryStream(built.resolve("aot"))) {
             for (Path build : builds) {
-                Path records = home.resolve("aot").resolve(build.getFileName());
-                copy(build, records);
-                damage(records);
+                Path caches = home.resolve("aot").resolve(build.getFileName());
+                copy(build, caches);
+                corrupt(caches);
             }
         }
         return home.resolve("bin/sahkar");
@@ -86,23 +89,24 @@ class AotCacheRecorderIT {
         Files.createDirectories(to);
         try (DirectoryStream<Path> files = Files.newDirectoryStream(from)) {
             for (Path file : files) {
-                // Jars with other times would be refused before anything else is looked at.
+                // Preserve timestamps: the JVM rejects a cache unread if the jars' timestamps
+                // differ.
                 Files.copy(
                         file, to.resolve(file.getFileName()), StandardCopyOption.COPY_ATTRIBUTES);
             }
         }
     }
 
-    private static void damage(Path records) throws IOException {
+    private static void corrupt(Path caches) throws IOException {
         for (String name : List.of("worker.aot", "command.aot")) {
             try (RandomAccessFile file =
-                    new RandomAccessFile(records.resolve(name).toFile(), "rw")) {
+                    new RandomAccessFile(caches.resolve(name).toFile(), "rw")) {
                 file.seek(file.length() / 3);
                 file.write(new byte[1 << 20]);
             }
         }
         try (RandomAccessFile file =
-                new RandomAccessFile(records.resolve("coordinator.aot").toFile(), "rw")) {
+                new RandomAccessFile(caches.resolve("coordinator.aot").toFile(), "rw")) {
             file.setLength(file.length() / 2);
         }
     }

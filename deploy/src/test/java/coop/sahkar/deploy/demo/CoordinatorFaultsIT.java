@@ -22,61 +22,61 @@ import org.junit.jupiter.api.Test;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
 
-/** Three coordinators as processes, which are killed while the pool works. */
+/** Kills coordinator processes of a three-coordinator pool under load. */
 @SystemStage
 class CoordinatorFaultsIT {
     private static final int WORKERS = 5;
     private static final int STAGES = 3;
     private static final boolean CAMPAIGN = Boolean.getBoolean("sahkar.campaign");
-    private static final int READERS = CAMPAIGN ? 20 : 5;
+    private static final int CLIENTS = CAMPAIGN ? 20 : 5;
     private static final int ROUNDS = CAMPAIGN ? 10 : 2;
     private static final int TOKENS = 60;
     private static final String DONE = "data: [DONE]";
 
-    /** Events of a stream before its coordinator is killed. */
+    /** Number of stream events to read before the coordinator is killed. */
     private static final int EVENTS_BEFORE = 3;
 
-    private static final Duration MOST = Duration.ofMinutes(10);
+    private static final Duration TIMEOUT = Duration.ofMinutes(10);
 
     private final HttpClient http = HttpClient.newHttpClient();
     private final JsonMapper json = JsonMapper.builder().build();
     private final List<String> steps = new CopyOnWriteArrayList<>();
 
     @Test
-    void whatRunsOutlivesKilledCoordinators() throws Exception {
+    void runningRequestsSurviveKilledCoordinators() throws Exception {
         try (ClusterPool pool = ClusterPool.start(Distribution.launcher())) {
             pool.add("c2");
             pool.add("c3");
             pool.serve(Distribution.bundledModel(), WORKERS, STAGES);
 
-            answersAndCommands(pool);
-            aStreamOverHttp(pool);
+            checkGenerationsAndCommands(pool);
+            checkResumedHttpStream(pool);
         }
     }
 
     /** A small campaign of {@code sahkar faults --coordinators 3}. */
-    private void answersAndCommands(ClusterPool pool) throws InterruptedException {
+    private void checkGenerationsAndCommands(ClusterPool pool) throws InterruptedException {
         CoordinatorFaultReport report =
-                new CoordinatorFaultBench(pool, READERS, TOKENS, new Random(1), steps::add)
-                        .run(new CoordinatorFaultBench.Campaign(false, ROUNDS, MOST, 1, 1));
+                new CoordinatorFaultBench(pool, CLIENTS, TOKENS, new Random(1), steps::add)
+                        .run(new CoordinatorFaultBench.Campaign(false, ROUNDS, TIMEOUT, 1, 1));
 
         assertThat(report.passed()).as("%s%n%s", report.table(), steps).isTrue();
         JsonNode values = json.valueToTree(report.values());
         assertThat(values.get("rounds").asInt()).isEqualTo(ROUNDS);
         assertThat(values.get("leaders_killed").asInt()).isEqualTo(ROUNDS / 2);
-        assertThat(values.get("answers_whole").asInt()).isGreaterThan(READERS);
+        assertThat(values.get("answers_whole").asInt()).isGreaterThan(CLIENTS);
         assertThat(values.get("commands_acknowledged").asInt()).isPositive();
         assertThat(values.get("usage_batches").asInt()).isPositive();
     }
 
-    /** Begun at c2, which is killed, and gone on with at c3: nothing is missing or doubled. */
-    private void aStreamOverHttp(ClusterPool pool) throws Exception {
+    /** Starts a stream at c2, kills c2, and resumes at c3. No text may be missing or duplicated. */
+    private void checkResumedHttpStream(ClusterPool pool) throws Exception {
         String body =
                 "{\"model\":\"%s\",\"prompt\":\"Once upon a time\",\"temperature\":0,\"max_tokens\":250,\"stream\":true}"
                         .formatted(pool.modelId());
         List<String> gateways = pool.gateways();
-        List<String> undisturbed = new ArrayList<>();
-        read(gateways.get(1), body, "", undisturbed, () -> {});
+        List<String> baseline = new ArrayList<>();
+        read(gateways.get(1), body, "", baseline, () -> {});
 
         List<String> lines = new ArrayList<>();
         read(gateways.get(1), body, "", lines, () -> pool.kill("c2"));
@@ -84,25 +84,26 @@ class CoordinatorFaultsIT {
         read(gateways.get(2), body, lastId(lines), lines, () -> {});
 
         assertThat(lines.getLast()).as("%s", lines).isEqualTo(DONE);
-        assertThat(text(lines)).isEqualTo(text(undisturbed));
+        assertThat(text(lines)).isEqualTo(text(baseline));
     }
 
     /**
-     * Reads a stream until it ends or is cut off; lines of which the end is missing don't count.
+     * Reads a stream until it ends or is cut off, discarding an incomplete event.
      *
-     * @param seen id of the last event that was seen; empty for a new stream
-     * @param midway run when a few events are there
+     * @param lastEventId id of the last event received; empty for a new stream
+     * @param midway runs after the first few events
      */
-    private void read(String gateway, String body, String seen, List<String> lines, Runnable midway)
+    private void read(
+            String gateway, String body, String lastEventId, List<String> lines, Runnable midway)
             throws Exception {
         HttpRequest.Builder request =
                 HttpRequest.newBuilder(URI.create("http://" + gateway + "/v1/completions"))
-                        .timeout(MOST)
+                        .timeout(TIMEOUT)
                         .header("content-type", "application/json")
                         .header("x-sahkar-resumable", "true")
                         .POST(HttpRequest.BodyPublishers.ofString(body));
-        if (!seen.isEmpty()) {
-            request.header("last-event-id", seen);
+        if (!lastEventId.isEmpty()) {
+            request.header("last-event-id", lastEventId);
         }
         var response = http.send(request.build(), HttpResponse.BodyHandlers.ofInputStream());
         assertThat(response.statusCode()).isEqualTo(200);

@@ -13,7 +13,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** The first thing a newcomer does, through real processes. */
+/** Runs {@code sahkar demo}, a new user's first command, with real processes. */
 class DemoIT {
 
     private static final List<String> ONE_WORKER = List.of("demo", "--workers", "1");
@@ -42,7 +42,7 @@ class DemoIT {
 
     @Test
     @SystemStage
-    void answersOutliveTheirWorkers() throws Exception {
+    void generationsSurviveKilledWorkers() throws Exception {
         Distribution.Run run = sahkar.run("demo", "--chaos", "What is a worker?");
 
         assertThat(run.exitCode()).as(run.err()).isZero();
@@ -53,7 +53,7 @@ class DemoIT {
     }
 
     @Test
-    void workersEndWithADemoThatIsKilled() throws Exception {
+    void workersExitWhenTheDemoIsKilled() throws Exception {
         Path err = scratch.resolve("killed-err.txt");
         Process demo = sahkar.start(scratch.resolve("killed-out.txt"), err, ONE_WORKER);
         await().until(() -> Files.readString(err).contains("Running until Ctrl-C"));
@@ -65,7 +65,7 @@ class DemoIT {
     }
 
     @Test
-    void workersEndWithADemoThatIsInterrupted() throws Exception {
+    void workersExitWhenTheDemoIsInterrupted() throws Exception {
         Path err = scratch.resolve("stopped-err.txt");
         Process demo = sahkar.start(scratch.resolve("stopped-out.txt"), err, ONE_WORKER);
         await().until(() -> Files.readString(err).contains("Running until Ctrl-C"));

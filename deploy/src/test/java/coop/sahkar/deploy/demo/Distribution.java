@@ -12,11 +12,11 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 
 /**
- * Runs bin/sahkar as it was built. By default its nodes have stretched failure detectors, and its
- * workers encode hidden states as they would between separate machines.
+ * Runs the built {@code bin/sahkar}. By default its nodes use longer failure detector timeouts, and
+ * its workers encode hidden states as they would between separate machines.
  */
 public final class Distribution {
-    /** How a run ended. */
+    /** The exit code and output of a command. */
     public record Run(int exitCode, String out, String err) {}
 
     private static final String CODECS =
@@ -30,7 +30,9 @@ public final class Distribution {
     private final Map<String, String> settings;
 
     /**
-     * @param scratch the home of what runs, and where its temporary files go
+     * Uses the build in {@code target}.
+     *
+     * @param scratch home directory of the started processes; also holds their temporary files
      */
     public Distribution(Path scratch) {
         this(scratch, System.getenv().getOrDefault(JAVA_OPTIONS, ""));
@@ -56,22 +58,28 @@ public final class Distribution {
         this.javaOptions = javaOptions;
     }
 
-    /** Whose JVMs compile as they do for a donor, not as suits a short test. */
-    public static Distribution lasting(Path scratch) {
+    /**
+     * Returns a distribution whose JVMs use the production JIT settings instead of those for short
+     * tests.
+     */
+    public static Distribution withProductionJit(Path scratch) {
         return new Distribution(scratch, "");
     }
 
-    /** With the product's own timeouts, for tests of failure detection. */
+    /** Returns a copy with the production timeouts, for tests of failure detection. */
     public Distribution withDefaultTimeouts() {
         return new Distribution(built, scratch, javaOptions, Map.of("SAHKAR_CODEC", CODECS));
     }
 
-    /** Another build, with its own timeouts: a released one has no timeout factor. */
+    /**
+     * Returns a copy that runs another build. It uses the default timeouts, because released builds
+     * have no timeout factor.
+     */
     public Distribution of(Path otherBuild) {
         return new Distribution(otherBuild, scratch, javaOptions, settings).withDefaultTimeouts();
     }
 
-    /** Starts a command with nothing on its input and temporary files in the scratch folder. */
+    /** Starts a command with empty stdin and with temporary files in the scratch folder. */
     Process start(Path out, Path err, List<String> arguments) throws IOException {
         return command(arguments)
                 .redirectInput(ProcessBuilder.Redirect.from(Path.of("/dev/null").toFile()))
@@ -95,7 +103,7 @@ public final class Distribution {
         return builder;
     }
 
-    /** Where it was built. */
+    /** Returns the folder of the built distribution. */
     public static Path folder() {
         return Path.of("target/sahkar").toAbsolutePath();
     }
@@ -105,12 +113,11 @@ public final class Distribution {
         return folder().resolve("bin/sahkar");
     }
 
-    /** The model that comes along. */
     public static Path bundledModel() {
         return Path.of("target/sahkar/models/sahkar-tiny/sahkar-tiny-Q8_0.gguf").toAbsolutePath();
     }
 
-    /** Runs a command to its end. */
+    /** Runs a command to completion. */
     public Run run(String... arguments) throws IOException, InterruptedException {
         Path out = scratch.resolve("out.txt");
         Path err = scratch.resolve("err.txt");
@@ -122,12 +129,12 @@ public final class Distribution {
         return new Run(process.exitValue(), Files.readString(out), Files.readString(err));
     }
 
-    /** The folder its temporary files go to. */
+    /** Returns the temporary directory of the started processes. */
     public Path temporary() throws IOException {
         return Files.createDirectories(scratch.resolve("tmp"));
     }
 
-    /** Worker processes whose data lies in the scratch folder. */
+    /** Returns the worker processes whose data is in the scratch folder. */
     public List<ProcessHandle> workers() {
         return ProcessHandle.allProcesses()
                 .filter(process -> commandLine(process).contains(scratch.toString()))
@@ -135,7 +142,9 @@ public final class Distribution {
                 .toList();
     }
 
-    /** ProcessHandle tells no arguments of long command lines; the kernel does. */
+    /**
+     * Reads {@code /proc}, because {@code ProcessHandle} omits the arguments of long command lines.
+     */
     private static String commandLine(ProcessHandle process) {
         try {
             return Files.readString(Path.of("/proc", Long.toString(process.pid()), "cmdline"));

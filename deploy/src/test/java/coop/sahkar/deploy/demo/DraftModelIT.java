@@ -16,7 +16,7 @@ import org.junit.jupiter.api.io.TempDir;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
 
-/** A small model guesses for a large one whose workers are far from each other. */
+/** Speculative decoding with a draft model, over links with high latency. */
 @SystemStage
 class DraftModelIT {
     private static final int DELAY_MILLIS = 25;
@@ -37,22 +37,22 @@ class DraftModelIT {
                         .POST(HttpRequest.BodyPublishers.ofString(body))
                         .build();
         try (HttpClient client = HttpClient.newHttpClient()) {
-            HttpResponse<String> answer =
+            HttpResponse<String> response =
                     client.send(request, HttpResponse.BodyHandlers.ofString());
-            assertThat(answer.statusCode()).as(answer.body()).isEqualTo(200);
-            return JsonMapper.builder().build().readTree(answer.body());
+            assertThat(response.statusCode()).as(response.body()).isEqualTo(200);
+            return JsonMapper.builder().build().readTree(response.body());
         }
     }
 
-    private static String text(JsonNode answer) {
-        return answer.at("/choices/0/message/content").asString();
+    private static String text(JsonNode response) {
+        return response.at("/choices/0/message/content").asString();
     }
 
-    private static int guessed(JsonNode answer) {
-        return answer.at("/usage/completion_tokens_details/accepted_prediction_tokens").asInt();
+    private static int acceptedTokens(JsonNode response) {
+        return response.at("/usage/completion_tokens_details/accepted_prediction_tokens").asInt();
     }
 
-    private static boolean guesses(DemoPool pool) {
+    private static boolean hasDraftModel(DemoPool pool) {
         return pool.workers().stream()
                 .flatMap(worker -> worker.getShardsList().stream())
                 .filter(shard -> shard.getModelId().equals(pool.modelId()))
@@ -60,27 +60,28 @@ class DraftModelIT {
     }
 
     @Test
-    void mostTokensAreGuessedAndTheAnswerIsTheSame() throws Exception {
+    void mostTokensAreAcceptedDraftsAndTheTextIsUnchanged() throws Exception {
         Path model = Distribution.bundledModel();
         try (DemoPool pool = DemoPool.start(Policy.DEFAULT, null, TestDefaults.TIME)) {
-            DemoPool.WorkerConfig crew = new DemoPool.WorkerConfig(3, 1, 0, true, null);
-            pool.serve(Distribution.launcher(), model, crew, 3, _ -> {});
+            DemoPool.WorkerConfig workers = new DemoPool.WorkerConfig(3, 1, 0, true, null);
+            pool.serve(Distribution.launcher(), model, workers, 3, _ -> {});
             pool.setDelay(DELAY_MILLIS);
             JsonNode before = ask(pool);
-            assertThat(guessed(before)).isLessThan(TOKENS / 4);
+            assertThat(acceptedTokens(before)).isLessThan(TOKENS / 4);
 
             Path small = model.resolveSibling("sahkar-tiny-draft-F16.gguf");
             try (DemoDraftModel _ = DemoDraftModel.publish(pool, small)) {
-                // The head may still be loading the draft model. Other text fails at once.
+                // The head may still be loading the draft model. A different text fails
+                // immediately.
                 await("a response with accepted drafts")
                         .until(() -> {
                             JsonNode drafted = ask(pool);
                             assertThat(text(drafted)).isEqualTo(text(before));
-                            return guessed(drafted) > TOKENS / 2;
+                            return acceptedTokens(drafted) > TOKENS / 2;
                         });
             }
 
-            Distribution.Run end =
+            Distribution.Run removal =
                     new Distribution(scratch)
                             .run(
                                     "models",
@@ -91,8 +92,8 @@ class DraftModelIT {
                                     pool.address(),
                                     "--data",
                                     pool.folder().toString());
-            assertThat(end.exitCode()).as(end.err()).isZero();
-            await().until(() -> !guesses(pool));
+            assertThat(removal.exitCode()).as(removal.err()).isZero();
+            await().until(() -> !hasDraftModel(pool));
             assertThat(text(ask(pool))).isEqualTo(text(before));
         }
     }

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.deploy.bench.PartitionBench;
 import coop.sahkar.deploy.bench.PartitionReport;
-import coop.sahkar.deploy.e2e.NetworksHere;
+import coop.sahkar.deploy.e2e.NamespaceSupport;
 import coop.sahkar.deploy.network.NamespaceNetwork;
 import coop.sahkar.testing.CampaignOnly;
 import java.time.Duration;
@@ -14,28 +14,29 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** Three coordinators on machines of their own, between which the network breaks. */
+/** Partitions the network between three coordinators in separate network namespaces. */
 @CampaignOnly
 class PartitionsIT {
     private static final int CLIENTS = 12;
 
     /**
-     * A slow machine may ask so little of a leader that is cut off that all it says still holds.
+     * On a slow machine an isolated leader may get so few reads that none is stale, so several
+     * partitions are tried.
      */
-    private static final int MOST_CUTS = 6;
+    private static final int MAX_PARTITIONS = 6;
 
-    private static final Duration MOST = Duration.ofMinutes(4);
+    private static final Duration TIMEOUT = Duration.ofMinutes(4);
 
     private final List<String> steps = new CopyOnWriteArrayList<>();
 
     @BeforeEach
     void needsNetworks() {
-        NetworksHere.orSkip("network partitions between coordinators");
+        NamespaceSupport.orSkip("network partitions between coordinators");
     }
 
     /** A small campaign of {@code sahkar faults --coordinators 3 --partitions}. */
     @Test
-    void whatCoordinatorsSaidCouldHaveBeenSaidByOneAndAStaleReadIsFound() throws Exception {
+    void latestReadsAreLinearizableAndStaleLocalReadsAreDetected() throws Exception {
         try (NamespaceNetwork internet = NamespaceNetwork.create();
                 ClusterPool pool = ClusterPool.start(Distribution.launcher(), internet)) {
             pool.add("c2");
@@ -51,22 +52,26 @@ class PartitionsIT {
 
             PartitionReport local = run(pool, internet, PartitionBench.ReadMode.LOCAL, 1);
             for (int more = 2;
-                    more <= MOST_CUTS && local.checkResult().violations().isEmpty();
+                    more <= MAX_PARTITIONS && local.checkResult().violations().isEmpty();
                     more++) {
                 local = run(pool, internet, PartitionBench.ReadMode.LOCAL, more);
             }
             assertThat(local.checkResult().violations())
                     .as("an isolated leader serves stale reads: %s%n%s", local.table(), steps)
                     .isNotEmpty()
-                    .allMatch(fault -> fault.contains(" reads "));
+                    .allMatch(violation -> violation.contains(" reads "));
             assertThat(local.table()).contains("NOT LINEARIZABLE");
         }
     }
 
     private PartitionReport run(
-            ClusterPool pool, NamespaceNetwork internet, PartitionBench.ReadMode reads, int cuts)
+            ClusterPool pool,
+            NamespaceNetwork internet,
+            PartitionBench.ReadMode reads,
+            int partitions)
             throws Exception {
-        return new PartitionBench(pool, internet, CLIENTS, reads, new Random(cuts), steps::add)
-                .run(cuts, MOST);
+        return new PartitionBench(
+                        pool, internet, CLIENTS, reads, new Random(partitions), steps::add)
+                .run(partitions, TIMEOUT);
     }
 }

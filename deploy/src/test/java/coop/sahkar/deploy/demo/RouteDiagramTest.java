@@ -9,7 +9,7 @@ import org.junit.jupiter.api.Test;
 class RouteDiagramTest {
 
     @Test
-    void drawsTheChainAndTheWayBack() {
+    void drawsTheChainAndTheReturnPath() {
         String picture =
                 RouteDiagram.draw(
                         List.of(
@@ -29,7 +29,7 @@ class RouteDiagramTest {
     }
 
     @Test
-    void oneWorkerNeedsNoWayBack() {
+    void oneWorkerNeedsNoReturnPath() {
         assertThat(RouteDiagram.draw(List.of(new RouteDiagram.Box("worker-1", 1, new Span(0, 6)))))
                 .contains("layers 0-5")
                 .doesNotContain("tokens");

@@ -14,33 +14,36 @@ import picocli.CommandLine.Model.OptionSpec;
 import picocli.CommandLine.Model.PositionalParamSpec;
 import picocli.CommandLine.Model.UsageMessageSpec;
 
-/** The page that lists every command and option, made of what {@code --help} is made of. */
+/**
+ * Generates {@code docs/commands.md}, the list of all commands and options, from the {@code --help}
+ * texts.
+ */
 final class CommandsPage {
-    private static final Path FILE = Page.TOP.resolve("docs/commands.md");
+    private static final Path FILE = Page.ROOT.resolve("docs/commands.md");
     private static final String BEGIN = "<!-- written by DocumentationTest -->\n";
 
-    /** Those that every command has, of which the page tells once. */
+    /** Options that every command has; the page describes them once. */
     private static final Set<String> COMMON = Set.of("--help", "--config", "--verbose");
 
     private final StringBuilder text = new StringBuilder();
 
     private CommandsPage() {}
 
-    /** What the page should say behind its introduction. */
+    /** Returns the expected content of the page after its introduction. */
     static String of(Commands commands) {
         CommandsPage page = new CommandsPage();
         page.exitCodes();
         page.text.append("\n## Commands\n\n| command | |\n|---|---|\n");
         commands.all()
                 .forEach((name, command) -> {
-                    String place = "#sahkar-" + name.replace(' ', '-');
-                    page.row("[%s](%s)".formatted(name, place), first(command));
+                    String anchor = "#sahkar-" + name.replace(' ', '-');
+                    page.row("[%s](%s)".formatted(name, anchor), summary(command));
                 });
         commands.all().forEach(page::command);
         return page.text.toString();
     }
 
-    /** What it says there. */
+    /** Returns the current content of the page after its introduction. */
     static String written() throws IOException {
         String all = Files.readString(FILE);
         return all.substring(all.indexOf(BEGIN) + BEGIN.length());
@@ -60,13 +63,13 @@ final class CommandsPage {
     }
 
     private void command(String name, CommandLine command) {
-        text.append("\n## sahkar %s\n\n%s\n".formatted(name, said(first(command))));
+        text.append("\n## sahkar %s\n\n%s\n".formatted(name, escapeMarkdown(summary(command))));
         String rows = rows(command);
-        String more = name.contains(" ") ? rows(command.getParent()) : "";
-        if (!more.isEmpty() && rows.contains(more)) {
+        String inherited = name.contains(" ") ? rows(command.getParent()) : "";
+        if (!inherited.isEmpty() && rows.contains(inherited)) {
             text.append(
                     "Accepts the options of `sahkar %s`".formatted(name.replaceFirst(" .*", "")));
-            rows = rows.replace(more, "");
+            rows = rows.replace(inherited, "");
             text.append(rows.isEmpty() ? ".\n" : ", plus these.\n");
         }
         if (!rows.isEmpty()) {
@@ -74,7 +77,7 @@ final class CommandsPage {
         }
     }
 
-    private static String first(CommandLine command) {
+    private static String summary(CommandLine command) {
         UsageMessageSpec help = command.getCommandSpec().usageMessage();
         return Arrays.stream(help.header().length > 0 ? help.header() : help.description())
                 .takeWhile(line -> !line.isBlank())
@@ -84,38 +87,38 @@ final class CommandsPage {
     private static String rows(CommandLine command) {
         Stream<OptionSpec> options =
                 Commands.options(command).stream().filter(o -> !COMMON.contains(o.longestName()));
-        Stream<PositionalParamSpec> words =
+        Stream<PositionalParamSpec> parameters =
                 command.getCommandSpec().positionalParameters().stream().filter(p -> !p.hidden());
-        return Stream.concat(words.map(CommandsPage::row), options.map(CommandsPage::row))
+        return Stream.concat(parameters.map(CommandsPage::row), options.map(CommandsPage::row))
                 .collect(Collectors.joining());
     }
 
     private void row(String left, String right) {
-        text.append("| %s | %s |\n".formatted(left, said(right)));
+        text.append("| %s | %s |\n".formatted(left, escapeMarkdown(right)));
     }
 
-    private static String row(PositionalParamSpec word) {
-        return "| `%s` | %s |\n".formatted(inCode(word.paramLabel()), described(word));
+    private static String row(PositionalParamSpec parameter) {
+        return "| `%s` | %s |\n".formatted(inCode(parameter.paramLabel()), description(parameter));
     }
 
     private static String row(OptionSpec option) {
         String value = option.arity().max() == 0 ? "" : " " + option.paramLabel();
         String names = String.join("`, `", option.names());
-        return "| `%s%s` | %s |\n".formatted(names, inCode(value), described(option));
+        return "| `%s%s` | %s |\n".formatted(names, inCode(value), description(option));
     }
 
     private static String inCode(String label) {
         return label.replace("|", "\\|");
     }
 
-    private static String described(ArgSpec argument) {
+    private static String description(ArgSpec argument) {
         String all = String.join(" ", argument.description());
         String value = argument.defaultValue();
-        return said(value == null ? all : all.replace("${DEFAULT-VALUE}", value));
+        return escapeMarkdown(value == null ? all : all.replace("${DEFAULT-VALUE}", value));
     }
 
-    /** As Markdown has it, where some signs mean something. */
-    private static String said(String sentence) {
-        return sentence.replaceAll("([*<|])", "\\\\$1").replaceAll("\\s+", " ").strip();
+    /** Escapes Markdown characters and collapses whitespace. */
+    private static String escapeMarkdown(String value) {
+        return value.replaceAll("([*<|])", "\\\\$1").replaceAll("\\s+", " ").strip();
     }
 }

@@ -22,7 +22,10 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 
-/** What pages name is there, and what is there is named. */
+/**
+ * Checks that everything the documentation mentions exists, and that everything that exists is
+ * documented.
+ */
 class DocumentationTest {
     private static final Pattern RUN_BY = Pattern.compile("run by (\\w+)");
     private static final Pattern REASON = Pattern.compile("not run: .{5,}");
@@ -34,14 +37,15 @@ class DocumentationTest {
             Pattern.compile("(?:(?<=GET |POST |DELETE |:7311)|^)/[a-z][\\w/{}-]*(?![\\w.])");
     private static final Pattern TYPE = Pattern.compile("^([A-Z]\\w*[a-z]\\w*)(?![\\w: /-])");
 
-    /** Options of other people's programs that pages speak of. */
-    private static final Set<String> OTHERS = Set.of("--build-arg", "--cpus", "--stop-timeout");
+    /** Options of other programs that the documentation mentions. */
+    private static final Set<String> FOREIGN_OPTIONS =
+            Set.of("--build-arg", "--cpus", "--stop-timeout");
 
-    /** What begins a line that is not for {@code sahkar}. */
+    /** Matches command lines of other programs. */
     private static final Pattern OTHER_PROGRAM =
             Pattern.compile("(curl|docker|promtool|cp|claude|lm_eval) .*");
 
-    /** Types that pages speak of and that are the JDK's. */
+    /** JDK types that the documentation mentions. */
     private static final Set<String> JDK = Set.of("Flow");
 
     private static List<Page> pages = List.of();
@@ -53,7 +57,7 @@ class DocumentationTest {
     }
 
     @Test
-    void linksLeadSomewhere() throws IOException {
+    void linksResolve() throws IOException {
         Map<Path, Page> known = new TreeMap<>();
         pages.forEach(page -> known.put(page.file(), page));
         List<String> dead = new ArrayList<>();
@@ -70,53 +74,53 @@ class DocumentationTest {
     private static boolean resolves(Page page, String link, Map<Path, Page> known) {
         String[] parts = link.split("#", 2);
         Path file = parts[0].isEmpty() ? page.file() : page.file().resolveSibling(parts[0]);
-        Page there = known.get(file.normalize());
-        return Files.exists(Page.TOP.resolve(file))
-                && (parts.length == 1 || (there != null && there.anchors().contains(parts[1])));
+        Page target = known.get(file.normalize());
+        return Files.exists(Page.ROOT.resolve(file))
+                && (parts.length == 1 || (target != null && target.anchors().contains(parts[1])));
     }
 
     @Test
     void examplesAreRunOrSayWhyNot() throws IOException {
-        Product product = Product.read();
+        SourceIndex product = SourceIndex.read();
         assertThat(examples().filter(example -> !example.runs()))
                 .allMatch(example ->
-                        REASON.matcher(example.mark()).matches()
-                                || RUN_BY.matcher(example.mark()).matches());
-        List<String> untried = new ArrayList<>();
+                        REASON.matcher(example.marker()).matches()
+                                || RUN_BY.matcher(example.marker()).matches());
+        List<String> untested = new ArrayList<>();
         for (Example example : examples().toList()) {
-            Matcher test = RUN_BY.matcher(example.mark());
+            Matcher test = RUN_BY.matcher(example.marker());
             if (test.matches()) {
                 example.commands().stream()
-                        .map(commands::deed)
-                        .filter(deed -> !product.tries(test.group(1), deed))
-                        .forEach(
-                                deed -> untried.add(example + " is not run by that test: " + deed));
+                        .map(commands::commandAndAction)
+                        .filter(action -> !product.testRuns(test.group(1), action))
+                        .forEach(action ->
+                                untested.add(example + " is not run by that test: " + action));
             }
         }
-        assertThat(untried).isEmpty();
+        assertThat(untested).isEmpty();
         assertThat(examples().filter(Example::runs)).allMatch(one -> one.language().isEmpty());
     }
 
-    /** Those too that are not run. */
+    /** Includes examples that are never run. */
     @Test
-    void commandsAreSuchAsSahkarTakes() {
-        Stream<List<String>> inSentences =
+    void documentedCommandsParse() {
+        Stream<List<String>> inProse =
                 pages.stream()
                         .flatMap(page -> page.code().stream())
                         .flatMap(code -> Example.commands(code).stream());
-        Map<List<String>, String> faults =
+        Map<List<String>, String> errors =
                 new TreeMap<>(java.util.Comparator.comparing(List::toString));
-        Stream.concat(examples().flatMap(example -> example.commands().stream()), inSentences)
+        Stream.concat(examples().flatMap(example -> example.commands().stream()), inProse)
                 .distinct()
-                .forEach(arguments -> faults.put(arguments, commands.fault(arguments)));
-        faults.values().removeIf(String::isEmpty);
-        assertThat(faults).isEmpty();
+                .forEach(arguments -> errors.put(arguments, commands.parseError(arguments)));
+        errors.values().removeIf(String::isEmpty);
+        assertThat(errors).isEmpty();
     }
 
     @Test
-    void whatPagesNameExists() throws IOException {
-        Product product = Product.read();
-        Set<String> options = new TreeSet<>(OTHERS);
+    void documentedNamesExist() throws IOException {
+        SourceIndex product = SourceIndex.read();
+        Set<String> options = new TreeSet<>(FOREIGN_OPTIONS);
         Set<String> variables = new TreeSet<>();
         commands.all()
                 .forEach((name, command) ->
@@ -125,36 +129,38 @@ class DocumentationTest {
                                     options.addAll(List.of(option.names()));
                                     variables.addAll(Commands.variables(name, option));
                                 }));
-        unknown(OPTION, options::contains, code -> !OTHER_PROGRAM.matcher(code).matches());
-        unknown(VARIABLE, name -> variables.contains(name) || product.mentions(name), _ -> true);
-        Set<String> settings = Product.settings().keySet();
-        unknown(
+        assertAllKnown(OPTION, options::contains, code -> !OTHER_PROGRAM.matcher(code).matches());
+        assertAllKnown(
+                VARIABLE, name -> variables.contains(name) || product.mentions(name), _ -> true);
+        Set<String> settings = SourceIndex.settings().keySet();
+        assertAllKnown(
                 SETTING,
                 name -> settings.contains(name.replaceFirst("^tiers\\.\\w+", "tiers.member")),
                 _ -> true);
-        Set<String> routes = Product.routes();
-        unknown(
+        Set<String> routes = SourceIndex.routes();
+        assertAllKnown(
                 ROUTE,
                 path -> routes.stream().anyMatch(route -> under(route, path)),
                 code -> !code.matches("/(data|srv|v3).*"));
         Set<String> types = product.types();
-        unknown(TYPE, name -> types.contains(name) || JDK.contains(name), _ -> true);
+        assertAllKnown(TYPE, name -> types.contains(name) || JDK.contains(name), _ -> true);
     }
 
-    /** Whether a route is what a page names, or lies below it. */
+    /** True if the route equals the documented path or lies below it. */
     private static boolean under(String route, String path) {
         return (route + "/").startsWith(path.endsWith("/") ? path : path + "/");
     }
 
-    /** Fails for what pages name and is not known. */
-    private static void unknown(Pattern kind, Predicate<String> known, Predicate<String> looked) {
+    /** Fails if the documentation mentions a name of this kind that is not known. */
+    private static void assertAllKnown(
+            Pattern kind, Predicate<String> known, Predicate<String> included) {
         Function<MatchResult, String> name =
                 found -> found.groupCount() == 0 ? found.group() : found.group(1);
         Map<String, List<String>> unknown = new TreeMap<>();
         for (Page page : pages) {
             List<String> names =
                     page.code().stream()
-                            .filter(looked)
+                            .filter(included)
                             .flatMap(code -> kind.matcher(code).results().map(name))
                             .filter(known.negate())
                             .toList();
@@ -166,10 +172,10 @@ class DocumentationTest {
     }
 
     @Test
-    void whatExistsIsNamed() throws IOException {
+    void routesAndSettingsAreDocumented() throws IOException {
         String all = pages.stream().map(Page::text).collect(Collectors.joining());
-        assertThat(Product.routes()).allMatch(all::contains);
-        Product.settings()
+        assertThat(SourceIndex.routes()).allMatch(all::contains);
+        SourceIndex.settings()
                 .forEach((name, value) -> {
                     String row =
                             name.startsWith("tiers.")
@@ -180,7 +186,8 @@ class DocumentationTest {
     }
 
     /**
-     * Else: {@code ./mvnw -pl deploy -am test -Dtest=DocumentationTest -Dsahkar.docs.update=true}.
+     * To regenerate the page: {@code ./mvnw -pl deploy -am test -Dtest=DocumentationTest
+     * -Dsahkar.docs.update=true}.
      */
     @Test
     void thePageOfCommandsListsThemAll() throws IOException {

@@ -7,41 +7,41 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * A block of code on a page.
+ * A code block in the documentation.
  *
- * @param mark the comment before it, which readers do not see: {@code run by SomeTest}, or {@code
- *     not run: why}; empty if {@code ExamplesIT} runs it
- * @param language as the page names it; empty for a shell's
+ * @param marker the HTML comment before the block: {@code run by SomeTest}, or {@code not run:
+ *     why}; empty if {@code ExamplesIT} runs it
+ * @param language the language of the code fence; empty for shell commands
  */
-public record Example(Path page, String mark, String language, String text) {
+public record Example(Path page, String marker, String language, String text) {
     private static final Pattern WORD =
             Pattern.compile("#.*|[|;]|&&|[<>]+ *\\S+|(?:\"[^\"]*\"|'[^']*'|[^\\s\"'|;<>])+");
     private static final Pattern SAHKAR = Pattern.compile("(?:\\./|bin/)?sahkar");
-    private static final Pattern ALONE = Pattern.compile("\\./sahkar [^|<>;&#]*(#.*)?");
+    private static final Pattern PLAIN_COMMAND = Pattern.compile("\\./sahkar [^|<>;&#]*(#.*)?");
     private static final Pattern SEPARATOR = Pattern.compile("[|;]|&&");
     private static final Pattern IN_CONTAINER = Pattern.compile("run|exec");
 
-    /** Whether it is run as it stands. */
+    /** True if {@code ExamplesIT} runs this example. */
     public boolean runs() {
-        return mark.isEmpty();
+        return marker.isEmpty();
     }
 
-    /** The same with what stands for something else in a place where it is run. */
-    public Example with(String pattern, String instead) {
-        return new Example(page, mark, language, text.replaceAll(pattern, instead));
+    /** Returns a copy with every match of the pattern replaced, to fill in placeholders. */
+    public Example with(String pattern, String replacement) {
+        return new Example(page, marker, language, text.replaceAll(pattern, replacement));
     }
 
-    /** Whether it takes no shell to run it. */
+    /** True if every line is a plain {@code sahkar} command that needs no shell. */
     public boolean onlySahkar() {
-        return text.lines().allMatch(line -> ALONE.matcher(line).matches());
+        return text.lines().allMatch(line -> PLAIN_COMMAND.matcher(line).matches());
     }
 
-    /** The arguments of each {@code sahkar} in it. */
+    /** Returns the arguments of each {@code sahkar} invocation in the example. */
     public List<List<String>> commands() {
         return language.isEmpty() ? commands(text) : List.of();
     }
 
-    /** The same of any text for a shell. */
+    /** Returns the arguments of each {@code sahkar} invocation in a shell script. */
     static List<List<String>> commands(String text) {
         List<List<String>> found = new ArrayList<>();
         for (String line : text.replace("\\\n", " ").lines().toList()) {

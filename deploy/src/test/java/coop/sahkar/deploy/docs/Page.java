@@ -13,13 +13,13 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
 /**
- * A page of the documentation, in Markdown.
+ * A Markdown page of the documentation.
  *
- * @param file from the top of the repository on
+ * @param file path relative to the repository root
  */
 public record Page(Path file, String text) {
-    /** Tests run in the folder of their module. */
-    static final Path TOP = Path.of("..");
+    /** The repository root. Tests run in their module's directory. */
+    static final Path ROOT = Path.of("..");
 
     private static final Pattern EXAMPLE =
             Pattern.compile("(?m)^(?:<!-- (.*) -->\\n)?```(\\w*)\\n((?:(?!```).*\\n)*)```$");
@@ -27,25 +27,25 @@ public record Page(Path file, String text) {
     private static final Pattern LINK = Pattern.compile("]\\(([^)\\s]+)\\)|src=\"([^\"]+)\"");
     private static final Pattern HEADING = Pattern.compile("(?m)^#+ (.+)$");
 
-    /** All of them. */
+    /** Reads all pages. */
     public static List<Page> all() throws IOException {
         List<Page> pages = new ArrayList<>();
         for (String name : List.of("README.md", "README.hi.md", "CONTRIBUTING.md")) {
             pages.add(read(Path.of(name)));
         }
-        try (Stream<Path> files = Files.walk(TOP.resolve("docs"))) {
+        try (Stream<Path> files = Files.walk(ROOT.resolve("docs"))) {
             for (Path file : files.filter(f -> f.toString().endsWith(".md")).sorted().toList()) {
-                pages.add(read(TOP.relativize(file)));
+                pages.add(read(ROOT.relativize(file)));
             }
         }
         return pages;
     }
 
     private static Page read(Path file) throws IOException {
-        return new Page(file, Files.readString(TOP.resolve(file)));
+        return new Page(file, Files.readString(ROOT.resolve(file)));
     }
 
-    /** What somebody may paste: blocks of code, other than pictures made of text. */
+    /** Returns the code blocks that a reader may paste, which excludes text diagrams. */
     public List<Example> examples() {
         return EXAMPLE.matcher(text)
                 .results()
@@ -63,12 +63,12 @@ public record Page(Path file, String text) {
         return EXAMPLE.matcher(text).replaceAll("");
     }
 
-    /** What stands between backticks in a sentence or a table. */
+    /** Returns the inline code spans of the prose and tables. */
     List<String> code() {
         return CODE.matcher(prose()).results().map(found -> found.group(1)).toList();
     }
 
-    /** Where its links and pictures lead, as they are written. */
+    /** Returns the targets of links and images, as written. */
     List<String> links() {
         return LINK.matcher(CODE.matcher(prose()).replaceAll(""))
                 .results()
@@ -76,7 +76,7 @@ public record Page(Path file, String text) {
                 .toList();
     }
 
-    /** What links may name behind a #, as GitHub makes it of headings. */
+    /** Returns the anchors that GitHub generates from the headings. */
     List<String> anchors() {
         List<String> anchors = new ArrayList<>();
         Map<String, Integer> times = new HashMap<>();

@@ -24,7 +24,7 @@ import com.anthropic.models.messages.ToolUseBlock;
 import java.util.List;
 import java.util.Map;
 
-/** Anthropic's own library for Java. */
+/** Compatibility cases for Anthropic's official Java SDK. */
 final class AnthropicJavaCases implements AutoCloseable {
     private static final String CLIENT = "anthropic-java 3.12.0";
     private static final String MESSAGES = "/v1/messages";
@@ -63,18 +63,18 @@ final class AnthropicJavaCases implements AutoCloseable {
 
     List<ClientCase> all() {
         return List.of(
-                of(MESSAGES, this::talks, "messages, usage", "system: blocks"),
+                of(MESSAGES, this::createsMessage, "messages, usage", "system: blocks"),
                 of(MESSAGES, this::streams, "stream"),
-                of(MESSAGES, this::stops, "stop_sequences"),
-                of(MESSAGES, this::calls, "tools", "tool_choice: a tool", "tool_result"),
-                of(MESSAGES, this::streamsCalls, "tools, streamed"),
-                of(MESSAGES, this::hearsErrors, "errors"),
-                of(MESSAGES, this::hangsUp, "hanging up"),
-                of(MESSAGES + "/count_tokens", this::counts, "messages"));
+                of(MESSAGES, this::honorsStopSequences, "stop_sequences"),
+                of(MESSAGES, this::callsTools, "tools", "tool_choice: a tool", "tool_result"),
+                of(MESSAGES, this::streamsToolCalls, "tools, streamed"),
+                of(MESSAGES, this::receivesErrors, "errors"),
+                of(MESSAGES, this::disconnects, "hanging up"),
+                of(MESSAGES + "/count_tokens", this::countsTokens, "messages"));
     }
 
-    private static ClientCase of(String endpoint, ClientCase.Check check, String... shows) {
-        return new ClientCase(CLIENT, endpoint, List.of(shows), check);
+    private static ClientCase of(String endpoint, ClientCase.Check check, String... features) {
+        return new ClientCase(CLIENT, endpoint, List.of(features), check);
     }
 
     @Override
@@ -82,7 +82,7 @@ final class AnthropicJavaCases implements AutoCloseable {
         anthropic.close();
     }
 
-    private MessageCreateParams.Builder ask() {
+    private MessageCreateParams.Builder request() {
         return MessageCreateParams.builder()
                 .model(model)
                 .maxTokens(24)
@@ -90,107 +90,114 @@ final class AnthropicJavaCases implements AutoCloseable {
                 .addUserMessage(QUESTION);
     }
 
-    private Message answer(MessageCreateParams.Builder asked) {
-        return anthropic.messages().create(asked.build()).validate();
+    private Message send(MessageCreateParams.Builder params) {
+        return anthropic.messages().create(params.build()).validate();
     }
 
-    private static String text(Message answer) {
-        return answer.content().getFirst().asText().text();
+    private static String text(Message response) {
+        return response.content().getFirst().asText().text();
     }
 
-    private Message streamed(MessageCreateParams.Builder asked) {
+    private Message streamed(MessageCreateParams.Builder params) {
         MessageAccumulator whole = MessageAccumulator.create();
         try (StreamResponse<RawMessageStreamEvent> stream =
-                anthropic.messages().createStreaming(asked.build())) {
+                anthropic.messages().createStreaming(params.build())) {
             stream.stream().forEach(whole::accumulate);
         }
         return whole.message();
     }
 
-    private void talks() {
+    private void createsMessage() {
         TextBlockParam system =
                 TextBlockParam.builder()
                         .text("Be brief.")
                         .cacheControl(CacheControlEphemeral.builder().build())
                         .build();
-        Message answer = answer(ask().systemOfTextBlockParams(List.of(system)));
-        assertThat(text(answer)).isNotBlank();
-        assertThat(answer.usage().outputTokens()).isPositive();
-        assertThat(answer.usage().inputTokens() + answer.usage().cacheReadInputTokens().orElse(0L))
+        Message response = send(request().systemOfTextBlockParams(List.of(system)));
+        assertThat(text(response)).isNotBlank();
+        assertThat(response.usage().outputTokens()).isPositive();
+        assertThat(
+                        response.usage().inputTokens()
+                                + response.usage().cacheReadInputTokens().orElse(0L))
                 .isPositive();
     }
 
     private void streams() {
-        Message whole = answer(ask());
-        Message streamed = streamed(ask());
+        Message whole = send(request());
+        Message streamed = streamed(request());
         assertThat(text(streamed)).isEqualTo(text(whole));
         assertThat(streamed.stopReason()).isEqualTo(whole.stopReason());
         assertThat(streamed.usage().outputTokens()).isEqualTo(whole.usage().outputTokens());
     }
 
-    private void stops() {
-        String text = text(answer(ask()));
+    private void honorsStopSequences() {
+        String text = text(send(request()));
         String stop = text.substring(text.length() / 2, text.length() / 2 + 3);
-        Message stopped = answer(ask().addStopSequence(stop));
+        Message stopped = send(request().addStopSequence(stop));
         assertThat(text(stopped)).isEqualTo(text.substring(0, text.indexOf(stop)));
         assertThat(stopped.stopReason()).contains(StopReason.STOP_SEQUENCE);
         assertThat(stopped.stopSequence()).contains(stop);
     }
 
-    private MessageCreateParams.Builder askToRead() {
-        return ask().maxTokens(160).addTool(READ).toolToolChoice("Read");
+    private MessageCreateParams.Builder toolRequest() {
+        return request().maxTokens(160).addTool(READ).toolToolChoice("Read");
     }
 
-    private static ToolUseBlock onlyCall(Message answer) {
-        assertThat(answer.stopReason()).contains(StopReason.TOOL_USE);
-        ToolUseBlock call = answer.content().getLast().asToolUse();
+    private static ToolUseBlock onlyCall(Message response) {
+        assertThat(response.stopReason()).contains(StopReason.TOOL_USE);
+        ToolUseBlock call = response.content().getLast().asToolUse();
         assertThat(call.name()).isEqualTo("Read");
         assertThat(call._input().toString()).contains("limit");
         return call;
     }
 
-    private void calls() {
-        Message answer = answer(askToRead());
+    private void callsTools() {
+        Message response = send(toolRequest());
         ContentBlockParam result =
                 ContentBlockParam.ofToolResult(
                         ToolResultBlockParam.builder()
-                                .toolUseId(onlyCall(answer).id())
+                                .toolUseId(onlyCall(response).id())
                                 .content("A computer that is lent.")
                                 .build());
         Message last =
-                answer(
-                        ask().addTool(READ)
-                                .addMessage(answer)
+                send(
+                        request()
+                                .addTool(READ)
+                                .addMessage(response)
                                 .addUserMessageOfContentBlockParams(List.of(result)));
         assertThat(last.content()).isNotEmpty();
     }
 
-    private void streamsCalls() {
-        assertThat(onlyCall(streamed(askToRead())).id()).isNotBlank();
+    private void streamsToolCalls() {
+        assertThat(onlyCall(streamed(toolRequest())).id()).isNotBlank();
     }
 
-    private void hearsErrors() {
-        assertThatThrownBy(() -> answer(ask().model("claude-9")))
+    private void receivesErrors() {
+        assertThatThrownBy(() -> send(request().model("claude-9")))
                 .isInstanceOf(NotFoundException.class);
-        assertThatThrownBy(() -> answer(ask().addUserMessage("word ".repeat(2_000))))
+        assertThatThrownBy(() -> send(request().addUserMessage("word ".repeat(2_000))))
                 .isInstanceOf(BadRequestException.class)
                 .hasMessageFindingMatch("prompt is too long: \\d+ tokens > 512 maximum");
     }
 
-    private void hangsUp() throws Exception {
-        MessageCreateParams longAnswer =
-                ask().messages(List.of()).addUserMessage(Questions.STORY).maxTokens(400).build();
-        HungUp.isNoticed(
+    private void disconnects() throws Exception {
+        MessageCreateParams longRequest =
+                request()
+                        .messages(List.of())
+                        .addUserMessage(Questions.STORY)
+                        .maxTokens(400)
+                        .build();
+        ClientDisconnects.assertDetected(
                 pool,
                 () -> {
                     try (StreamResponse<RawMessageStreamEvent> stream =
-                            anthropic.messages().createStreaming(longAnswer)) {
+                            anthropic.messages().createStreaming(longRequest)) {
                         assertThat(stream.stream().limit(3)).hasSize(3);
                     }
                 });
     }
 
-    private void counts() {
+    private void countsTokens() {
         long tokens =
                 anthropic
                         .messages()
@@ -200,7 +207,7 @@ final class AnthropicJavaCases implements AutoCloseable {
                                         .addUserMessage(QUESTION)
                                         .build())
                         .inputTokens();
-        var usage = answer(ask()).usage();
+        var usage = send(request()).usage();
         assertThat(tokens).isEqualTo(usage.inputTokens() + usage.cacheReadInputTokens().orElse(0L));
     }
 }

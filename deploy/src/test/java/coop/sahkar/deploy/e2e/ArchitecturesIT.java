@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeFalse;
 
 import coop.sahkar.deploy.demo.Distribution;
-import coop.sahkar.deploy.e2e.LetterChat.Answer;
+import coop.sahkar.deploy.e2e.LetterChat.Reply;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.testing.SystemStage;
@@ -38,22 +38,24 @@ import org.junit.jupiter.params.provider.MethodSource;
 import tools.jackson.databind.node.ObjectNode;
 
 /**
- * A model of each architecture is published to three worker processes, and does there what the
- * table in {@code docs/models.md} says. The campaign tries all; other runs one with a window and
- * experts, or those of {@code -Dsahkar.test.architectures}.
+ * Publishes a model of each architecture to three worker processes, and checks the feature table in
+ * {@code docs/models.md}. The campaign tests all architectures; other runs test one with
+ * sliding-window attention and experts, or those in {@code -Dsahkar.test.architectures}.
  */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @SystemStage
 class ArchitecturesIT {
     private static final int STAGES = 3;
 
-    /** Long enough to be known again as a beginning, and many windows long. */
+    /** Long enough to be cached as a shared prefix, and many sliding windows long. */
     private static final int PROMPT = 140;
 
     private static final int SHORT = 32;
     private static final int LONG = 300;
 
-    /** A busy pool may rightly do without drafts or caches, or end an answer before a kill. */
+    /**
+     * A busy pool may legitimately skip drafts or caching, or finish a generation before the kill.
+     */
     private static final int TRIES = 20;
 
     @TempDir private static Path scratch = Path.of("");
@@ -62,7 +64,7 @@ class ArchitecturesIT {
     private @Nullable TestPool running;
     private String key = "";
 
-    /** They hit head, middle and tail in turn. */
+    /** Kills so far; they hit head, middle and tail in turn. */
     private int kills;
 
     static Stream<Architecture> architectures() {
@@ -106,31 +108,34 @@ class ArchitecturesIT {
 
     @ParameterizedTest
     @MethodSource("architectures")
-    void doesWhatTheTableSays(Architecture architecture) throws Exception {
-        Path file = written(architecture);
+    void matchesTheFeatureTable(Architecture architecture) throws Exception {
+        Path file = writeModel(architecture);
         pool().awaitPresent(STAGES);
         pool().publish(file, STAGES, LetterChat.TEMPLATE);
         try (WholeModel whole = new WholeModel(file, scratch)) {
             pool().awaitSpares();
-            LetterChat chat = new LetterChat(pool(), key, whole, rounding(architecture));
+            LetterChat chat = new LetterChat(pool(), key, whole, tolerance(architecture));
             List<String> row = row(architecture);
-            shows("chain", row.get(0), () -> chains(chat));
-            shows("drafts", row.get(2), () -> drafts(chat));
-            shows("next turn", row.get(3), () -> keepsATurn(chat));
-            shows("shared prefix", row.get(4), () -> sharesABeginning(chat));
-            shows("repair", row.get(1), () -> repairs(chat));
+            assertFeature("chain", row.get(0), () -> chains(chat));
+            assertFeature("drafts", row.get(2), () -> drafts(chat));
+            assertFeature("next turn", row.get(3), () -> cachesATurn(chat));
+            assertFeature("shared prefix", row.get(4), () -> sharesAPrefix(chat));
+            assertFeature("repair", row.get(1), () -> repairs(chat));
         } finally {
             pool().withdraw(pool().model());
             Files.delete(file);
         }
     }
 
-    /** llama.cpp loads no model with so many, so they stand in its block that only predicts. */
+    /**
+     * llama.cpp cannot load so many tensors, so the extra ones go into the multi-token prediction
+     * layer.
+     */
     @Test
     @CampaignOnly
     void workersHoldTwoPartsOfAModelOfSixtyThousandTensors() throws Exception {
         Path many = scratch.resolve("many.gguf");
-        try (GgufFile file = GgufFile.open(written(Architecture.GLM4MOE))) {
+        try (GgufFile file = GgufFile.open(writeModel(Architecture.GLM4MOE))) {
             List<GgufLayout.TensorSpec> slots = new ArrayList<>();
             file.tensors()
                     .forEach(one ->
@@ -174,8 +179,11 @@ class ArchitecturesIT {
         }
     }
 
-    /** Every token goes through all experts, so that no rounding chooses other ones. */
-    private static Path written(Architecture architecture) throws IOException {
+    /**
+     * Writes a random model that activates all experts for every token, so that rounding cannot
+     * change the expert selection.
+     */
+    private static Path writeModel(Architecture architecture) throws IOException {
         Path file = scratch.resolve(architecture.id() + ".gguf");
         RandomModel small = RandomModel.small(architecture, TensorType.F16, 1);
         small.withBlocks(Math.max(small.blocks(), STAGES * architecture.grain()))
@@ -185,14 +193,15 @@ class ArchitecturesIT {
     }
 
     /**
-     * Links and caches round to F16. Gemma 4 does not scale its attention down, so with random
-     * weights that counts ten times as much, also in one process.
+     * Returns the tolerance for F16 rounding in links and KV caches. Gemma 4 does not scale down
+     * its attention scores, so with random weights its error is ten times larger, even in one
+     * process.
      */
-    private static double rounding(Architecture architecture) {
+    private static double tolerance(Architecture architecture) {
         return architecture == Architecture.GEMMA4 ? 0.4 : 0.05;
     }
 
-    /** The cells that say yes or no. */
+    /** Returns the yes/no cells of the architecture's table row. */
     private static List<String> row(Architecture architecture) throws IOException {
         return Files.readAllLines(Path.of("..", "docs", "models.md")).stream()
                 .filter(line ->
@@ -202,38 +211,42 @@ class ArchitecturesIT {
                 .toList();
     }
 
-    /** An answer that is wrong fails at once, whichever try it is. */
-    private static void shows(String what, String said, Callable<Boolean> trial) throws Exception {
+    /**
+     * Checks one table cell, retrying if it says "yes". A wrong completion fails immediately in any
+     * attempt.
+     */
+    private static void assertFeature(String feature, String expected, Callable<Boolean> trial)
+            throws Exception {
         boolean seen = trial.call();
-        for (int i = 1; i < TRIES && !seen && said.equals("yes"); i++) {
+        for (int i = 1; i < TRIES && !seen && expected.equals("yes"); i++) {
             seen = trial.call();
         }
-        assertThat(seen ? "yes" : "no").as(what).isEqualTo(said);
+        assertThat(seen ? "yes" : "no").as(feature).isEqualTo(expected);
     }
 
     private boolean chains(LetterChat chat) throws Exception {
-        return chat.ask(chat.request(SHORT, letters(random, PROMPT))).routes.getFirst().size()
+        return chat.send(chat.request(SHORT, letters(random, PROMPT))).routes.getFirst().size()
                 == STAGES;
     }
 
     private boolean drafts(LetterChat chat) throws Exception {
         ObjectNode request = chat.request(2 * SHORT, letters(random, SHORT));
-        String nearly = chat.ask(request).text.replace(SHORT, SHORT + 1, "?").toString();
-        request.putObject("prediction").put("type", "content").put("content", nearly);
-        Answer drafted = chat.ask(request);
+        String prediction = chat.send(request).text.replace(SHORT, SHORT + 1, "?").toString();
+        request.putObject("prediction").put("type", "content").put("content", prediction);
+        Reply drafted = chat.send(request);
         return drafted.accepted > 0 && drafted.rejected > 0;
     }
 
-    private boolean keepsATurn(LetterChat chat) throws Exception {
+    private boolean cachesATurn(LetterChat chat) throws Exception {
         String question = letters(random, PROMPT);
-        String answer = chat.ask(chat.request(SHORT, question)).text.toString();
-        return chat.ask(chat.request(SHORT, question, answer, "AND")).cached > PROMPT;
+        String answer = chat.send(chat.request(SHORT, question)).text.toString();
+        return chat.send(chat.request(SHORT, question, answer, "AND")).cached > PROMPT;
     }
 
-    private boolean sharesABeginning(LetterChat chat) throws Exception {
-        String beginning = letters(random, PROMPT);
-        chat.ask(chat.request(SHORT, beginning + "ONE"));
-        return chat.ask(chat.request(SHORT, beginning + "TWO")).cached > PROMPT;
+    private boolean sharesAPrefix(LetterChat chat) throws Exception {
+        String prefix = letters(random, PROMPT);
+        chat.send(chat.request(SHORT, prefix + "ONE"));
+        return chat.send(chat.request(SHORT, prefix + "TWO")).cached > PROMPT;
     }
 
     private boolean repairs(LetterChat chat) throws Exception {
@@ -241,7 +254,7 @@ class ArchitecturesIT {
         List<String> killed = new ArrayList<>();
         ObjectNode request = chat.request(LONG, letters(random, SHORT)).put("without_drafts", true);
         try {
-            return chat.ask(
+            return chat.send(
                                     request,
                                     answer -> {
                                         if (killed.isEmpty() && !answer.text.isEmpty()) {

@@ -13,7 +13,7 @@ import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
-/** A worker whose memory goes bad is found by its answers, kept out, and let in again. */
+/** Audits detect and exclude a worker with corrupt memory, and an operator readmits it. */
 @EnabledOnOs(value = OS.LINUX, disabledReason = "needs /proc/PID/mem")
 @SystemStage
 class AuditIT {
@@ -23,54 +23,56 @@ class AuditIT {
     @TempDir private static Path scratch = Path.of("");
 
     @Test
-    void whoComputesWronglyIsKeptOut() throws Exception {
+    void aWorkerWithWrongResultsIsExcluded() throws Exception {
         Path model = Distribution.bundledModel();
         try (TestPool pool = TestPool.serving(scratch, model, WORKERS, STAGES)) {
-            pool.awaitOnePartEach(WORKERS);
-            String right = answer(pool);
+            pool.awaitOneShardEach(WORKERS);
+            String expected = complete(pool);
             String faulty = pool.chain().getLast();
-            assertThat(BadMemory.spoil(pool.node(faulty).pid(), model)).isPositive();
+            assertThat(BadMemory.corrupt(pool.node(faulty).pid(), model)).isPositive();
 
             pool.run("policy", "set", "pool.audit_interval_millis=1000");
-            long began = System.nanoTime();
-            await("the faulty worker to be found").until(() -> !excluded(pool, faulty).isEmpty());
+            long startNanos = System.nanoTime();
+            await("the faulty worker to be found")
+                    .until(() -> !exclusionReason(pool, faulty).isEmpty());
             System.err.printf(
                     "found after %d s: %s%n",
-                    Duration.ofNanos(System.nanoTime() - began).toSeconds(), pool.run("workers"));
+                    Duration.ofNanos(System.nanoTime() - startNanos).toSeconds(),
+                    pool.run("workers"));
 
             assertThat(pool.status().getWorkersList())
                     .filteredOn(worker -> !worker.getExcluded().isEmpty())
                     .hasSize(1);
-            assertThat(books(pool))
+            assertThat(commonsStatement(pool))
                     .as("its earnings are withheld")
                     .containsPattern("worker/" + faulty + " +exclusion");
             await("the worker to print the reason")
                     .until(() -> pool.node(faulty).output().contains("has excluded " + faulty));
             pool.awaitPresent(WORKERS - 1);
             for (int i = 0; i < 2 * WORKERS; i++) {
-                assertThat(answer(pool)).isEqualTo(right);
+                assertThat(complete(pool)).isEqualTo(expected);
             }
 
             pool.node(faulty).close();
             assertThat(pool.run("workers", "readmit", faulty)).contains("is readmitted");
             pool.startWorker(faulty);
-            pool.awaitOnePartEach(WORKERS);
-            assertThat(excluded(pool, faulty)).isEmpty();
+            pool.awaitOneShardEach(WORKERS);
+            assertThat(exclusionReason(pool, faulty)).isEmpty();
         }
     }
 
-    /** The last postings of the commons. */
-    private String books(TestPool pool) throws Exception {
+    /** Returns the recent postings of the commons account. */
+    private String commonsStatement(TestPool pool) throws Exception {
         return new Distribution(scratch)
                 .run("ledger", "statement", "commons", "--coordinator", pool.address())
                 .out();
     }
 
-    private static String answer(TestPool pool) {
+    private static String complete(TestPool pool) {
         return pool.client().complete(Questions.steady(pool.model())).text();
     }
 
-    private static String excluded(TestPool pool, String id) {
+    private static String exclusionReason(TestPool pool, String id) {
         return pool.status().getWorkersList().stream()
                 .filter(worker -> worker.getHello().getWorkerId().equals(id))
                 .map(WorkerStatus::getExcluded)

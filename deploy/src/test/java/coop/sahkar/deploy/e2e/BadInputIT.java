@@ -41,77 +41,77 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /**
- * Everything wrong that can be sent to a running pool. Each gets a clear error, and somebody who
- * asks for stories all the while notices nothing.
+ * Sends invalid input to a running pool. Each input gets a clear error, and a concurrent client is
+ * unaffected.
  */
 class BadInputIT extends WithPool {
     private static final String CHAT = "/v1/chat/completions";
-    private static final int HANG_UPS = Boolean.getBoolean("sahkar.campaign") ? 100 : 20;
+    private static final int DISCONNECTS = Boolean.getBoolean("sahkar.campaign") ? 100 : 20;
 
     private @Nullable Bystander bystander;
 
     @BeforeEach
-    void somebodyElse() {
+    void startBystander() {
         bystander = Bystander.of(pool());
     }
 
     @AfterEach
-    void nobodyElseNoticed() throws Exception {
+    void assertBystanderUnaffected() throws Exception {
         Objects.requireNonNull(bystander).assertUndisturbed();
         await().until(() -> pool().idle());
     }
 
     @Test
-    void requestsThatCannotBeAreRefusedByName() throws Exception {
+    void invalidRequestsAreRefusedWithTheReason() throws Exception {
         String tooLong = "word ".repeat(2_000);
-        refused("", 400, "invalid_request_error", "JSON");
-        refused("{\"model\":", 400, "invalid_request_error", "JSON");
-        refused("{\"model\":7}", 400, "invalid_request_error", "model");
-        refused(chat("gpt-9", "x", ""), 404, "invalid_request_error", "gpt-9");
-        refused(chat(name(), "x", ",\"temperature\":\"hot\""), 400, "invalid", "temperature");
-        refused(chat(name(), "x", ",\"temperature\":-3"), 400, "invalid", "temperature");
-        refused(chat(name(), "x", ",\"max_tokens\":0"), 400, "invalid", "max_tokens");
-        refused(chat(name(), "x", ",\"top_p\":1e300"), 400, "invalid", "top_p");
-        refused(chat(name(), "x", ",\"max_tokens\":1e18"), 400, "invalid", "max_tokens");
-        refused(chat(name(), tooLong, ""), 400, "context_length", "512");
-        refused(chat(name(), tooLong, ",\"stream\":true"), 400, "context_length", "512");
+        assertRefused("", 400, "invalid_request_error", "JSON");
+        assertRefused("{\"model\":", 400, "invalid_request_error", "JSON");
+        assertRefused("{\"model\":7}", 400, "invalid_request_error", "model");
+        assertRefused(chat("gpt-9", "x", ""), 404, "invalid_request_error", "gpt-9");
+        assertRefused(chat(name(), "x", ",\"temperature\":\"hot\""), 400, "invalid", "temperature");
+        assertRefused(chat(name(), "x", ",\"temperature\":-3"), 400, "invalid", "temperature");
+        assertRefused(chat(name(), "x", ",\"max_tokens\":0"), 400, "invalid", "max_tokens");
+        assertRefused(chat(name(), "x", ",\"top_p\":1e300"), 400, "invalid", "top_p");
+        assertRefused(chat(name(), "x", ",\"max_tokens\":1e18"), 400, "invalid", "max_tokens");
+        assertRefused(chat(name(), tooLong, ""), 400, "context_length", "512");
+        assertRefused(chat(name(), tooLong, ",\"stream\":true"), 400, "context_length", "512");
     }
 
-    private void refused(String body, int status, String... contains) throws Exception {
+    private void assertRefused(String body, int status, String... contains) throws Exception {
         HttpResponse<String> reply = new Http(pool().address()).post(CHAT, body);
         assertThat(reply.statusCode()).as(reply.body()).isEqualTo(status);
         assertThat(reply.body()).startsWith("{\"error\":{\"message\":\"").contains(contains);
     }
 
     @Test
-    void manyReadersWhoHangUpLeaveNothingBehind() {
+    void disconnectingClientsLeakNoSessions() {
         Http http = new Http(pool().address());
         String body = chat(name(), Questions.STORY, ",\"stream\":true");
-        List<Integer> all = Stream.iterate(0, i -> i + 1).limit(HANG_UPS).toList();
+        List<Integer> all = Stream.iterate(0, i -> i + 1).limit(DISCONNECTS).toList();
         all.parallelStream()
                 .forEach(_ -> {
                     try {
-                        http.hangUp(CHAT, body);
+                        http.disconnectMidStream(CHAT, body);
                     } catch (java.io.IOException e) {
                         throw new java.io.UncheckedIOException(e);
                     }
                 });
-        // That every stage is idle again is looked at after each test.
+        // The check that every stage is idle again runs after each test.
     }
 
     @Test
-    void bytesWithoutMeaningReachNobody() throws Exception {
+    void garbageBytesAreHarmless() throws Exception {
         Random random = new Random(1);
         byte[] noise = new byte[8 * 1024];
         for (String address : List.of(ringAddress(0), ringAddress(1), pool().address())) {
             for (int i = 0; i < 5; i++) {
                 random.nextBytes(noise);
-                Http.garbage(address, noise);
+                Http.sendGarbage(address, noise);
             }
-            Http.garbage(
+            Http.sendGarbage(
                     address,
                     "GET / HTTP/1.1\r\nHost: x\r\n\r\n".getBytes(StandardCharsets.US_ASCII));
-            Http.garbage(
+            Http.sendGarbage(
                     address,
                     "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\377"
                             .getBytes(StandardCharsets.US_ASCII));
@@ -128,7 +128,10 @@ class BadInputIT extends WithPool {
         assertThat(pool().present()).isEqualTo(3);
     }
 
-    /** Speaks as a link does: a preface, then a hello behind its length. */
+    /**
+     * Opens a ring link by hand (the preface, then a length-prefixed hello) and returns the
+     * refusal.
+     */
     private String linkRefusal(ProtocolVersion version) throws IOException {
         byte[] hello =
                 RingMessage.newBuilder()
@@ -154,7 +157,7 @@ class BadInputIT extends WithPool {
     }
 
     private String workerRefusal(ProtocolVersion version) {
-        Heard<CoordinatorMessage> heard = new Heard<>();
+        RecordingObserver<CoordinatorMessage> observer = new RecordingObserver<>();
         WorkerHello hello =
                 WorkerHello.newBuilder()
                         .setProtocol(version)
@@ -163,30 +166,30 @@ class BadInputIT extends WithPool {
                         .setMemoryBytes(1L << 30)
                         .build();
         WorkerControlGrpc.newStub(pool().channel())
-                .attach(heard)
+                .attach(observer)
                 .onNext(WorkerMessage.newBuilder().setHello(hello).build());
-        await().until(() -> heard.over);
-        return heard.all.getLast().getRefused().getMessage();
+        await().until(() -> observer.ended);
+        return observer.all.getLast().getRefused().getMessage();
     }
 
     @Test
-    void manifestsThatLieAreRefusedOrFoundOut() throws Exception {
-        Manifest truth =
+    void falseManifestsAreRefusedOrDetected() throws Exception {
+        Manifest original =
                 ModelsGrpc.newBlockingStub(pool().channel())
                         .getManifest(
                                 GetManifestRequest.newBuilder().setModelId(pool().model()).build());
-        Manifest.Builder outside = truth.toBuilder();
-        outside.getTensorsBuilder(3).getDataBuilder().setOffset(truth.getFileBytes());
-        publishRefused(outside, "lies outside the file");
-        publishRefused(truth.toBuilder().setBlockCount(1_000_000), "block_count");
-        publishRefused(truth.toBuilder().setBlockCount(7), "layer 6 has no tensor");
-        publishRefused(truth.toBuilder().setName("../../etc/passwd"), "name");
+        Manifest.Builder outside = original.toBuilder();
+        outside.getTensorsBuilder(3).getDataBuilder().setOffset(original.getFileBytes());
+        assertPublishRefused(outside, "lies outside the file");
+        assertPublishRefused(original.toBuilder().setBlockCount(1_000_000), "block_count");
+        assertPublishRefused(original.toBuilder().setBlockCount(7), "layer 6 has no tensor");
+        assertPublishRefused(original.toBuilder().setName("../../etc/passwd"), "name");
 
-        Manifest.Builder forged = truth.toBuilder().setName("forged");
+        Manifest.Builder forged = original.toBuilder().setName("forged");
         forged.getTensorsBuilder(3).getDataBuilder().setSha256(ByteString.copyFrom(new byte[32]));
         String id = publish(forged);
         await().until(() -> failures(id).size() >= 1);
-        assertThat(failures(id)).allSatisfy(sentence -> assertThat(sentence).contains("digest"));
+        assertThat(failures(id)).allSatisfy(message -> assertThat(message).contains("digest"));
         pool().withdraw(id);
     }
 
@@ -198,10 +201,10 @@ class BadInputIT extends WithPool {
                 .toList();
     }
 
-    private void publishRefused(Manifest.Builder lie, String sentence) {
-        assertThatThrownBy(() -> publish(lie))
+    private void assertPublishRefused(Manifest.Builder manifest, String message) {
+        assertThatThrownBy(() -> publish(manifest))
                 .isInstanceOf(StatusRuntimeException.class)
-                .hasMessageContaining(sentence);
+                .hasMessageContaining(message);
     }
 
     private String publish(Manifest.Builder manifest) {
@@ -215,10 +218,10 @@ class BadInputIT extends WithPool {
                 .getModelId();
     }
 
-    /** What came back on a stream. */
-    private static final class Heard<T> implements StreamObserver<T> {
+    /** Collects the messages of a gRPC stream. */
+    private static final class RecordingObserver<T> implements StreamObserver<T> {
         final List<T> all = new CopyOnWriteArrayList<>();
-        volatile boolean over;
+        volatile boolean ended;
 
         @Override
         public void onNext(T message) {
@@ -227,12 +230,12 @@ class BadInputIT extends WithPool {
 
         @Override
         public void onError(Throwable failure) {
-            over = true;
+            ended = true;
         }
 
         @Override
         public void onCompleted() {
-            over = true;
+            ended = true;
         }
     }
 

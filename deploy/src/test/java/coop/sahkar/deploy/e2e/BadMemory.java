@@ -15,16 +15,16 @@ import java.util.Random;
 import java.util.TreeMap;
 
 /**
- * Memory that goes bad: some weights in a running worker are not any more what they were when it
- * checked them. Of Linux, and for a process that this one has started.
+ * Simulates faulty RAM by corrupting weights in a running worker after it has verified them. Works
+ * only on Linux, and only on a process that this one started.
  */
 final class BadMemory {
-    /** llama.cpp lays tensors on multiples of it. */
+    /** llama.cpp aligns tensors to multiples of this many bytes. */
     private static final int ALIGNMENT = 32;
 
     private static final int WINDOW_BYTES = 1 << 20;
 
-    /** A block of Q8_0: its scale, which stays, and 32 numbers. */
+    /** Size of a Q8_0 block: its scale, which is left intact, and 32 values. */
     private static final int BLOCK_BYTES = 34;
 
     private static final int SCALE_BYTES = 2;
@@ -32,21 +32,21 @@ final class BadMemory {
     private BadMemory() {}
 
     /**
-     * Spoils one matrix of each block that the worker holds.
+     * Corrupts one matrix in each layer that the worker holds.
      *
-     * @param model what the worker serves, stored as Q8_0
-     * @return how many were found
+     * @param model the model that the worker serves, in Q8_0
+     * @return the number of matrices found
      */
-    static int spoil(long pid, Path model) throws IOException {
+    static int corrupt(long pid, Path model) throws IOException {
         Path process = Path.of("/proc", Long.toString(pid));
         int found = 0;
         try (GgufFile file = GgufFile.open(model);
                 RandomAccessFile memory =
                         new RandomAccessFile(process.resolve("mem").toFile(), "rw")) {
-            Map<Long, GgufTensor> byBeginning = new TreeMap<>();
+            Map<Long, GgufTensor> byFirstBytes = new TreeMap<>();
             for (GgufTensor tensor : file.tensors()) {
                 if (tensor.name().endsWith("ffn_down.weight")) {
-                    byBeginning.put(beginning(file.data(tensor)), tensor);
+                    byFirstBytes.put(firstBytes(file.data(tensor)), tensor);
                 }
             }
             for (String line : Files.readAllLines(process.resolve("maps"))) {
@@ -55,7 +55,7 @@ final class BadMemory {
                     long end = Long.parseLong(ends[1], 16);
                     for (long at = Long.parseLong(ends[0], 16); at < end; at += WINDOW_BYTES) {
                         int bytes = (int) Math.min(WINDOW_BYTES, end - at);
-                        found += spoil(memory, at, bytes, byBeginning);
+                        found += corrupt(memory, at, bytes, byFirstBytes);
                     }
                 }
             }
@@ -63,24 +63,24 @@ final class BadMemory {
         return found;
     }
 
-    private static long beginning(MemorySegment data) {
+    private static long firstBytes(MemorySegment data) {
         return data.get(ValueLayout.JAVA_LONG_UNALIGNED.withOrder(ByteOrder.LITTLE_ENDIAN), 0);
     }
 
-    private static int spoil(
-            RandomAccessFile memory, long at, int bytes, Map<Long, GgufTensor> byBeginning)
+    private static int corrupt(
+            RandomAccessFile memory, long at, int bytes, Map<Long, GgufTensor> byFirstBytes)
             throws IOException {
         byte[] window = new byte[bytes];
         try {
             memory.seek(at);
             memory.readFully(window);
-        } catch (IOException notThere) {
+        } catch (IOException unreadable) {
             return 0;
         }
         int found = 0;
         ByteBuffer words = ByteBuffer.wrap(window).order(ByteOrder.LITTLE_ENDIAN);
         for (int i = 0; i + Long.BYTES <= bytes; i += ALIGNMENT) {
-            GgufTensor tensor = byBeginning.get(words.getLong(i));
+            GgufTensor tensor = byFirstBytes.get(words.getLong(i));
             if (tensor != null) {
                 scramble(memory, at + i, tensor.bytes());
                 found++;

@@ -11,15 +11,15 @@ import com.microsoft.playwright.options.Media;
 import java.nio.charset.StandardCharsets;
 import org.junit.jupiter.api.Test;
 
-/** Chats bear what people do with browsers: reload, go back, open two tabs, lose the network. */
+/** Chats survive common browser use: reloads, the back button, two tabs, and network failures. */
 class BrowserChatsIT extends InBrowser {
-    private static final String ASKED = "**/v1/chat/completions";
+    private static final String COMPLETIONS = "**/v1/chat/completions";
 
     private Visitor visitor() {
         return visitor(390, 780, ColorScheme.LIGHT);
     }
 
-    private static void answer(Route route, String text) {
+    private static void respond(Route route, String text) {
         route.fulfill(
                 new Route.FulfillOptions()
                         .setContentType("text/event-stream")
@@ -33,10 +33,10 @@ class BrowserChatsIT extends InBrowser {
                                         .formatted(text)));
     }
 
-    /** The page to talk, where every question is answered so. */
-    private static Page answered(Visitor visitor, String text) {
+    /** Opens the chat page, with every completion request stubbed to return the given text. */
+    private static Page openWithResponse(Visitor visitor, String text) {
         Page page = visitor.page();
-        page.route(ASKED, route -> answer(route, text));
+        page.route(COMPLETIONS, route -> respond(route, text));
         visitor.open("/");
         return page;
     }
@@ -46,15 +46,15 @@ class BrowserChatsIT extends InBrowser {
     }
 
     @Test
-    void theSameChatIsThereAfterAReloadAndTheOneBeforeAfterBack() throws Exception {
+    void reloadKeepsTheChatAndBackShowsThePreviousOne() throws Exception {
         try (Visitor gita = visitor()) {
-            Page page = answered(gita, "Yes.");
+            Page page = openWithResponse(gita, "Yes.");
             gita.ask("first?");
-            gita.answer();
+            gita.awaitReply();
             page.locator(".shelf .new").click();
             page.locator(".composer textarea:focus").waitFor();
             gita.ask("second?");
-            gita.answer();
+            gita.awaitReply();
 
             page.getByText("Pool").first().click();
             page.locator(".cards").first().waitFor();
@@ -66,39 +66,38 @@ class BrowserChatsIT extends InBrowser {
             question(page, "first?").waitFor();
             page.goForward();
             question(page, "second?").waitFor();
-            gita.assertFine();
+            gita.assertNoProblems();
         }
     }
 
     @Test
-    void whoeverLeavesInMidAnswerFindsTheQuestionAndSeesThatTheAnswerIsNotComplete()
-            throws Exception {
+    void reloadDuringAResponseKeepsThePromptAndMarksTheResponseIncomplete() throws Exception {
         try (Visitor gita = visitor()) {
             Page page = gita.page();
-            page.route(ASKED, route -> {}); // no answer ever comes
+            page.route(COMPLETIONS, route -> {}); // never responds
             gita.open("/");
             gita.ask("are you there?");
             page.reload();
             question(page, "are you there?").waitFor();
             page.getByText("This answer is not complete.").waitFor();
-            gita.assertFine();
+            gita.assertNoProblems();
         }
     }
 
     @Test
     void twoTabsShowTheSameChats() throws Exception {
         try (Visitor gita = visitor()) {
-            Page page = answered(gita, "Yes.");
+            Page page = openWithResponse(gita, "Yes.");
             Page other = page.context().newPage();
             other.navigate(page.url());
             other.locator(".unfold").click();
             gita.ask("one?");
-            gita.answer();
+            gita.awaitReply();
             other.locator(".shelf .title").click();
             other.getByText("Yes.").waitFor();
             gita.ask("two?");
             question(other, "two?").waitFor();
-            // Complete, and kept: nothing more is written.
+            // Wait until the response is complete and saved, so that no write follows.
             other.locator("li.assistant:last-child:not(:has(.note)) .markdown:has-text('Yes.')")
                     .waitFor();
 
@@ -107,12 +106,12 @@ class BrowserChatsIT extends InBrowser {
             other.locator(".shelf [title='Delete']").click();
             other.locator(".shelf .new:focus").waitFor();
             page.locator(".welcome").waitFor();
-            gita.assertFine();
+            gita.assertNoProblems();
         }
     }
 
     @Test
-    void anAnswerThatAnotherTabWritesOnIsDrawnAsOneText() throws Exception {
+    void aResponseThatAnotherTabExtendsIsRenderedAsOneText() throws Exception {
         String put =
                 """
                 async (text) => {
@@ -132,16 +131,16 @@ class BrowserChatsIT extends InBrowser {
             page.evaluate(put, "| one |\n|---|\n| two |");
             page.locator(".markdown td").getByText("two").waitFor();
             assertThat(page.locator(".markdown").textContent()).doesNotContain("|");
-            gita.assertFine();
+            gita.assertNoProblems();
         }
     }
 
     @Test
-    void aQuestionThatIsTooLongIsExplainedInTheReadersLanguageAndDoesNoHarmToTheNext() {
+    void contextOverflowIsExplainedInTheUsersLanguageAndTheNextPromptWorks() {
         try (Visitor gita = visitor()) {
             Page page = gita.page();
             page.route(
-                    ASKED,
+                    COMPLETIONS,
                     route -> {
                         if (route.request().postData().contains("long long")) {
                             route.fulfill(
@@ -153,27 +152,27 @@ class BrowserChatsIT extends InBrowser {
                                                         "code": "context_length_exceeded"}}
                                                     """));
                         } else {
-                            answer(route, "Yes.");
+                            respond(route, "Yes.");
                         }
                     });
             gita.open("/");
             page.locator("header select").selectOption("hi");
             gita.ask("long ".repeat(600));
-            Locator problem = gita.answer().locator(".problem");
+            Locator problem = gita.awaitReply().locator(".problem");
             assertThat(problem.textContent())
                     .contains("नई बातचीत शुरू करें")
                     .contains("600 tokens");
             gita.ask("short?");
-            assertThat(gita.answer().locator(".markdown").textContent()).contains("Yes.");
+            assertThat(gita.awaitReply().locator(".markdown").textContent()).contains("Yes.");
         }
     }
 
     @Test
-    void whoeverUsesAKeyboardOrAScreenReaderKeepsTheirPlace() throws Exception {
+    void keyboardAndScreenReaderUsersKeepTheirFocus() throws Exception {
         try (Visitor gita = visitor()) {
-            Page page = answered(gita, "Yes.");
+            Page page = openWithResponse(gita, "Yes.");
             gita.ask("first?");
-            gita.answer();
+            gita.awaitReply();
             page.locator("[role=status]").getByText("The answer is complete.").waitFor();
             page.getByText("Edit").press("Enter");
             page.locator(".editor textarea").press("Escape");
@@ -182,30 +181,30 @@ class BrowserChatsIT extends InBrowser {
             page.locator(".shelf .title").press("Enter");
             page.locator(".unfold:focus").waitFor();
 
-            page.unroute(ASKED);
-            page.route(ASKED, route -> {}); // no answer ever comes
+            page.unroute(COMPLETIONS);
+            page.route(COMPLETIONS, route -> {}); // never responds
             page.getByText("Answer again").press("Enter");
             page.locator(".composer button:focus").press("Enter");
             page.getByText("Stopped by you.").waitFor();
             page.locator(".composer button:focus").getByText("Send").waitFor();
-            gita.assertFine();
+            gita.assertNoProblems();
         }
     }
 
     @Test
-    void whoseBrowserKeepsNothingIsToldSo() throws Exception {
+    void unavailableStorageIsReported() throws Exception {
         try (Visitor gita = visitor()) {
             Page page = gita.page();
             page.addInitScript(
                     "Object.defineProperty(window, 'indexedDB', { get() { throw new Error(); } })");
             gita.open("/");
             page.getByText("This browser cannot save chats").waitFor();
-            gita.assertFine();
+            gita.assertNoProblems();
         }
     }
 
     @Test
-    void theChatOfTheLastQuestionComesFirstAlsoAmongImportedOnes() throws Exception {
+    void theMostRecentChatIsListedFirstIncludingImportedOnes() throws Exception {
         String file =
                 """
                 {"format": "sahkar-chats-1", "chats": [
@@ -213,10 +212,10 @@ class BrowserChatsIT extends InBrowser {
                     {"id": "b", "title": "old", "changed": 2, "messages": []}]}
                 """;
         try (Visitor gita = visitor()) {
-            Page page = answered(gita, "Yes.");
+            Page page = openWithResponse(gita, "Yes.");
             gita.ask("new?");
-            gita.answer();
-            take(page, file);
+            gita.awaitReply();
+            importChats(page, file);
             page.locator(".unfold").click();
             page.getByText("Chats added: 2.").waitFor();
             Locator titles = page.locator(".shelf .title bdi");
@@ -224,45 +223,48 @@ class BrowserChatsIT extends InBrowser {
             titles.last().click();
             gita.ask("and now?");
             assertThat(titles.allTextContents()).containsExactly("older", "new?", "old");
-            gita.assertFine();
+            gita.assertNoProblems();
         }
     }
 
-    private static void take(Page page, String file) {
+    private static void importChats(Page page, String file) {
         byte[] bytes = file.getBytes(StandardCharsets.UTF_8);
         page.locator("input[type=file]")
                 .setInputFiles(new FilePayload("chats.json", "application/json", bytes));
     }
 
-    /** What is taken in is kept: a page that cannot draw it would stay blank from then on. */
+    /**
+     * Imported chats are stored, so one that cannot be rendered would leave the page blank
+     * permanently.
+     */
     @Test
-    void aDamagedFileOfChatsDoesThePageNoHarm() throws Exception {
+    void importingADamagedFileDoesNotBreakThePage() throws Exception {
         try (Visitor gita = visitor()) {
-            Page page = answered(gita, "Yes.");
+            Page page = openWithResponse(gita, "Yes.");
             page.locator(".unfold").click();
-            take(page, "{\"format\": \"sahkar-ch");
+            importChats(page, "{\"format\": \"sahkar-ch");
             page.getByText("This file is not a Sahkar chat export").waitFor();
-            take(
+            importChats(
                     page,
                     """
                     {"format": "sahkar-chats-1", "chats": [null, 5, {"messages": "none"},
                         {"title": "old", "changed": 1e300, "messages": [null, {"text": 7}]}]}
                     """);
             page.getByText("Chats added: 1.").waitFor();
-            gita.ask("new?"); // and written down with it
-            gita.answer();
+            gita.ask("new?"); // saves the imported chats as well
+            gita.awaitReply();
             page.reload();
             question(page, "new?").waitFor();
             assertThat(page.locator(".shelf .title").count()).isEqualTo(2);
-            gita.assertFine();
+            gita.assertNoProblems();
         }
     }
 
     @Test
-    void whoeverStopsAnAnswerKeepsWhatIsWrittenMeanwhile() throws Exception {
+    void stoppingAResponseKeepsTheTypedText() throws Exception {
         try (Visitor gita = visitor()) {
             Page page = gita.page();
-            page.route(ASKED, route -> {}); // no answer ever comes
+            page.route(COMPLETIONS, route -> {}); // never responds
             gita.open("/");
             gita.ask("one?");
             page.locator(".composer textarea").fill("two?");
@@ -271,16 +273,16 @@ class BrowserChatsIT extends InBrowser {
             page.locator(".composer").getByText("Send").waitFor();
             assertThat(page.locator(".composer textarea").inputValue()).isEqualTo("two?");
             assertThat(page.locator("li.user").count()).isEqualTo(1);
-            gita.assertFine();
+            gita.assertNoProblems();
         }
     }
 
     @Test
-    void whoeverPrintsOrCopiesAChatGetsWhatWasSaidAndNoButtons() {
+    void printingAndCopyingOmitTheButtons() {
         try (Visitor gita = visitor()) {
-            Page page = answered(gita, "```js\\nrun()\\n```");
+            Page page = openWithResponse(gita, "```js\\nrun()\\n```");
             gita.ask("how?");
-            gita.answer();
+            gita.awaitReply();
             page.emulateMedia(new Page.EmulateMediaOptions().setMedia(Media.PRINT));
             assertThat(page.locator(":is(button, select, textarea):visible").count()).isZero();
             assertThat(question(page, "how?").isVisible()).isTrue();
@@ -299,7 +301,7 @@ class BrowserChatsIT extends InBrowser {
     }
 
     @Test
-    void aCoordinatorThatIsAwayIsSaidToBeAwayAndAnswersWhenItIsBack() {
+    void anUnreachableCoordinatorIsReportedUntilItRecovers() {
         try (Visitor gita = visitor()) {
             Page page = gita.page();
             page.route("**/v1/models", Route::abort);

@@ -19,31 +19,30 @@ import java.util.Map;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** People talk with a pool and look at it in a browser. Skips, loudly, where there is none. */
+/** Uses a pool's web pages in a browser. Skipped, with a notice, if no browser is installed. */
 class BrowserPagesIT extends InBrowser {
     private static final int PARTS = 3;
-    private static final int MOST_TURNS = 10;
+    private static final int MAX_TURNS = 10;
     private static final String QUESTION = "What is a worker?";
-    private static final String WEIGHT =
+    private static final String PAGE_BYTES_SCRIPT =
             """
             [...performance.getEntriesByType("navigation"), ...performance.getEntriesByType("resource")]
                 .reduce((sum, file) => sum + file.transferSize, 0)
             """;
 
     @Test
-    void aQuestionIsAnsweredAndTheRingMendsWhenAMachineFallsSilent(@TempDir Path folder)
-            throws Exception {
+    void chatWorksAndTheRouteIsRepairedWhenAWorkerHangs(@TempDir Path folder) throws Exception {
         try (TestPool pool = TestPool.withDefaultTimeouts(folder, Pool.LOOPBACK)) {
             chatThroughAFailure(TestPool.serving(pool, Distribution.bundledModel(), PARTS, PARTS));
         }
     }
 
     private void chatThroughAFailure(TestPool pool) throws Exception {
-        pool.awaitTwoHolders(PARTS);
+        pool.awaitTwoReplicas(PARTS);
         String key = HostKey.read(pool.scratch().resolve("coordinator/coordinator")).orElseThrow();
         try (Visitor asha = visitor(pool, 1000, 640, ColorScheme.LIGHT)) {
             Page page = asha.page();
-            asha.holds(key);
+            asha.setApiKey(key);
             asha.open("/");
             assertThat(page.locator(".welcome").textContent()).contains(pool.address());
             var field = page.locator(".composer textarea");
@@ -51,55 +50,56 @@ class BrowserPagesIT extends InBrowser {
             field.dispatchEvent("keydown", Map.of("key", "Enter", "isComposing", true));
             assertThat(field.inputValue()).as("while an input method composes").isEqualTo("नमस्ते");
             asha.ask(QUESTION);
-            assertThat(asha.answer().locator(".markdown").textContent()).isNotBlank();
-            asha.picture("chat");
-            asha.assertFine();
+            assertThat(asha.awaitReply().locator(".markdown").textContent()).isNotBlank();
+            asha.screenshot("chat");
+            asha.assertNoProblems();
 
-            mend(pool, asha);
-            asha.picture("mended");
+            provokeRepair(pool, asha);
+            asha.screenshot("mended");
             int answers = page.locator("li.assistant").count();
             page.reload();
             page.locator(".shelf .title").click();
             assertThat(page.locator("li.assistant").count())
                     .as("saved in the browser")
                     .isEqualTo(answers);
-            carryOver(page.waitForDownload(() -> page.getByText("Export").click()).path(), answers);
+            importElsewhere(
+                    page.waitForDownload(() -> page.getByText("Export").click()).path(), answers);
         }
     }
 
     /**
-     * A chat's next turn goes to the machines of the last one, unless others are clearly faster. So
-     * one of them computes no more before the next question, until an answer has lost it.
+     * Pauses a worker of the last route before each prompt, until a response reports a repair. This
+     * works because a chat's next turn reuses the previous route unless another is clearly faster.
      */
-    private void mend(TestPool pool, Visitor visitor) throws Exception {
+    private void provokeRepair(TestPool pool, Visitor visitor) throws Exception {
         List<String> lost = List.of();
-        for (int turn = 0; lost.isEmpty() && turn < MOST_TURNS; turn++) {
-            Node silent =
+        for (int turn = 0; lost.isEmpty() && turn < MAX_TURNS; turn++) {
+            Node paused =
                     pool.node(
-                            visitor.answer()
+                            visitor.awaitReply()
                                     .locator(".stages .machine")
                                     .allTextContents()
                                     .getLast());
-            silent.signal("STOP");
+            paused.signal("STOP");
             try {
                 visitor.ask(QUESTION);
-                assertThat(visitor.answer().locator(".markdown").textContent()).isNotBlank();
-                assertThat(visitor.answer().locator(".stages .machine").allTextContents())
-                        .doesNotContain(silent.id());
+                assertThat(visitor.awaitReply().locator(".markdown").textContent()).isNotBlank();
+                assertThat(visitor.awaitReply().locator(".stages .machine").allTextContents())
+                        .doesNotContain(paused.id());
                 lost =
-                        visitor.answer().locator(".mended").allTextContents().stream()
-                                .filter(said -> said.startsWith("\u2068" + silent.id()))
+                        visitor.awaitReply().locator(".mended").allTextContents().stream()
+                                .filter(note -> note.startsWith("\u2068" + paused.id()))
                                 .toList();
             } finally {
-                silent.signal("CONT");
+                paused.signal("CONT");
                 pool.awaitPresent(PARTS);
             }
         }
         assertThat(lost).as("the note about the lost machine").isNotEmpty();
     }
 
-    /** What one browser exported, another takes. */
-    private void carryOver(Path chats, int answers) throws Exception {
+    /** Imports one browser's exported chats into another. */
+    private void importElsewhere(Path chats, int answers) throws Exception {
         try (Visitor elsewhere = visitor(1000, 640, ColorScheme.LIGHT)) {
             elsewhere.open("/");
             Page page = elsewhere.page();
@@ -107,7 +107,7 @@ class BrowserPagesIT extends InBrowser {
             page.locator(".shelf .title").click();
             assertThat(page.locator("li.assistant").count()).isEqualTo(answers);
             assertThat(page.locator("li.user").first().textContent()).contains(QUESTION);
-            elsewhere.assertFine();
+            elsewhere.assertNoProblems();
         }
     }
 
@@ -116,7 +116,7 @@ class BrowserPagesIT extends InBrowser {
         String key = key("asha", "member");
         key("bela", "member");
         key("chen", "member");
-        String why = "so that <b>more</b> can ask";
+        String reason = "so that <b>more</b> can ask";
         try (Visitor asha = visitor(1000, 760, ColorScheme.LIGHT)) {
             Page page = asha.page();
             asha.open("/together");
@@ -128,42 +128,42 @@ class BrowserPagesIT extends InBrowser {
             page.getByText("All settings, and how to change one").click();
             page.getByText("Access and rate limits").click();
             page.getByLabel("Members, requests a minute").fill("6000");
-            page.getByPlaceholder("Why?").fill(why);
+            page.getByPlaceholder("Why?").fill(reason);
             page.getByText("Put 1 change to the vote").click();
             Locator proposal =
-                    page.locator(".card").filter(new Locator.FilterOptions().setHasText(why));
+                    page.locator(".card").filter(new Locator.FilterOptions().setHasText(reason));
             proposal.getByText("no limit → 6,000").waitFor();
             proposal.getByText("Yes").click();
             proposal.locator("[aria-pressed=true]").waitFor();
             proposal.getByText("For it: 1. Against: 0.").waitFor();
-            assertThat(pool().run("vote")).contains(why);
+            assertThat(pool().run("vote")).contains(reason);
             page.locator("header").scrollIntoViewIfNeeded();
-            asha.picture("together");
-            asha.assertFine();
+            asha.screenshot("together");
+            asha.assertNoProblems();
         }
     }
 
     @Test
-    void anOperatorMakesAKeyAndEndsIt() throws Exception {
+    void anOperatorCreatesAndRevokesAKey() throws Exception {
         String operator = key("dara", "operator");
         try (Visitor dara = visitor(360, 740, ColorScheme.DARK)) {
             Page page = dara.page();
-            dara.holds(operator);
+            dara.setApiKey(operator);
             dara.open("/operate");
             page.getByLabel("Owner").fill("emil");
             page.getByText("Make a key").click();
-            String made = page.locator("[role=status] code").textContent();
-            assertThat(status("/v1/account", made)).isEqualTo(200);
+            String created = page.locator("[role=status] code").textContent();
+            assertThat(status("/v1/account", created)).isEqualTo(200);
 
             Locator row =
                     page.locator(".keys tr").filter(new Locator.FilterOptions().setHasText("emil"));
             row.getByText("Revoke").click();
             row.getByText("Yes, I am sure").click();
             row.getByText("revoked").waitFor();
-            assertThat(status("/v1/account", made)).isEqualTo(401);
+            assertThat(status("/v1/account", created)).isEqualTo(401);
             page.locator(".machines:not(.keys) tbody tr").first().waitFor();
-            dara.assertFine();
-            dara.picture("operate");
+            dara.assertNoProblems();
+            dara.screenshot("operate");
             Path backup =
                     page.waitForDownload(() -> page.getByText("Download a backup").click()).path();
             assertThat(PoolBackup.read(Files.readAllBytes(backup)).models()).isNotEmpty();
@@ -191,7 +191,7 @@ class BrowserPagesIT extends InBrowser {
                 Page page = chen.page();
                 chen.open("/");
                 page.locator("h1:visible").waitFor();
-                assertThat(((Number) page.evaluate(WEIGHT)).intValue())
+                assertThat(((Number) page.evaluate(PAGE_BYTES_SCRIPT)).intValue())
                         .as("bytes of the first page")
                         .isBetween(10_000, 150_000);
                 for (String path : List.of("/", "/pool", "/join", "/together", "/operate")) {
@@ -203,11 +203,11 @@ class BrowserPagesIT extends InBrowser {
                                 .as("names and addresses")
                                 .doesNotContain("worker-", "127.0.0.1");
                     }
-                    chen.assertFine();
+                    chen.assertNoProblems();
                     page.locator("header select").selectOption("hi");
                     assertThat(page.locator("h1:visible").textContent()).matches("[^A-Za-z]+");
-                    chen.picture(width + path.replace('/', '-'));
-                    chen.assertFine();
+                    chen.screenshot(width + path.replace('/', '-'));
+                    chen.assertNoProblems();
                     page.locator("header select").selectOption("en");
                 }
             }

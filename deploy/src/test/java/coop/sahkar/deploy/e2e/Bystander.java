@@ -7,21 +7,24 @@ import coop.sahkar.testing.TestDefaults;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
 
-/** Somebody else, who asks for one story after another while a test does its worst. */
+/**
+ * A background client that requests completions in a loop, to check that a disruptive test does not
+ * affect other users.
+ */
 final class Bystander {
     private final Pool pool;
     private final String expected;
-    private final List<String> answers = new CopyOnWriteArrayList<>();
+    private final List<String> completions = new CopyOnWriteArrayList<>();
     private final List<InferenceException> failures = new CopyOnWriteArrayList<>();
-    private final Thread thread = new Thread(this::ask, "bystander");
-    private volatile boolean over;
+    private final Thread thread = new Thread(this::requestLoop, "bystander");
+    private volatile boolean stopped;
 
     private Bystander(Pool pool, String expected) {
         this.pool = pool;
         this.expected = expected;
     }
 
-    /** Begins to ask, once it knows what is answered to somebody who is alone. */
+    /** Records the baseline completion and starts the loop. */
     static Bystander of(Pool pool) {
         Bystander bystander = new Bystander(pool, story(pool));
         bystander.thread.start();
@@ -32,21 +35,21 @@ final class Bystander {
         return pool.client().complete(Questions.steady(pool.model())).text();
     }
 
-    private void ask() {
-        while (!over) {
+    private void requestLoop() {
+        while (!stopped) {
             try {
-                answers.add(story(pool));
+                completions.add(story(pool));
             } catch (InferenceException e) {
                 failures.add(e);
             }
         }
     }
 
-    /** Stops asking. Every answer came, whole and the same as before. */
+    /** Stops the loop, and asserts that every request succeeded with the baseline text. */
     void assertUndisturbed() throws InterruptedException {
-        over = true;
+        stopped = true;
         thread.join(TestDefaults.HANG);
         assertThat(failures).isEmpty();
-        assertThat(answers).isNotEmpty().allMatch(expected::equals);
+        assertThat(completions).isNotEmpty().allMatch(expected::equals);
     }
 }

@@ -11,7 +11,7 @@ import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
 import org.junit.jupiter.api.Test;
 
-/** Somebody has many chats, writes long messages, and is on a network that comes and goes. */
+/** The chat page with many chats, long messages, and an unreliable network. */
 class ChatsPageIT extends InBrowser {
     private static final String MANY_CHATS =
             """
@@ -27,8 +27,8 @@ class ChatsPageIT extends InBrowser {
             }
             """;
 
-    /** A connection over which an answer begins, and then nothing comes any more. */
-    private static final String SILENT_NETWORK =
+    /** Stubs {@code fetch} with a response that starts and then stalls forever. */
+    private static final String STALLED_NETWORK =
             """
             const real = fetch;
             globalThis.fetch = (path, options) => {
@@ -41,7 +41,7 @@ class ChatsPageIT extends InBrowser {
             };
             """;
 
-    /** A disk without room, while {@code full} is set. */
+    /** Makes IndexedDB writes fail while {@code full} is set. */
     private static final String FULL_DISK =
             """
             const put = IDBObjectStore.prototype.put;
@@ -55,7 +55,7 @@ class ChatsPageIT extends InBrowser {
             """;
 
     @Test
-    void ofManyChatsOneIsFoundByWhatWasSaidAndGetsAName() throws Exception {
+    void aChatCanBeFoundByItsContentAndRenamed() throws Exception {
         try (Visitor hema = visitor(1000, 640, ColorScheme.LIGHT)) {
             Page page = hema.page();
             hema.open("/");
@@ -79,35 +79,35 @@ class ChatsPageIT extends InBrowser {
             assertThat(page.evaluate("document.activeElement.title")).isEqualTo("Rename");
             page.getByPlaceholder("Search in chats").fill("of nothing of the kind");
             page.getByText("No matching chats.").waitFor();
-            hema.assertFine();
+            hema.assertNoProblems();
         }
     }
 
     @Test
-    void pagesOfPastedTextAreFoldedAndOutliveAReloadBeforeTheyAreSent() throws Exception {
+    void longPastedTextSurvivesAReloadAndIsCollapsedOnceSent() throws Exception {
         String pages = "All human beings are born free and equal.\n".repeat(1_000).strip();
         try (Visitor ines = visitor(360, 640, ColorScheme.LIGHT)) {
             Page page = ines.page();
-            page.route("**/v1/chat/completions", ChatsPageIT::sayNothing);
+            page.route("**/v1/chat/completions", ChatsPageIT::respondEmpty);
             ines.open("/");
             Locator field = page.locator(".composer textarea");
             field.fill(pages);
             page.reload();
             assertThat(field.inputValue()).isEqualTo(pages);
             page.locator(".composer button.main:enabled").click();
-            Locator said = page.locator(".question .said");
-            said.waitFor();
+            Locator message = page.locator(".question .said");
+            message.waitFor();
             assertThat(field.inputValue()).isEmpty();
-            double folded = said.boundingBox().height;
+            double folded = message.boundingBox().height;
             page.getByText("Show all").click();
             page.getByText("Show less").waitFor();
-            assertThat(folded).isLessThan(640).isLessThan(said.boundingBox().height / 10);
-            ines.answer();
-            ines.assertFine();
+            assertThat(folded).isLessThan(640).isLessThan(message.boundingBox().height / 10);
+            ines.awaitReply();
+            ines.assertNoProblems();
         }
     }
 
-    private static void sayNothing(Route route) {
+    private static void respondEmpty(Route route) {
         route.fulfill(
                 new Route.FulfillOptions()
                         .setContentType("text/event-stream")
@@ -115,11 +115,11 @@ class ChatsPageIT extends InBrowser {
     }
 
     @Test
-    void whatABrowserHadNoRoomForIsKeptWhenThereIsSome() throws Exception {
+    void unsavedMessagesAreSavedOnceStorageIsAvailable() throws Exception {
         try (Visitor kiran = visitor(1000, 640, ColorScheme.LIGHT)) {
             Page page = kiran.page();
             page.addInitScript(FULL_DISK);
-            page.route("**/v1/chat/completions", ChatsPageIT::sayNothing);
+            page.route("**/v1/chat/completions", ChatsPageIT::respondEmpty);
             kiran.open("/");
             page.evaluate("full = true");
             kiran.ask("first");
@@ -131,74 +131,74 @@ class ChatsPageIT extends InBrowser {
             page.reload();
             page.locator(".said").getByText("second").waitFor();
             assertThat(page.locator("li.user").count()).isEqualTo(2);
-            kiran.assertFine();
+            kiran.assertNoProblems();
         }
     }
 
     @Test
-    void aQuestionIsChangedAsItWasWritten() throws Exception {
+    void aPromptCanBeEditedInPlace() throws Exception {
         try (Visitor mina = visitor(1000, 640, ColorScheme.LIGHT)) {
             Page page = mina.page();
-            page.route("**/v1/chat/completions", ChatsPageIT::sayNothing);
+            page.route("**/v1/chat/completions", ChatsPageIT::respondEmpty);
             mina.open("/");
             mina.ask("one");
-            mina.answer();
+            mina.awaitReply();
             page.getByText("Edit").click();
             page.keyboard().press("End");
             page.keyboard().type(" more");
-            mina.assertFine();
+            mina.assertNoProblems();
             page.keyboard().press("Enter");
             page.locator(".said").getByText("one more").waitFor();
-            mina.answer();
+            mina.awaitReply();
             assertThat(page.locator("li.user").count()).isEqualTo(1);
         }
     }
 
     @Test
-    void aModelThatThinksCanBeAskedNotTo() throws Exception {
-        String thought =
+    void reasoningCanBeTurnedOff() throws Exception {
+        String reasoning =
                 """
                 data: {"choices":[{"delta":{"reasoning_content":"Well"}}]}
 
                 data: [DONE]
 
                 """;
-        List<String> asked = new CopyOnWriteArrayList<>();
+        List<String> requests = new CopyOnWriteArrayList<>();
         try (Visitor lata = visitor(360, 640, ColorScheme.LIGHT)) {
             Page page = lata.page();
             page.route(
                     "**/v1/chat/completions",
                     route -> {
-                        asked.add(route.request().postData());
+                        requests.add(route.request().postData());
                         route.fulfill(
                                 new Route.FulfillOptions()
                                         .setContentType("text/event-stream")
-                                        .setBody(thought));
+                                        .setBody(reasoning));
                     });
             lata.open("/");
             assertThat(page.locator("[type=checkbox]").count()).isZero();
             lata.ask("first");
             page.getByLabel("Answer without thinking first").check();
-            lata.assertFine();
+            lata.assertNoProblems();
             lata.ask("second");
-            lata.answer();
-            assertThat(asked.getFirst()).doesNotContain("enable_thinking");
-            assertThat(asked.getLast()).contains("\"enable_thinking\":false");
+            lata.awaitReply();
+            assertThat(requests.getFirst()).doesNotContain("enable_thinking");
+            assertThat(requests.getLast()).contains("\"enable_thinking\":false");
         }
     }
 
     @Test
-    void whoeverWaitsOnADeadConnectionIsToldSoAndCanGoOn() throws Exception {
+    void aStalledConnectionIsReportedAndTheUserCanContinue() throws Exception {
         try (Visitor jaya = visitor(360, 640, ColorScheme.LIGHT)) {
             Page page = jaya.page();
-            page.addInitScript(SILENT_NETWORK);
+            page.addInitScript(STALLED_NETWORK);
             page.clock().install();
             jaya.open("/");
             jaya.ask("?");
             page.getByText("It begins").waitFor();
             page.clock().fastForward("10:00");
             page.getByText("The connection was lost in the middle of the answer.").waitFor();
-            jaya.assertFine();
+            jaya.assertNoProblems();
             page.getByText("Continue").click();
             assertThat(page.locator("li.user").nth(1).textContent()).contains("Continue");
         }

@@ -13,12 +13,12 @@ import java.util.Optional;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Assumptions;
 
-/** This machine's own browser, which asks nobody but the pages that it is shown. */
+/** The locally installed Chromium, with background network traffic disabled. */
 record Chromium(Playwright playwright, Browser browser) implements AutoCloseable {
-    /** Starts it, or skips the tests of a class, loudly, where there is none. */
+    /** Starts the browser, or skips the test class with a notice if none is installed. */
     static Chromium start() {
-        Optional<Path> chromium = program("chromium", "chromium-browser", "google-chrome");
-        Optional<Path> node = program("node");
+        Optional<Path> chromium = findExecutable("chromium", "chromium-browser", "google-chrome");
+        Optional<Path> node = findExecutable("node");
         Assumptions.assumeTrue(
                 chromium.isPresent() && node.isPresent(),
                 "the browser pages need Chromium and Node.js");
@@ -44,7 +44,7 @@ record Chromium(Playwright playwright, Browser browser) implements AutoCloseable
         return new Chromium(playwright, playwright.chromium().launch(options));
     }
 
-    private static Optional<Path> program(String... names) {
+    private static Optional<Path> findExecutable(String... names) {
         String path = Optional.ofNullable(System.getenv("PATH")).orElse("");
         return Stream.of(names)
                 .flatMap(name ->
@@ -54,7 +54,7 @@ record Chromium(Playwright playwright, Browser browser) implements AutoCloseable
                 .findFirst();
     }
 
-    /** Somebody with a browser of his own that remembers nothing. */
+    /** Returns a visitor with a fresh browser context. */
     Visitor visitor(Pool pool, int width, int height, ColorScheme colours) {
         return new Visitor(browser, pool.address(), width, height, colours);
     }

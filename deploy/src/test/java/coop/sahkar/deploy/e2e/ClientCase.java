@@ -3,19 +3,19 @@ package coop.sahkar.deploy.e2e;
 import java.util.List;
 
 /**
- * One thing that a client, which knows nothing of us, gets done.
+ * One compatibility check with an unmodified third-party client.
  *
- * @param client its name and version
- * @param endpoint what it talks to
- * @param shows parameters and the like, as they stand in the table
+ * @param client the client's name and version
+ * @param endpoint the endpoint that it calls
+ * @param features the parameters and features covered, as listed in the compatibility table
  */
-record ClientCase(String client, String endpoint, List<String> shows, Check check) {
-    /** Throws if it cannot be done. */
+record ClientCase(String client, String endpoint, List<String> features, Check check) {
+    /** Throws if the check fails. */
     interface Check {
         void run() throws Exception;
     }
 
     String title() {
-        return client + ": " + endpoint + " " + String.join(", ", shows);
+        return client + ": " + endpoint + " " + String.join(", ", features);
     }
 }

@@ -33,13 +33,13 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** The client's providers and the commands that use them, against a running pool. */
 class ClientProvidersIT extends WithPool {
-    private static final String BEGINNING = "members lend their machines";
+    private static final String PROMPT = "members lend their machines";
 
     @TempDir private static Path scratch = Path.of("");
     @AutoClose private final ReservedPort closed = new ReservedPort();
 
     @Test
-    void theGatewayAnswersAnOpenAiProviderAsThePoolAnswersItsClient() {
+    void httpAndGrpcReturnTheSameCompletion() {
         InferenceRequest question = Questions.brief(pool().model(), "What is a worker?");
         try (InferenceClient http =
                 InferenceClient.builder()
@@ -60,12 +60,12 @@ class ClientProvidersIT extends WithPool {
         }
     }
 
-    /** By gRPC and by HTTP the same grammar holds the answer, so they say the same. */
+    /** The same grammar constrains sampling over gRPC and HTTP, so the outputs are identical. */
     @Test
-    void formsAndToolsAreHeldToByGrpcAsByHttp() {
+    void responseFormatsAndToolsWorkTheSameOverGrpcAndHttp() {
         GenerationOptions options =
                 GenerationOptions.builder().maxTokens(200).temperature(1).seed(11).build();
-        InferenceRequest asked =
+        InferenceRequest request =
                 InferenceRequest.ask(pool().model(), "Tell me about a worker.").with(options);
         String schema =
                 """
@@ -78,17 +78,17 @@ class ClientProvidersIT extends WithPool {
                         .time(TestDefaults.TIME)
                         .providers(gateway("gateway"))
                         .build()) {
-            InferenceRequest form = asked.with(new AnswerFormat.JsonSchema("made", schema));
-            Completion answer = pool().client().complete(form);
-            assertThat(answer.text())
+            InferenceRequest structured = request.with(new AnswerFormat.JsonSchema("made", schema));
+            Completion completion = pool().client().complete(structured);
+            assertThat(completion.text())
                     .matches("\\{\"kind\": ?\"(worker|member)\", ?\"blocks\": ?-?[0-9]+\\}")
-                    .isEqualTo(http.complete(form).text());
+                    .isEqualTo(http.complete(structured).text());
 
-            InferenceRequest offered = asked.with(List.of(tool));
-            Completion byGrpc = pool().client().complete(offered);
-            Completion byHttp = http.complete(offered);
+            InferenceRequest withTools = request.with(List.of(tool));
+            Completion byGrpc = pool().client().complete(withTools);
+            Completion byHttp = http.complete(withTools);
             assertThat(byGrpc.text()).isEqualTo(byHttp.text());
-            assertThat(pool().client().countTokens(offered))
+            assertThat(pool().client().countTokens(withTools))
                     .isEqualTo(byGrpc.usage().promptTokens());
             assertThat(pool().client().countTokens(Questions.continued(pool().model(), 12)))
                     .isEqualTo(
@@ -114,7 +114,7 @@ class ClientProvidersIT extends WithPool {
     }
 
     @Test
-    void anUnknownModelIsOneHereToo() {
+    void anUnknownModelThrowsModelNotFound() {
         try (InferenceClient client =
                 InferenceClient.builder()
                         .time(TestDefaults.TIME)
@@ -127,17 +127,17 @@ class ClientProvidersIT extends WithPool {
     }
 
     @Test
-    void theGatewayStandsInForACoordinatorThatIsAway() throws Exception {
+    void fallsBackToHttpWhenTheCoordinatorIsUnreachable() throws Exception {
         InferenceRequest question = Questions.brief(pool().model(), "What is a worker?");
         try (InferenceClient client =
                 InferenceClient.builder()
                         .time(TestDefaults.TIME)
                         .providers(PoolProvider.at(closed.address()), gateway("gateway"))
                         .build()) {
-            Completion answer = client.complete(question);
-            assertThat(answer.text()).isNotBlank();
-            assertThat(answer.parts().getLast().provider()).isEqualTo("gateway");
-            assertThat(answer.tried()).isNotEmpty();
+            Completion completion = client.complete(question);
+            assertThat(completion.text()).isNotBlank();
+            assertThat(completion.parts().getLast().provider()).isEqualTo("gateway");
+            assertThat(completion.tried()).isNotEmpty();
         }
     }
 
@@ -160,9 +160,9 @@ class ClientProvidersIT extends WithPool {
     }
 
     @Test
-    void completeGoesOnWithWhatIsPipedIn() throws Exception {
+    void completeReadsThePromptFromStdin() throws Exception {
         Distribution.Run run =
-                command(BEGINNING, "complete", "-c", pool().address(), "--max-tokens", "12");
+                command(PROMPT, "complete", "-c", pool().address(), "--max-tokens", "12");
         assertThat(run.exitCode()).as(run.err()).isZero();
         assertThat(run.out().stripTrailing())
                 .isEqualTo(
@@ -174,7 +174,7 @@ class ClientProvidersIT extends WithPool {
     }
 
     @Test
-    void completeTellsProgramsWhatItTook() throws Exception {
+    void completeReportsUsageAsJson() throws Exception {
         Distribution.Run run =
                 command(
                         "",
@@ -184,7 +184,7 @@ class ClientProvidersIT extends WithPool {
                         "--json",
                         "--max-tokens",
                         "5",
-                        BEGINNING);
+                        PROMPT);
         assertThat(run.exitCode()).as(run.err()).isZero();
         assertThat(run.out())
                 .contains("\"finish_reason\" : \"length\"", "\"completion_tokens\" : 5");

@@ -13,8 +13,8 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 
 /**
- * What clients got done, as the table in {@code docs/clients.md}. Where the clients from npm could
- * not be tried, their columns are those that stand there.
+ * Builds the client compatibility table of {@code docs/clients.md}. If the npm clients were not
+ * tested, their existing columns are preserved.
  */
 final class ClientTable {
     private static final String BEGIN = "<!-- table -->\n";
@@ -27,7 +27,9 @@ final class ClientTable {
     private final Map<String, Set<String>> rows = new TreeMap<>();
 
     /**
-     * @param clients those that were tried
+     * Creates a table without results.
+     *
+     * @param clients the clients that were tested
      */
     ClientTable(Path page, Collection<String> clients) throws IOException {
         this.page = page;
@@ -62,9 +64,9 @@ final class ClientTable {
         return rows.computeIfAbsent(begin, _ -> new TreeSet<>());
     }
 
-    void add(ClientCase done) {
-        for (String shown : done.shows()) {
-            row("| `%s` | %s |".formatted(done.endpoint(), shown)).add(done.client());
+    void add(ClientCase passed) {
+        for (String feature : passed.features()) {
+            row("| `%s` | %s |".formatted(passed.endpoint(), feature)).add(passed.client());
         }
     }
 
@@ -80,14 +82,14 @@ final class ClientTable {
         return text.append('\n').toString();
     }
 
-    /** Writes the table into the page, in the place of the one that is there. */
+    /** Replaces the table in the page. */
     void write() throws IOException {
         List<String> parts = parts();
         Files.writeString(page, parts.get(0) + BEGIN + text() + END + parts.get(2));
     }
 
-    /** Whether the page has this table. */
-    boolean stands() throws IOException {
+    /** True if the page contains exactly this table. */
+    boolean isUpToDate() throws IOException {
         return parts().get(1).equals(text());
     }
 

@@ -8,8 +8,8 @@ import coop.sahkar.testing.SystemStage;
 import org.junit.jupiter.api.Test;
 
 /**
- * The pool of the distribution's compose file: it answers, also after its coordinator was killed,
- * and ends well.
+ * Runs the pool of the distribution's compose file. It must serve requests, also after its
+ * coordinator is killed, and a worker must stop cleanly.
  */
 @SystemStage
 class ContainerIT {
@@ -25,7 +25,7 @@ class ContainerIT {
     @Test
     void aPoolRunsInContainers() throws Exception {
         assumeTrue(
-                Containers.possible(),
+                Containers.isAvailable(),
                 "containers, which need a Docker daemon that this process may use");
         try (Containers containers = Containers.build()) {
             containers.start(COORDINATOR, COORDINATOR);
@@ -33,24 +33,24 @@ class ContainerIT {
             containers.start("worker", "worker-2");
             awaitReady(containers);
             containers.checkHealth(COORDINATOR);
-            assertThat(containers.toTheEnd("publish", "--min-stages", "2", MODEL))
+            assertThat(containers.runToCompletion("publish", "--min-stages", "2", MODEL))
                     .contains("Published");
-            awaitAnswer(containers);
+            awaitCompletion(containers);
 
             containers.act("kill", COORDINATOR);
             containers.act("start", COORDINATOR);
             awaitReady(containers);
-            awaitAnswer(containers);
+            awaitCompletion(containers);
 
             containers.act("stop", "worker-1");
             assertThat(containers.inspect("worker-1", "{{.State.ExitCode}}"))
                     .as(containers.logs("worker-1"))
                     .isEqualTo("0");
-            awaitAnswer(containers);
+            awaitCompletion(containers);
         }
     }
 
-    /** A container that starts again has another port. */
+    /** Looks up the port each time, because a restarted container gets a new one. */
     private static void awaitReady(Containers containers) {
         Http gateway = containers.gateway(COORDINATOR);
         await("the coordinator")
@@ -58,7 +58,7 @@ class ContainerIT {
                 .until(() -> gateway.get("/health/ready").statusCode() == 200);
     }
 
-    private static void awaitAnswer(Containers containers) {
+    private static void awaitCompletion(Containers containers) {
         Http gateway = containers.gateway(COORDINATOR);
         await("a completion")
                 .untilAsserted(() ->

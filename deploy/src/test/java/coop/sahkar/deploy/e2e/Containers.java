@@ -15,26 +15,26 @@ import java.util.Objects;
 import org.yaml.snakeyaml.Yaml;
 
 /**
- * The services of the distribution's compose file, run by the docker command alone: on a network of
- * their own, from an image of their own, with ports that are free. Nothing is fetched, and nothing
- * stays.
+ * Runs the services of the distribution's compose file with the plain {@code docker} command, using
+ * a private network, a private image and free ports. Downloads nothing and removes everything
+ * afterwards.
  */
 final class Containers implements AutoCloseable {
-    private static final String LIMIT = "600s";
+    private static final String TIMEOUT = "600s";
     private static final Path BASE = Path.of("src/test/container/base.sh");
     private static final Path HOME = Distribution.launcher().resolve("../..").normalize();
 
     private final String name = "sahkar-test-" + ProcessHandle.current().pid();
-    private final Thread lastResort = new Thread(this::remove, "remove-containers");
+    private final Thread cleanupHook = new Thread(this::remove, "remove-containers");
     private final Map<String, Map<String, Object>> services;
 
     private Containers(Map<String, Map<String, Object>> services) {
         this.services = services;
-        Runtime.getRuntime().addShutdownHook(lastResort);
+        Runtime.getRuntime().addShutdownHook(cleanupHook);
     }
 
-    /** Whether a daemon is there that this process may use. */
-    static boolean possible() {
+    /** True if this process can use a Docker daemon. */
+    static boolean isAvailable() {
         try {
             return call(List.of("docker", "info")).exitCode() == 0;
         } catch (IOException noCommand) {
@@ -42,7 +42,7 @@ final class Containers implements AutoCloseable {
         }
     }
 
-    /** Builds the image as the Dockerfile says, on this machine's own Java. */
+    /** Builds the image from the Dockerfile, on a base image made from this machine's Java. */
     static Containers build() throws IOException {
         Map<String, Map<String, Map<String, Object>>> file =
                 new Yaml().load(Files.readString(HOME.resolve("container/compose.yaml")));
@@ -63,10 +63,10 @@ final class Containers implements AutoCloseable {
         }
     }
 
-    /** Starts one more container of a service, under the service's name and one of its own. */
+    /** Starts another container of a service, with the service name as its network alias. */
     void start(String service, String container) {
         List<String> line = new ArrayList<>(List.of("run", "--detach"));
-        line.addAll(List.of("--name", named(container), "--network-alias", service));
+        line.addAll(List.of("--name", containerName(container), "--network-alias", service));
         line.addAll(List.of("--restart", text(service, "restart")));
         if (service(service).containsKey("ports")) {
             line.addAll(List.of("--publish", "127.0.0.1::7311"));
@@ -78,8 +78,8 @@ final class Containers implements AutoCloseable {
         run(service, line, List.of(text(service, "command").split("\\s+")));
     }
 
-    /** Runs a service to its end. */
-    String toTheEnd(String service, String... arguments) {
+    /** Runs a service to completion and returns its output. */
+    String runToCompletion(String service, String... arguments) {
         List<String> command = new ArrayList<>();
         if (service(service).get("entrypoint") instanceof List<?> words) {
             words.stream().skip(1).map(String::valueOf).forEach(command::add); // after "sahkar"
@@ -88,8 +88,8 @@ final class Containers implements AutoCloseable {
         return run(service, List.of("run", "--rm"), command);
     }
 
-    private String run(String service, List<String> how, List<String> command) {
-        List<String> line = new ArrayList<>(how);
+    private String run(String service, List<String> dockerArguments, List<String> command) {
+        List<String> line = new ArrayList<>(dockerArguments);
         line.addAll(List.of("--network", name));
         if (service(service).get("environment") instanceof Map<?, ?> variables) {
             variables.forEach((key, value) -> line.addAll(List.of("--env", key + "=" + value)));
@@ -107,33 +107,36 @@ final class Containers implements AutoCloseable {
         return String.valueOf(service(service).get(key)).strip();
     }
 
-    /** The gateway of a coordinator, as it is published now. */
+    /** Returns a client for the port on which a coordinator's gateway is currently published. */
     Http gateway(String container) {
         return new Http(
-                docker("port", named(container), "7311/tcp").lines().findFirst().orElseThrow());
+                docker("port", containerName(container), "7311/tcp")
+                        .lines()
+                        .findFirst()
+                        .orElseThrow());
     }
 
-    /** Runs a coordinator's health check, as Docker would now and then. */
+    /** Runs a coordinator's Docker health check once. */
     void checkHealth(String service) {
         Map<?, ?> check = (Map<?, ?>) service(service).getOrDefault("healthcheck", Map.of());
-        docker("exec", named(service), "sh", "-c", String.valueOf(check.get("test")));
+        docker("exec", containerName(service), "sh", "-c", String.valueOf(check.get("test")));
     }
 
-    /** What Docker knows about a container, by a Go template. */
+    /** Runs {@code docker inspect} with a Go template. */
     String inspect(String container, String template) {
-        return docker("inspect", "--format", template, named(container));
+        return docker("inspect", "--format", template, containerName(container));
     }
 
-    /** Does something to a container: start, stop, kill. */
-    void act(String deed, String container) {
-        docker(deed, named(container));
+    /** Runs a Docker action such as start, stop or kill on a container. */
+    void act(String action, String container) {
+        docker(action, containerName(container));
     }
 
     String logs(String container) {
-        return docker("logs", named(container));
+        return docker("logs", containerName(container));
     }
 
-    private String named(String container) {
+    private String containerName(String container) {
         return name + "-" + container;
     }
 
@@ -156,14 +159,14 @@ final class Containers implements AutoCloseable {
     }
 
     private static Distribution.Run call(List<String> line) throws IOException {
-        List<String> limited = new ArrayList<>(List.of("timeout", LIMIT));
+        List<String> limited = new ArrayList<>(List.of("timeout", TIMEOUT));
         limited.addAll(line);
         ProcessBuilder builder = new ProcessBuilder(limited).redirectErrorStream(true);
         builder.environment().put("JAVA_HOME", System.getProperty("java.home"));
         Process process = builder.start();
         process.getOutputStream().close();
-        String said = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
-        return new Distribution.Run(process.onExit().join().exitValue(), said, "");
+        String output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
+        return new Distribution.Run(process.onExit().join().exitValue(), output, "");
     }
 
     private void remove() {
@@ -181,7 +184,7 @@ final class Containers implements AutoCloseable {
 
     @Override
     public void close() {
-        Runtime.getRuntime().removeShutdownHook(lastResort);
+        Runtime.getRuntime().removeShutdownHook(cleanupHook);
         remove();
     }
 }

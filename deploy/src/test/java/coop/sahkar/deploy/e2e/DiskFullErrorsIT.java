@@ -24,18 +24,18 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** A full disk is said in a sentence, and all is well once there is room. */
+/** A full disk produces a clear error, and nodes recover once space is available. */
 @SystemStage
 class DiskFullErrorsIT {
-    private static final int ROOM_KILOBYTES = 200_000;
+    private static final int AMPLE_KILOBYTES = 200_000;
     private static final int COORDINATOR_KILOBYTES = 8_000;
-    private static final int MOST_PUBLISHED = 200;
-    private static final Duration ANSWER_BOUND = Duration.ofSeconds(10);
+    private static final int MAX_PUBLISHED = 200;
+    private static final Duration MAX_RESPONSE_TIME = Duration.ofSeconds(10);
 
     @TempDir private Path scratch = Path.of("");
 
     @Test
-    void aWorkerWithoutRoomSaysSoAndServesOnceItHasSome() throws Exception {
+    void aWorkerReportsAFullDiskAndServesOnceThereIsSpace() throws Exception {
         Path shards = scratch.resolve("worker-1/worker/shards");
         try (SmallDisk disk = SmallDisk.mount(shards, 100);
                 TestPool pool = TestPool.start(scratch)) {
@@ -44,7 +44,7 @@ class DiskFullErrorsIT {
             try (Publication model = publish(pool, "tiny")) {
                 await().until(() -> explanation(pool).contains("disk space: worker-1 can take"));
 
-                disk.grow(ROOM_KILOBYTES);
+                disk.grow(AMPLE_KILOBYTES);
 
                 await().until(() -> ready(pool));
                 assertThat(
@@ -87,7 +87,7 @@ class DiskFullErrorsIT {
 
     @Test
     @CampaignOnly
-    void aCoordinatorWithoutRoomSaysSoAndEndsAndLosesNothing() throws Exception {
+    void aCoordinatorReportsAFullDiskAndExitsWithoutDataLoss() throws Exception {
         Path data = scratch.resolve("coordinator");
         try (SmallDisk disk = SmallDisk.mount(data, COORDINATOR_KILOBYTES);
                 TestPool pool = TestPool.start(scratch)) {
@@ -98,19 +98,19 @@ class DiskFullErrorsIT {
 
             Duration slowest = Duration.ZERO;
             StoreException refusal = null;
-            for (int i = 0; i < MOST_PUBLISHED && refusal == null; i++) {
-                long began = System.nanoTime();
+            for (int i = 0; i < MAX_PUBLISHED && refusal == null; i++) {
+                long startNanos = System.nanoTime();
                 try {
                     acknowledged.add(publishAndClose(pool, "model-" + i));
                 } catch (StoreException e) {
                     refusal = e;
                 }
-                Duration took = Duration.ofNanos(System.nanoTime() - began);
+                Duration took = Duration.ofNanos(System.nanoTime() - startNanos);
                 slowest = took.compareTo(slowest) > 0 ? took : slowest;
             }
 
             assertThat(refusal).hasMessageContaining("No space left").hasMessageContaining("log");
-            TimeLimit.check("the slowest publishing", slowest, ANSWER_BOUND);
+            TimeLimit.check("the slowest publishing", slowest, MAX_RESPONSE_TIME);
             await("the coordinator to exit").until(() -> !coordinator.alive());
             assertThat(coordinator.exitCode()).isEqualTo(ExitCode.LOG_FAILED);
             assertThat(coordinator.output()).contains("No space left").contains("start");

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.client.InferenceClient;
-import coop.sahkar.deploy.cli.Inside;
+import coop.sahkar.deploy.cli.InProcessCli;
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.deploy.network.NamespaceNetwork;
 import coop.sahkar.proto.tls.Role;
@@ -39,24 +39,24 @@ class EncryptedPoolIT {
     private NamespaceNetwork network;
     private String ca = "";
 
-    /** One coordinator: where its data is, where it is reached. */
-    private record Member(String name, String data, String gateway, String log) {
-        List<String> command(String... words) {
+    /** A coordinator's data folder and addresses. */
+    private record Member(String name, String data, String gateway, String raftAddress) {
+        List<String> command(String... args) {
             List<String> all = new ArrayList<>(List.of("coordinator"));
-            all.addAll(List.of(words));
-            all.addAll(List.of("--listen", gateway, "--raft-listen", log, "--data", data));
+            all.addAll(List.of(args));
+            all.addAll(List.of("--listen", gateway, "--raft-listen", raftAddress, "--data", data));
             return all;
         }
     }
 
     @BeforeEach
     void createNetwork() throws IOException {
-        NetworksHere.orSkip("encrypted pools across several machines");
+        NamespaceSupport.orSkip("encrypted pools across several machines");
         network = NamespaceNetwork.create();
     }
 
     @AfterEach
-    void end() throws InterruptedException {
+    void stopProcesses() throws InterruptedException {
         try {
             for (Process process : processes.reversed()) {
                 exitCodeOf(process.destroyForcibly());
@@ -80,8 +80,8 @@ class EncryptedPoolIT {
         return new Member(name, data, host + ":" + GATEWAY_PORT, host + ":" + RAFT_PORT);
     }
 
-    private String ran(String... arguments) {
-        return Pool.succeeded(Inside.run(environment(""), arguments));
+    private String run(String... arguments) {
+        return Pool.succeeded(InProcessCli.run(environment(""), arguments));
     }
 
     private Map<String, String> environment(String key) {
@@ -89,13 +89,16 @@ class EncryptedPoolIT {
         return key.isEmpty() ? Map.of("HOME", home) : Map.of("HOME", home, "SAHKAR_API_KEY", key);
     }
 
-    /** The same with the right of whoever can read the first coordinator's folder. */
-    private String operated(Member first, String... arguments) {
-        return ran(withDataOf(first, arguments).toArray(String[]::new));
+    /** Runs a command as the operator, authorized by the first coordinator's data folder. */
+    private String runAsOperator(Member first, String... arguments) {
+        return run(withDataOf(first, arguments).toArray(String[]::new));
     }
 
-    /** Runs on the coordinator's machine: the CLI sends the data folder's key to no other. */
-    private String operatedLocally(Member first, String... arguments) throws Exception {
+    /**
+     * Runs on the coordinator's machine, because the CLI does not send the data folder's key to
+     * another machine.
+     */
+    private String runAsOperatorLocally(Member first, String... arguments) throws Exception {
         return succeedOn(first.name(), withDataOf(first, arguments));
     }
 
@@ -140,14 +143,14 @@ class EncryptedPoolIT {
         return process.exitValue();
     }
 
-    private static void awaitSaid(Path out, String words) {
-        await().untilAsserted(() -> assertThat(Files.readString(out)).contains(words));
+    private static void awaitOutput(Path out, String text) {
+        await().untilAsserted(() -> assertThat(Files.readString(out)).contains(text));
     }
 
-    private Path token(Member first, Role role, int uses) throws Exception {
+    private Path createJoinToken(Member first, Role role, int uses) throws Exception {
         Path file = scratch.resolve("token-" + role.word());
-        String words =
-                operated(
+        String token =
+                runAsOperator(
                         first,
                         "identity",
                         "token",
@@ -155,183 +158,192 @@ class EncryptedPoolIT {
                         role.word(),
                         "--uses",
                         Integer.toString(uses));
-        return Files.writeString(file, words);
+        return Files.writeString(file, token);
     }
 
     @Test
-    void whoBelongsServesAndIsServedAndNobodyElse() throws Exception {
+    void onlyNodesWithCertificatesJoinAndOperateThePool() throws Exception {
         Member first = member("c1");
         Member second = member("c2");
         ca = first.data() + "/coordinator/tls/ca.pem";
-        Process founder = founded(first);
-        String toCoordinators = token(first, Role.COORDINATOR, 1).toString();
-        Path toWorkers = token(first, Role.WORKER, 2);
+        Process founder = initFirstCoordinator(first);
+        String coordinatorToken = createJoinToken(first, Role.COORDINATOR, 1).toString();
+        Path workerToken = createJoinToken(first, Role.WORKER, 2);
         Path joined =
                 start(
                         "c2",
                         second.command(
-                                "join", first.gateway(), "--id", "c2", "--join", toCoordinators));
-        Path one = worker("w1", toWorkers);
-        Path two = worker("w2", toWorkers);
-        Member third = uninvited(first);
-        awaitSaid(joined, "is ready");
-        String toThird = token(first, Role.COORDINATOR, 1).toString();
+                                "join", first.gateway(), "--id", "c2", "--join", coordinatorToken));
+        Path one = startWorker("w1", workerToken);
+        Path two = startWorker("w2", workerToken);
+        Member third = assertJoinWithoutTokenFails(first);
+        awaitOutput(joined, "is ready");
+        String thirdToken = createJoinToken(first, Role.COORDINATOR, 1).toString();
         Path last =
                 start(
                         "c3",
-                        third.command("join", first.gateway(), "--id", "c3", "--join", toThird));
+                        third.command("join", first.gateway(), "--id", "c3", "--join", thirdToken));
         publish(first);
-        ask(first);
-        awaitSaid(last, "is ready");
-        operate(first, List.of(first, second, third));
-        accounts(first, second.gateway() + "," + third.gateway());
+        assertCompletes(first);
+        awaitOutput(last, "is ready");
+        checkOperatorCommands(first, List.of(first, second, third));
+        checkAccountCommands(first, second.gateway() + "," + third.gateway());
         exitCodeOf(founder.destroyForcibly());
-        ask(second);
+        assertCompletes(second);
         Path back = start("c1", first.command());
-        awaitSaid(back, "is ready");
-        cluster(first, last);
-        int said = Files.readString(one).length();
-        operated(first, "identity", "revoke", "worker/w2");
-        awaitSaid(two, "revoked");
-        assertThat(Files.readString(one).substring(said)).doesNotContain("revoked");
-        assertThat(operated(first, "identity", "list"))
+        awaitOutput(back, "is ready");
+        checkTransferAndRemoval(first, last);
+        int outputLength = Files.readString(one).length();
+        runAsOperator(first, "identity", "revoke", "worker/w2");
+        awaitOutput(two, "revoked");
+        assertThat(Files.readString(one).substring(outputLength)).doesNotContain("revoked");
+        assertThat(runAsOperator(first, "identity", "list"))
                 .contains("worker/w1", "client/publisher", "coordinator/c2")
                 .doesNotContain("worker/w2");
-        await().until(() -> ran("ledger", "-c", second.gateway(), "--ca", ca).contains("w1"));
+        await().until(() -> run("ledger", "-c", second.gateway(), "--ca", ca).contains("w1"));
         for (Process process : processes) {
             assertThat(process.info().commandLine().orElse("")).doesNotContain("sahkar-join-");
         }
     }
 
-    private Process founded(Member first) throws IOException {
+    private Process initFirstCoordinator(Member first) throws IOException {
         Path out = start("c1", first.command("init", "--name", "forest", "--id", "c1"));
-        awaitSaid(out, "is ready at https://");
+        awaitOutput(out, "is ready at https://");
         return processes.getFirst();
     }
 
-    /** Without a certificate nobody becomes a coordinator. */
-    private Member uninvited(Member first) throws Exception {
+    /** A coordinator cannot join without a certificate. */
+    private Member assertJoinWithoutTokenFails(Member first) throws Exception {
         Member third = member("c3");
-        List<String> words = third.command("join", first.gateway(), "--expose-without-encryption");
-        Distribution.Run open = runOn(third.name(), words);
-        assertThat(open.exitCode()).isNotZero();
-        assertThat(open.err())
+        List<String> args = third.command("join", first.gateway(), "--expose-without-encryption");
+        Distribution.Run plaintextJoin = runOn(third.name(), args);
+        assertThat(plaintextJoin.exitCode()).isNotZero();
+        assertThat(plaintextJoin.err())
                 .contains(
                         "join with --join FILE",
                         "a token from 'sahkar identity token --role coordinator'");
         return third;
     }
 
-    /** What operators do, by the right of the coordinator's certificate, and users do not. */
-    private void operate(Member first, List<Member> members) throws Exception {
-        String status = operated(first, "coordinator", "status");
+    /** Operator commands succeed with the coordinator's certificate, and are refused without it. */
+    private void checkOperatorCommands(Member first, List<Member> members) throws Exception {
+        String status = runAsOperator(first, "coordinator", "status");
         for (Member member : members) {
             assertThat(status.lines().filter(line -> line.contains(member.gateway()))).hasSize(1);
         }
         assertThat(status).contains("leads", "c1", "c2");
         Path file = scratch.resolve("pool.backup");
-        operated(first, "coordinator", "backup", file.toString());
+        runAsOperator(first, "coordinator", "backup", file.toString());
         Path restored = scratch.resolve("restored");
-        ran("coordinator", "restore", file.toString(), "--data", restored.toString());
+        run("coordinator", "restore", file.toString(), "--data", restored.toString());
         assertThat(restored.resolve("coordinator/log")).isNotEmptyDirectory();
         String stolen = scratch.resolve("stolen").toString();
-        for (List<String> words :
+        for (List<String> args :
                 List.of(
                         List.of("coordinator", "backup", stolen),
                         List.of("coordinator", "transfer"),
                         List.of("coordinator", "remove", "c1"))) {
-            assertThat(refused(first, words, "")).contains("a certificate of the co-operative");
+            assertThat(runExpectingRefusal(first, args, ""))
+                    .contains("a certificate of the co-operative");
         }
-        assertThat(refused(first, List.of("identity", "list"), ""))
+        assertThat(runExpectingRefusal(first, List.of("identity", "list"), ""))
                 .contains("has no coordinator certificate");
     }
 
-    /** What is refused to somebody elsewhere who has the public certificate, and a key or none. */
-    private String refused(Member first, List<String> words, String key) {
-        Inside.Run run = elsewhere(first, words, key);
+    /**
+     * Runs a command remotely with the CA certificate and an optional API key, and returns its
+     * error.
+     */
+    private String runExpectingRefusal(Member first, List<String> args, String key) {
+        InProcessCli.Run run = runRemotely(first, args, key);
         assertThat(run.exitCode()).as(run.out()).isNotZero();
         assertThat(run.err()).hasLineCount(1);
         return run.err();
     }
 
-    private Inside.Run elsewhere(Member first, List<String> words, String key) {
-        List<String> all = new ArrayList<>(words);
+    private InProcessCli.Run runRemotely(Member first, List<String> args, String key) {
+        List<String> all = new ArrayList<>(args);
         all.addAll(List.of("-c", first.gateway(), "--ca", ca));
-        if (!words.getFirst().equals("ledger") && !words.getFirst().equals("status")) {
+        if (!args.getFirst().equals("ledger") && !args.getFirst().equals("status")) {
             all.addAll(List.of("--data", scratch.resolve("nobody").toString()));
         }
-        return Inside.run(environment(key), all.toArray(String[]::new));
+        return InProcessCli.run(environment(key), all.toArray(String[]::new));
     }
 
-    /** Keys, limits, use, models and books: here by the folder, elsewhere by an operator's key. */
-    private void accounts(Member first, String others) throws Exception {
-        String key = operatedLocally(first, "keys", "create", "--account", "asha").strip();
+    /**
+     * Keys, limits, usage, models and the ledger: locally with the data folder, remotely with an
+     * operator key.
+     */
+    private void checkAccountCommands(Member first, String others) throws Exception {
+        String key = runAsOperatorLocally(first, "keys", "create", "--account", "asha").strip();
         String operator =
-                operatedLocally(first, "keys", "create", "--account", "olga", "--role", "operator")
+                runAsOperatorLocally(
+                                first, "keys", "create", "--account", "olga", "--role", "operator")
                         .strip();
         assertThat(key).startsWith("sk-");
-        operatedLocally(first, "policy", "set", "tiers.member.tokens_per_day=2000000");
-        assertThat(operatedLocally(first, "policy")).contains("2000000");
-        assertThat(operatedLocally(first, "keys", "list")).contains("asha");
+        runAsOperatorLocally(first, "policy", "set", "tiers.member.tokens_per_day=2000000");
+        assertThat(runAsOperatorLocally(first, "policy")).contains("2000000");
+        assertThat(runAsOperatorLocally(first, "keys", "list")).contains("asha");
         String model =
-                operatedLocally(first, "models")
+                runAsOperatorLocally(first, "models")
                         .lines()
                         .map(line -> line.split(" ", 2)[0])
                         .filter(name -> name.startsWith("sahkar-tiny"))
                         .findFirst()
                         .orElseThrow();
-        assertThat(operatedLocally(first, "models", "withdraw", model, "--in", "30d"))
+        assertThat(runAsOperatorLocally(first, "models", "withdraw", model, "--in", "30d"))
                 .contains("takes no new requests");
-        for (List<String> words :
+        for (List<String> args :
                 List.of(
                         List.of("policy", "set", "anonymous=off"),
                         List.of("models", "keep", model))) {
-            refused(first, words, key);
-            refused(first, words, "");
+            runExpectingRefusal(first, args, key);
+            runExpectingRefusal(first, args, "");
         }
         List<String> keys = List.of("keys", "list");
-        assertThat(elsewhere(first, keys, operator).out()).contains("asha", "olga");
-        assertThat(elsewhere(first, keys, key).out()).contains("asha").doesNotContain("olga");
-        refused(first, keys, "");
-        assertThat(elsewhere(first, List.of("models", "keep", model), operator).out())
+        assertThat(runRemotely(first, keys, operator).out()).contains("asha", "olga");
+        assertThat(runRemotely(first, keys, key).out()).contains("asha").doesNotContain("olga");
+        runExpectingRefusal(first, keys, "");
+        assertThat(runRemotely(first, List.of("models", "keep", model), operator).out())
                 .contains("will not be withdrawn");
-        Inside.Run usage = // of whoever leads
-                elsewhere(first, List.of("usage", "-c", others), operator);
+        InProcessCli.Run usage = // served by the leader
+                runRemotely(first, List.of("usage", "-c", others), operator);
         assertThat(usage.exitCode()).as(usage.err()).isZero();
-        for (List<String> words :
-                List.of(List.of("models"), List.of("status"), List.of("ledger"))) {
-            assertThat(elsewhere(first, words, "")).matches(run -> run.exitCode() == 0);
+        for (List<String> args : List.of(List.of("models"), List.of("status"), List.of("ledger"))) {
+            assertThat(runRemotely(first, args, "")).matches(run -> run.exitCode() == 0);
         }
-        String books = scratch.resolve("ledger.csv").toString();
-        assertThat(elsewhere(first, List.of("ledger", "export", books), "").exitCode()).isZero();
+        String ledgerFile = scratch.resolve("ledger.csv").toString();
+        assertThat(runRemotely(first, List.of("ledger", "export", ledgerFile), "").exitCode())
+                .isZero();
         await("the usage to reach the ledger")
                 .until(() ->
-                        elsewhere(first, List.of("ledger", "statement", "w1"), "").exitCode() == 0);
-        assertThat(Path.of(books)).isNotEmptyFile();
+                        runRemotely(first, List.of("ledger", "statement", "w1"), "").exitCode()
+                                == 0);
+        assertThat(Path.of(ledgerFile)).isNotEmptyFile();
     }
 
-    /** The lead is handed on, and a coordinator that is removed ends. */
-    private void cluster(Member first, Path last) {
+    /** Transfers leadership, and checks that a removed coordinator exits. */
+    private void checkTransferAndRemoval(Member first, Path last) {
         for (String next : List.of("c2", "c1")) {
-            operated(first, "coordinator", "transfer", next);
+            runAsOperator(first, "coordinator", "transfer", next);
             // As a follower, the first coordinator learns of the new leader with its next
             // heartbeat.
             await().untilAsserted(() ->
-                    assertThat(operated(first, "coordinator", "status").lines())
+                    assertThat(runAsOperator(first, "coordinator", "status").lines())
                             .anyMatch(line -> line.matches(next + " +leads.*")));
         }
-        operated(first, "coordinator", "remove", "c3");
-        awaitSaid(last, "was removed");
-        assertThat(operated(first, "coordinator", "status")).doesNotContain("c3");
+        runAsOperator(first, "coordinator", "remove", "c3");
+        awaitOutput(last, "was removed");
+        assertThat(runAsOperator(first, "coordinator", "status")).doesNotContain("c3");
     }
 
     private void publish(Member first) throws Exception {
         String publisher = scratch.resolve("p").toString();
-        ran(
+        run(
                 "identity",
                 "join",
                 "--join",
-                token(first, Role.CLIENT, 1).toString(),
+                createJoinToken(first, Role.CLIENT, 1).toString(),
                 "--id",
                 "publisher",
                 "--data",
@@ -354,7 +366,7 @@ class EncryptedPoolIT {
                         host + ":0"));
     }
 
-    private void ask(Member member) {
+    private void assertCompletes(Member member) {
         try (InferenceClient client =
                 InferenceClient.builder()
                         .addresses(List.of(member.gateway()))
@@ -366,7 +378,7 @@ class EncryptedPoolIT {
         }
     }
 
-    private Path worker(String id, Path token) throws IOException {
+    private Path startWorker(String id, Path token) throws IOException {
         String host = addMachine(id);
         return start(
                 id,

@@ -2,7 +2,7 @@ package coop.sahkar.deploy.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.deploy.cli.Inside;
+import coop.sahkar.deploy.cli.InProcessCli;
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.deploy.docs.Example;
 import coop.sahkar.deploy.docs.Page;
@@ -22,7 +22,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
-/** Examples of the documentation do what their readers expect, with a pool that is there. */
+/** Runs the documentation's examples against a running pool. */
 @SystemStage
 class ExamplesIT extends WithPool {
     private String key = "";
@@ -39,9 +39,9 @@ class ExamplesIT extends WithPool {
         key = pool().run("keys", "list").replaceFirst("(?s).*?(key-[0-9a-f]+).*", "$1");
     }
 
-    /** What comes next needs no key. */
+    /** Restores anonymous access, so that the next example needs no key. */
     @AfterEach
-    void openAgain() {
+    void resetPolicy() {
         pool().run(
                         "policy",
                         "set",
@@ -57,7 +57,7 @@ class ExamplesIT extends WithPool {
     @ParameterizedTest
     @MethodSource("examples")
     void runs(Example example, @TempDir Path folder) throws Exception {
-        Example here =
+        Example localized =
                 example.with("127.0.0.1:7311", pool().address())
                         .with("key-0f3a6c1d2b4e5f60", key)
                         .with("old-model", pool().model())
@@ -67,21 +67,22 @@ class ExamplesIT extends WithPool {
                         "HOME", folder.toString(),
                         "SAHKAR_COORDINATOR", pool().address(),
                         "SAHKAR_DATA", pool().scratch().resolve("coordinator").toString());
-        if (here.onlySahkar()) {
-            for (List<String> arguments : here.commands()) {
-                Inside.Run run = Inside.run(environment, arguments.toArray(String[]::new));
+        if (localized.onlySahkar()) {
+            for (List<String> arguments : localized.commands()) {
+                InProcessCli.Run run =
+                        InProcessCli.run(environment, arguments.toArray(String[]::new));
                 assertThat(run.exitCode()).as("%s: %s%s", arguments, run.out(), run.err()).isZero();
             }
         } else {
-            paste(here.text(), environment, folder);
+            runInShell(localized.text(), environment, folder);
         }
     }
 
-    private static void paste(String text, Map<String, String> environment, Path folder)
+    private static void runInShell(String text, Map<String, String> environment, Path folder)
             throws Exception {
         Files.createSymbolicLink(folder.resolve("sahkar"), Distribution.launcher());
         Files.writeString(folder.resolve(".curlrc"), "fail-with-body\nsilent\nshow-error\n");
-        Path said = folder.resolve("output.txt");
+        Path output = folder.resolve("output.txt");
         ProcessBuilder shell = new Distribution(folder).command(List.of());
         shell.environment().putAll(environment);
         Process process =
@@ -89,11 +90,11 @@ class ExamplesIT extends WithPool {
                         .directory(folder.toFile())
                         .redirectInput(Path.of("/dev/null").toFile())
                         .redirectErrorStream(true)
-                        .redirectOutput(said.toFile())
+                        .redirectOutput(output.toFile())
                         .start();
         boolean ended = process.waitFor(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS);
         process.destroyForcibly();
-        assertThat(ended).as("the shell exited; output: %s", Files.readString(said)).isTrue();
-        assertThat(process.exitValue()).as(Files.readString(said)).isZero();
+        assertThat(ended).as("the shell exited; output: %s", Files.readString(output)).isTrue();
+        assertThat(process.exitValue()).as(Files.readString(output)).isZero();
     }
 }

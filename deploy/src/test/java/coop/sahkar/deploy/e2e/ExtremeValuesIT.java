@@ -65,7 +65,7 @@ class ExtremeValuesIT extends WithPool {
         String question = "Count from 3 to 9.";
         String text = pool().client().complete(Questions.brief(pool().model(), question)).text();
         try (WholeModel whole = new WholeModel(file, pool().scratch())) {
-            assertThat(text).contains("7").isEqualTo(whole.answer(question, MAX_TOKENS));
+            assertThat(text).contains("7").isEqualTo(whole.generate(question, MAX_TOKENS));
         }
     }
 

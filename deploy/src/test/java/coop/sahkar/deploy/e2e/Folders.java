@@ -7,15 +7,15 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.stream.Stream;
 
-/** Folders of ended processes. */
+/** Copies and deletes the data folders of stopped processes. */
 final class Folders {
     private Folders() {}
 
-    /** Copies a folder and all that is in it. */
+    /** Copies a folder recursively. */
     static void copy(Path folder, Path target) throws IOException {
         List<Path> all;
         try (Stream<Path> files = Files.walk(folder)) {
-            all = files.toList(); // folders before what is in them
+            all = files.toList(); // parents come before their children
         }
         Files.createDirectories(target.getParent());
         for (Path file : all) {
@@ -23,7 +23,7 @@ final class Folders {
         }
     }
 
-    /** Deletes a folder, if there is one, and all that is in it. */
+    /** Deletes a folder recursively, if it exists. */
     static void delete(Path folder) throws IOException {
         if (!Files.exists(folder)) {
             return;

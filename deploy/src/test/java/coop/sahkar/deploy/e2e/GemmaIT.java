@@ -42,7 +42,7 @@ class GemmaIT {
 
     @Test
     void greedyTextMatchesOneProcess() throws Exception {
-        NetworksHere.orSkip("links between separate machines");
+        NamespaceSupport.orSkip("links between separate machines");
         Path file = fetchOrSkip();
         try (NamespaceNetwork internet = NamespaceNetwork.create();
                 TestPool pool = TestPool.start(scratch, internet.localAddress());

@@ -18,10 +18,10 @@ import java.util.function.Consumer;
 
 /** Raw HTTP to a gateway. */
 final class Http {
-    private static final Duration LIMIT = TestDefaults.HANG;
-    private static final int LIMIT_MILLIS = (int) LIMIT.toMillis();
+    private static final Duration TIMEOUT = TestDefaults.HANG;
+    private static final int TIMEOUT_MILLIS = (int) TIMEOUT.toMillis();
 
-    /** Not what the JDK does by itself: its change to HTTP/2 in the open is not what is tested. */
+    /** Forces HTTP/1.1: the JDK's default upgrade to plaintext HTTP/2 is not under test. */
     private final HttpClient client =
             HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build();
 
@@ -29,7 +29,9 @@ final class Http {
     private final List<String> headers;
 
     /**
-     * @param headers names and values in turn, for what is posted
+     * Creates a client.
+     *
+     * @param headers alternating names and values, sent with POST requests
      */
     Http(String address, String... headers) {
         this.headers = List.of(headers);
@@ -55,7 +57,7 @@ final class Http {
     HttpResponse<String> get(String path) throws IOException, InterruptedException {
         HttpRequest request =
                 HttpRequest.newBuilder(URI.create("http://" + address + path))
-                        .timeout(LIMIT)
+                        .timeout(TIMEOUT)
                         .build();
         return client.send(request, HttpResponse.BodyHandlers.ofString());
     }
@@ -66,17 +68,17 @@ final class Http {
         for (int i = 0; i < headers.size(); i += 2) {
             request.header(headers.get(i), headers.get(i + 1));
         }
-        return request.timeout(LIMIT)
+        return request.timeout(TIMEOUT)
                 .header("content-type", "application/json")
                 .POST(HttpRequest.BodyPublishers.ofString(body))
                 .build();
     }
 
     /**
-     * Asks for a stream and hands over its lines as they come. Returns when the stream has ended as
-     * HTTP wants it to.
+     * Requests a stream and passes on each line as it arrives. Returns when the response has ended
+     * cleanly.
      *
-     * @throws IOException if it was cut off
+     * @throws IOException if the stream was truncated
      */
     void stream(String path, String body, Consumer<String> line)
             throws IOException, InterruptedException {
@@ -93,8 +95,8 @@ final class Http {
         }
     }
 
-    /** Asks for a stream and hangs up rudely as soon as the first bytes of it are here. */
-    void hangUp(String path, String body) throws IOException {
+    /** Requests a stream, and resets the connection as soon as the first byte arrives. */
+    void disconnectMidStream(String path, String body) throws IOException {
         try (Socket socket = connect(address)) {
             byte[] content = body.getBytes(StandardCharsets.UTF_8);
             String head =
@@ -105,30 +107,33 @@ final class Http {
             if (socket.getInputStream().read() != 'H') {
                 throw new IOException("no HTTP response");
             }
-            socket.setSoLinger(true, 0); // a reset, not a goodbye
+            socket.setSoLinger(true, 0); // close with RST instead of FIN
         }
     }
 
-    /** Sends bytes that mean nothing, and waits until the other side has had enough or a moment. */
-    static void garbage(String address, byte[] bytes) throws IOException {
+    /**
+     * Sends invalid bytes, and waits until the server closes the connection or a short timeout
+     * passes.
+     */
+    static void sendGarbage(String address, byte[] bytes) throws IOException {
         try (Socket socket = connect(address)) {
             socket.setSoTimeout(500);
             socket.getOutputStream().write(bytes);
             socket.getInputStream().readNBytes(64 * 1024);
         } catch (IOException closed) {
-            // It hung up, or said nothing: either will do.
+            // A closed connection and a timeout are both acceptable.
         }
     }
 
     private static Socket connect(String address) throws IOException {
         int colon = address.lastIndexOf(':');
         Socket socket = new Socket();
-        socket.setSoTimeout(LIMIT_MILLIS);
+        socket.setSoTimeout(TIMEOUT_MILLIS);
         socket.connect(
                 new InetSocketAddress(
                         address.substring(0, colon),
                         Integer.parseInt(address.substring(colon + 1))),
-                LIMIT_MILLIS);
+                TIMEOUT_MILLIS);
         return socket;
     }
 }

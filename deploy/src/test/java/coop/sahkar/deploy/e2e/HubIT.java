@@ -23,15 +23,15 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * A model of a hub answers through machines of which none could hold it. With {@code
- * -Dsahkar.test.largeModel=true} it has 12 GB, and takes twice as much of the disk.
+ * Serves a hub model on workers that are each too small to hold it. With {@code
+ * -Dsahkar.test.largeModel=true} the model has 12 GB, and the test needs twice that on disk.
  */
 @SystemStage
 class HubIT {
     private static final int WORKERS = 3;
     private static final boolean LARGE = Boolean.getBoolean("sahkar.test.largeModel");
 
-    /** As many tokens as Gemma has; a worker's heap is small. */
+    /** Gemma's vocabulary size, which must fit into a worker's small heap. */
     private static final int LARGEST_VOCABULARY = 262_144;
 
     @TempDir private Path scratch = Path.of("");
@@ -57,21 +57,21 @@ class HubIT {
 
     @Test
     @CampaignOnly
-    void servesAModelThatNobodyHasRoomForThoughAllAreKilledWhileTheyFetchIt() throws Exception {
+    void servesAModelTooLargeForAnyWorkerAfterAllAreKilledMidDownload() throws Exception {
         Path file = Files.createDirectory(scratch.resolve("hub")).resolve("large-Q8_0.gguf");
         model().write(file, ProgressListener.NONE);
         long bytes = Files.size(file);
         String half = Long.toString(bytes / 2 - 1);
         try (LocalHub hub = new LocalHub(file, digest(file), bytes + bytes / 2);
                 TestPool pool = TestPool.start(scratch).withWorkers(half, hub.environment())) {
-            start(pool, half);
-            try (Node publisher = pool.running("publish", hub.model())) {
-                await("half of the model to be downloaded").until(hub::holds);
+            startWorkers(pool, half);
+            try (Node publisher = pool.startCommand("publish", hub.model())) {
+                await("half of the model to be downloaded").until(hub::isPaused);
                 for (int i = 1; i <= WORKERS; i++) {
                     pool.node("worker-" + i).kill();
                 }
                 hub.release();
-                start(pool, half);
+                startWorkers(pool, half);
                 await("the publisher to exit").until(() -> !publisher.alive());
 
                 assertThat(publisher.exitCode()).as(publisher.output()).isZero();
@@ -91,7 +91,7 @@ class HubIT {
     }
 
     @Test
-    void whoAsksForAModelByItsNameAtTheHubBringsItIntoThePool() throws Exception {
+    void requestingAHubModelPublishesIt() throws Exception {
         Path file = Files.createDirectory(scratch.resolve("hub")).resolve("small-Q8_0.gguf");
         RandomModel.small(Architecture.LLAMA, TensorType.Q8_0, 1)
                 .withVocabulary(LARGEST_VOCABULARY)
@@ -100,26 +100,27 @@ class HubIT {
                 TestPool pool = TestPool.start(scratch).withWorkers("1G", hub.environment())) {
             pool.startWorker("worker-1");
             pool.awaitPresent(1);
-            assertThat(asked(pool, hub)).contains("It takes about");
+            assertThat(runComplete(pool, hub)).contains("It takes about");
             long sent = hub.sent();
-            assertThat(asked(pool, hub)).contains("Architecture llama");
+            assertThat(runComplete(pool, hub)).contains("Architecture llama");
             assertThat(hub.sent() - sent)
                     .as("the model is already published")
                     .isLessThan(Files.size(file) / 2);
         }
     }
 
-    /** All that is printed while a text is continued. */
-    private static String asked(TestPool pool, LocalHub hub) throws Exception {
-        try (Node asker =
-                pool.running("complete", "--model", hub.model(), "--max-tokens", "4", "members")) {
-            await("the command to exit").until(() -> !asker.alive());
-            assertThat(asker.exitCode()).as(asker.output()).isZero();
-            return asker.output();
+    /** Runs {@code sahkar complete} and returns its output. */
+    private static String runComplete(TestPool pool, LocalHub hub) throws Exception {
+        try (Node command =
+                pool.startCommand(
+                        "complete", "--model", hub.model(), "--max-tokens", "4", "members")) {
+            await("the command to exit").until(() -> !command.alive());
+            assertThat(command.exitCode()).as(command.output()).isZero();
+            return command.output();
         }
     }
 
-    private static void start(TestPool pool, String half) throws IOException {
+    private static void startWorkers(TestPool pool, String half) throws IOException {
         for (int i = 1; i <= WORKERS; i++) {
             pool.startWorker("worker-" + i, "--disk", half);
         }

@@ -22,12 +22,12 @@ abstract class InBrowser extends WithPool {
         }
     }
 
-    /** Somebody with a window of that size. */
+    /** Opens a browser session with the given window size. */
     final Visitor visitor(int width, int height, ColorScheme colours) {
         return visitor(pool(), width, height, colours);
     }
 
-    /** Like {@link #visitor(int, int, ColorScheme)}, at another pool. */
+    /** Like {@link #visitor(int, int, ColorScheme)}, for another pool. */
     final Visitor visitor(Pool other, int width, int height, ColorScheme colours) {
         return chromium.visitor(other, width, height, colours);
     }

@@ -83,7 +83,7 @@ final class InProcessPool extends Pool {
         }
     }
 
-    /** Serves the bundled model on so many workers, in as many stages, with remote links. */
+    /** Serves the bundled model on one worker per stage, with the codecs of remote links. */
     void serve(int stages) throws Exception {
         serve(stages, RingOptions.REMOTE_CODECS);
     }

@@ -10,31 +10,31 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Whoever ends 'sahkar publish' too early leaves a model that no worker can fetch. */
+/** Interrupting {@code sahkar publish} too early leaves a model that no worker can download. */
 class InterruptedPublishIT {
     @TempDir private Path scratch = Path.of("");
 
     @Test
-    void saysThatWorkersLackAPart() throws Exception {
-        Path said = scratch.resolve("output.txt");
+    void reportsThatWorkersAreMissingPartOfTheModel() throws Exception {
+        Path output = scratch.resolve("output.txt");
         try (TestPool pool = TestPool.start(scratch)) {
             String model = Distribution.bundledModel().toString();
             Process publisher =
                     new Distribution(scratch)
                             .command(List.of("publish", model, "-c", pool.address()))
                             .redirectErrorStream(true)
-                            .redirectOutput(said.toFile())
+                            .redirectOutput(output.toFile())
                             .start();
             try {
                 await("publish to wait for workers")
-                        .until(() -> Files.readString(said).contains("waits for workers"));
+                        .until(() -> Files.readString(output).contains("waits for workers"));
                 publisher.destroy();
                 assertThat(publisher.waitFor()).isNotZero();
             } finally {
                 publisher.destroyForcibly();
             }
         }
-        assertThat(said)
+        assertThat(output)
                 .content()
                 .contains(
                         "Layers served",

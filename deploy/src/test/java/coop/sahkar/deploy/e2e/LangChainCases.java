@@ -35,7 +35,7 @@ import java.util.concurrent.TimeUnit;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.ObjectMapper;
 
-/** LangChain4j's own client of OpenAI's API. */
+/** Test cases for LangChain4j's OpenAI client. */
 final class LangChainCases {
     private static final String CLIENT = "langchain4j-open-ai 1.19.0";
     private static final String CHAT = "/v1/chat/completions";
@@ -69,10 +69,10 @@ final class LangChainCases {
                 of(this::streams, "stream", "stream_options"),
                 of(this::stops, "stop"),
                 of(this::fillsASchema, "response_format: json_schema"),
-                of(this::hearsErrors, "errors"),
-                of(this::hangsUp, "hanging up"),
-                of(this::calls, "tools", "tool_choice: required", "role: tool"),
-                of(this::streamsCalls, "tools, streamed"),
+                of(this::receivesErrors, "errors"),
+                of(this::disconnects, "hanging up"),
+                of(this::callsTools, "tools", "tool_choice: required", "role: tool"),
+                of(this::streamsToolCalls, "tools, streamed"),
                 new ClientCase(
                         CLIENT,
                         "/v1/embeddings",
@@ -80,8 +80,8 @@ final class LangChainCases {
                         this::embeds));
     }
 
-    private static ClientCase of(ClientCase.Check check, String... shows) {
-        return new ClientCase(CLIENT, CHAT, List.of(shows), check);
+    private static ClientCase of(ClientCase.Check check, String... features) {
+        return new ClientCase(CLIENT, CHAT, List.of(features), check);
     }
 
     private void embeds() {
@@ -111,30 +111,30 @@ final class LangChainCases {
                 .maxRetries(0);
     }
 
-    private static ChatRequest.Builder ask(int tokens, ChatMessage... messages) {
+    private static ChatRequest.Builder request(int tokens, ChatMessage... messages) {
         return ChatRequest.builder().messages(messages).maxOutputTokens(tokens);
     }
 
-    private ChatResponse answer(ChatRequest.Builder asked) {
-        return builder().build().chat(asked.build());
+    private ChatResponse chat(ChatRequest.Builder request) {
+        return builder().build().chat(request.build());
     }
 
-    /** Keeps what a stream says; may stop it. */
-    private static final class Reader implements StreamingChatResponseHandler {
+    /** Collects a stream, and cancels it after a maximum number of chunks. */
+    private static final class StreamCollector implements StreamingChatResponseHandler {
         private final StringBuilder text = new StringBuilder();
         private final StringBuilder arguments = new StringBuilder();
         private final CompletableFuture<ChatResponse> done = new CompletableFuture<>();
-        private final int most;
-        private int pieces;
+        private final int maxChunks;
+        private int chunks;
 
-        Reader(int most) {
-            this.most = most;
+        StreamCollector(int maxChunks) {
+            this.maxChunks = maxChunks;
         }
 
         @Override
         public void onPartialResponse(PartialResponse part, PartialResponseContext context) {
             text.append(part.text());
-            if (++pieces == most) {
+            if (++chunks == maxChunks) {
                 context.streamingHandle().cancel();
                 done.completeExceptionally(new IllegalStateException("cancelled"));
             }
@@ -146,8 +146,8 @@ final class LangChainCases {
         }
 
         @Override
-        public void onCompleteResponse(ChatResponse whole) {
-            done.complete(whole);
+        public void onCompleteResponse(ChatResponse response) {
+            done.complete(response);
         }
 
         @Override
@@ -155,43 +155,43 @@ final class LangChainCases {
             done.completeExceptionally(failure);
         }
 
-        ChatResponse whole() throws Exception {
+        ChatResponse awaitResponse() throws Exception {
             return done.get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS);
         }
     }
 
-    private Reader read(ChatRequest.Builder asked, int most) {
-        Reader reader = new Reader(most);
+    private StreamCollector stream(ChatRequest.Builder request, int maxChunks) {
+        StreamCollector collector = new StreamCollector(maxChunks);
         OpenAiStreamingChatModel.builder()
                 .baseUrl("http://" + pool.address() + "/v1")
                 .apiKey("any")
                 .modelName(model)
                 .temperature(0.0)
                 .build()
-                .chat(asked.build(), reader);
-        return reader;
+                .chat(request.build(), collector);
+        return collector;
     }
 
     private void chats() {
-        ChatResponse answer = answer(ask(24, QUESTION));
-        assertThat(answer.aiMessage().text()).isNotBlank();
-        assertThat(answer.tokenUsage().outputTokenCount()).isPositive();
-        assertThat(answer.finishReason()).isIn(FinishReason.STOP, FinishReason.LENGTH);
+        ChatResponse response = chat(request(24, QUESTION));
+        assertThat(response.aiMessage().text()).isNotBlank();
+        assertThat(response.tokenUsage().outputTokenCount()).isPositive();
+        assertThat(response.finishReason()).isIn(FinishReason.STOP, FinishReason.LENGTH);
     }
 
     private void streams() throws Exception {
-        Reader reader = read(ask(24, QUESTION), Integer.MAX_VALUE);
-        ChatResponse whole = reader.whole();
-        assertThat(whole.aiMessage().text()).isEqualTo(reader.text.toString()).isNotBlank();
-        assertThat(whole.aiMessage().text())
-                .isEqualTo(answer(ask(24, QUESTION)).aiMessage().text());
-        assertThat(whole.tokenUsage().outputTokenCount()).isPositive();
+        StreamCollector collector = stream(request(24, QUESTION), Integer.MAX_VALUE);
+        ChatResponse response = collector.awaitResponse();
+        assertThat(response.aiMessage().text()).isEqualTo(collector.text.toString()).isNotBlank();
+        assertThat(response.aiMessage().text())
+                .isEqualTo(chat(request(24, QUESTION)).aiMessage().text());
+        assertThat(response.tokenUsage().outputTokenCount()).isPositive();
     }
 
     private void stops() {
-        String text = answer(ask(24, QUESTION)).aiMessage().text();
+        String text = chat(request(24, QUESTION)).aiMessage().text();
         String stop = text.substring(text.length() / 2, text.length() / 2 + 3);
-        ChatResponse stopped = answer(ask(24, QUESTION).stopSequences(List.of(stop)));
+        ChatResponse stopped = chat(request(24, QUESTION).stopSequences(List.of(stop)));
         assertThat(stopped.aiMessage().text()).isEqualTo(text.substring(0, text.indexOf(stop)));
         assertThat(stopped.finishReason()).isEqualTo(FinishReason.STOP);
     }
@@ -203,7 +203,7 @@ final class LangChainCases {
                         .jsonSchema(
                                 JsonSchema.builder().name("numbers").rootElement(NUMBERS).build())
                         .build();
-        requireNumbers(answer(ask(120, QUESTION).responseFormat(format)).aiMessage().text());
+        requireNumbers(chat(request(120, QUESTION).responseFormat(format)).aiMessage().text());
     }
 
     private static void requireNumbers(String json) {
@@ -212,56 +212,58 @@ final class LangChainCases {
         assertThat(numbers.get("second").stringValue()).isIn("one", "two");
     }
 
-    private void hearsErrors() {
+    private void receivesErrors() {
         OpenAiChatModel unknown = builder().modelName("gpt-9").build();
         assertThatThrownBy(() -> unknown.chat("Hi")).isInstanceOf(ModelNotFoundException.class);
-        assertThatThrownBy(() -> answer(ask(24, QUESTION).temperature(9.0)))
+        assertThatThrownBy(() -> chat(request(24, QUESTION).temperature(9.0)))
                 .isInstanceOf(InvalidRequestException.class)
                 .hasMessageContaining("temperature");
     }
 
-    private void hangsUp() throws Exception {
+    private void disconnects() throws Exception {
         ChatMessage story = UserMessage.from(Questions.STORY);
-        HungUp.isNoticed(
+        ClientDisconnects.assertDetected(
                 pool,
-                () -> assertThat(read(ask(400, story), 3).done).failsWithin(TestDefaults.HANG));
+                () ->
+                        assertThat(stream(request(400, story), 3).done)
+                                .failsWithin(TestDefaults.HANG));
     }
 
-    private static ChatRequest.Builder askToAdd() {
-        return ask(160, QUESTION).toolSpecifications(ADD).toolChoice(ToolChoice.REQUIRED);
+    private static ChatRequest.Builder addToolRequest() {
+        return request(160, QUESTION).toolSpecifications(ADD).toolChoice(ToolChoice.REQUIRED);
     }
 
-    private static ToolExecutionRequest firstCall(ChatResponse answer) {
-        assertThat(answer.finishReason()).isEqualTo(FinishReason.TOOL_EXECUTION);
-        ToolExecutionRequest call = answer.aiMessage().toolExecutionRequests().getFirst();
+    private static ToolExecutionRequest firstCall(ChatResponse response) {
+        assertThat(response.finishReason()).isEqualTo(FinishReason.TOOL_EXECUTION);
+        ToolExecutionRequest call = response.aiMessage().toolExecutionRequests().getFirst();
         assertThat(call.name()).isEqualTo("add");
         requireNumbers(call.arguments());
         return call;
     }
 
-    private void calls() {
-        ChatResponse answer = answer(askToAdd());
-        ToolExecutionRequest call = firstCall(answer);
+    private void callsTools() {
+        ChatResponse response = chat(addToolRequest());
+        ToolExecutionRequest call = firstCall(response);
         ChatResponse last =
-                answer(
-                        ask(
+                chat(
+                        request(
                                         24,
                                         QUESTION,
-                                        answer.aiMessage(),
+                                        response.aiMessage(),
                                         ToolExecutionResultMessage.from(call, "3"))
                                 .toolSpecifications(ADD));
         assertThat(last.aiMessage()).isNotNull();
     }
 
-    private void streamsCalls() throws Exception {
-        Reader reader = read(askToAdd(), Integer.MAX_VALUE);
-        ChatResponse whole = reader.whole();
-        firstCall(whole);
-        assertThat(reader.arguments)
+    private void streamsToolCalls() throws Exception {
+        StreamCollector collector = stream(addToolRequest(), Integer.MAX_VALUE);
+        ChatResponse response = collector.awaitResponse();
+        firstCall(response);
+        assertThat(collector.arguments)
                 .hasToString(
                         String.join(
                                 "",
-                                whole.aiMessage().toolExecutionRequests().stream()
+                                response.aiMessage().toolExecutionRequests().stream()
                                         .map(ToolExecutionRequest::arguments)
                                         .toList()));
     }

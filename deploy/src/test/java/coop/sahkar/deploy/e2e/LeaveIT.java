@@ -30,129 +30,129 @@ import org.junit.jupiter.api.TestMethodOrder;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Donors who press Ctrl-C in the middle of an answer: whoever reads it gets the same text without
- * an error, and the worker leaves by itself.
+ * A donor presses Ctrl-C during generation: clients get the same text without an error, and the
+ * worker exits by itself.
  */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @TestMethodOrder(MethodOrderer.OrderAnnotation.class)
 @SystemStage
 class LeaveIT {
-    private static final int PIECES_BEFORE = 10;
+    private static final int PIECES_BEFORE_SIGNAL = 10;
     private static final int STAGES = 3;
     private static final int LEAVERS = Boolean.getBoolean("sahkar.campaign") ? STAGES : 1;
     private static final String WAITING = "Leaving: handing over ";
-    private static final int READERS = 4;
-    private static final int FEW_ROWS = 8;
-    private static final int SHORT_SECONDS = 6;
+    private static final int CLIENTS = 4;
+    private static final int MAX_RECOMPUTED_ROWS = 8;
+    private static final int DRAIN_TIMEOUT_SECONDS = 6;
 
-    /** Ending a JVM on a busy machine takes a while. */
-    private static final Duration AT_ONCE = Duration.ofSeconds(15);
+    /** A JVM takes a while to exit on a busy machine. */
+    private static final Duration EXIT_LIMIT = Duration.ofSeconds(15);
 
     @TempDir private static Path scratch = Path.of("");
     private @Nullable TestPool running;
-    private String unbroken = "";
+    private String baseline = "";
 
-    private interface Deed {
-        void to(Node worker) throws Exception;
+    private interface WorkerAction {
+        void apply(Node worker) throws Exception;
     }
 
     @BeforeAll
     void start() throws Exception {
         running = TestPool.serving(scratch, Distribution.bundledModel(), STAGES, STAGES);
-        pool().awaitTwoHolders(STAGES);
-        unbroken = pool().client().complete(Questions.steady(pool().model())).text();
+        pool().awaitTwoReplicas(STAGES);
+        baseline = pool().client().complete(Questions.steady(pool().model())).text();
     }
 
     @AfterAll
-    void end() {
+    void closePool() {
         pool().close();
     }
 
     @Test
     @Order(1)
-    void whoeverLeavesIsReplacedBeforeAnyReaderNotices() throws Exception {
+    void aLeavingWorkerIsReplacedWithoutClientErrors() throws Exception {
         for (int stage = 0; stage < LEAVERS; stage++) {
-            try (EagerReader one = EagerReader.start(pool(), unbroken);
-                    EagerReader two = EagerReader.start(pool(), unbroken)) {
-                awaitOneMore(one, two);
+            try (StreamingClientLoop one = StreamingClientLoop.start(pool(), baseline);
+                    StreamingClientLoop two = StreamingClientLoop.start(pool(), baseline)) {
+                awaitNextCompletion(one, two);
                 double usual = Math.max(one.pauseMillis(), two.pauseMillis());
                 Node worker = pool().node(pool().chain().get(2 * stage));
                 long began = System.nanoTime();
                 worker.signal("TERM");
-                awaitLeft(worker);
+                awaitCleanExit(worker);
                 long took = System.nanoTime() - began;
-                awaitOneMore(one, two);
+                awaitNextCompletion(one, two);
                 System.out.printf(
                         "stage %d left in %.1f s: longest pause %.1f ms, before it %.1f ms%n",
                         stage, took / 1e9, Math.max(one.pauseMillis(), two.pauseMillis()), usual);
                 pool().startWorker(worker.id());
-                pool().awaitTwoHolders(STAGES);
+                pool().awaitTwoReplicas(STAGES);
             }
         }
     }
 
-    /** Any two of the three are all the holders of one part. */
+    /** Any two of the three workers hold all replicas of one shard. */
     @Test
     @CampaignOnly
     @Order(2)
-    void theLastHoldersOfAPartStayUntilAnotherServesIt() throws Exception {
+    void theLastReplicasOfAShardStayUntilAnotherWorkerServesIt() throws Exception {
         List<Node> leavers = List.of(pool().node("worker-1"), pool().node("worker-2"));
-        try (EagerReader reader = EagerReader.start(pool(), unbroken)) {
-            awaitOneMore(reader);
+        try (StreamingClientLoop client = StreamingClientLoop.start(pool(), baseline)) {
+            awaitNextCompletion(client);
             for (Node leaver : leavers) {
                 leaver.signal("TERM");
             }
-            leavers.forEach(LeaveIT::awaitLeft);
-            awaitOneMore(reader);
+            leavers.forEach(LeaveIT::awaitCleanExit);
+            awaitNextCompletion(client);
         }
         for (Node leaver : leavers) {
             pool().startWorker(leaver.id());
         }
-        pool().awaitTwoHolders(STAGES);
+        pool().awaitTwoReplicas(STAGES);
     }
 
     @Test
     @Order(3)
-    void withSparesTheAnswerGoesOver() throws Exception {
+    void sessionsMigrateToSpares() throws Exception {
         for (int i = 4; i <= 6; i++) {
             pool().startWorker("worker-" + i);
         }
-        List<Long> again = new ArrayList<>();
+        List<Long> recomputed = new ArrayList<>();
         for (int stage = 0; stage < STAGES; stage++) {
-            pool().awaitTwoHolders(2 * STAGES);
-            Map<String, Long> rows = rowsAgain();
+            pool().awaitTwoReplicas(2 * STAGES);
+            Map<String, Long> rows = recomputedRows();
             StringBuilder before = new StringBuilder();
             Node worker =
-                    answerWhile(
+                    generateWithAction(
                             stage,
                             node -> {
                                 before.append(node.output());
                                 node.signal("TERM");
                             });
-            awaitLeft(worker);
+            awaitCleanExit(worker);
             assertThat(worker.output().substring(before.length()))
                     .contains("All sessions handed over or finished. Bye");
-            again.add(since(rows, rowsAgain()));
+            recomputed.add(totalIncrease(rows, recomputedRows()));
             pool().startWorker(worker.id());
         }
-        System.out.printf("rows recomputed, by the stage that left: %s%n", again);
-        assertThat(again.subList(1, STAGES))
+        System.out.printf("rows recomputed, by the stage that left: %s%n", recomputed);
+        assertThat(recomputed.subList(1, STAGES))
                 .as("every stage but the head hands over its KV cache")
-                .allSatisfy(rows -> assertThat(rows).isLessThanOrEqualTo(FEW_ROWS));
-        pool().awaitTwoHolders(2 * STAGES);
+                .allSatisfy(rows -> assertThat(rows).isLessThanOrEqualTo(MAX_RECOMPUTED_ROWS));
+        pool().awaitTwoReplicas(2 * STAGES);
         await().until(() -> pool().idle());
     }
 
-    /** By worker, as each has reported from now on, when nothing runs. */
-    private Map<String, Long> rowsAgain() {
-        long marked = System.nanoTime();
+    /** Recomputed rows per worker, from reports sent after this call while the pool is idle. */
+    private Map<String, Long> recomputedRows() {
+        long startNanos = System.nanoTime();
         Map<String, Long> rows = new TreeMap<>();
         await().until(() -> {
-            long millis = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - marked);
+            long millis = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - startNanos);
             rows.clear();
-            boolean anew = true;
+            boolean fresh = true;
             for (WorkerStatus worker : pool().status().getWorkersList()) {
-                anew &= !worker.getPresent() || worker.getSilentMillis() < millis;
+                fresh &= !worker.getPresent() || worker.getSilentMillis() < millis;
                 worker.getShardsList()
                         .forEach(shard ->
                                 rows.merge(
@@ -160,12 +160,12 @@ class LeaveIT {
                                         shard.getRowsAgain(),
                                         Long::sum));
             }
-            return anew && pool().idle();
+            return fresh && pool().idle();
         });
         return rows;
     }
 
-    private static long since(Map<String, Long> before, Map<String, Long> after) {
+    private static long totalIncrease(Map<String, Long> before, Map<String, Long> after) {
         return after.entrySet().stream()
                 .mapToLong(row -> row.getValue() - before.getOrDefault(row.getKey(), 0L))
                 .filter(more -> more > 0)
@@ -174,13 +174,13 @@ class LeaveIT {
 
     @Test
     @Order(4)
-    void drainTellsItFromAnotherTerminal() throws Exception {
+    void theDrainCommandStopsAWorker() throws Exception {
         Node worker = pool().node("worker-3");
         Node drain = pool().drain("worker-3");
         await().until(() -> !drain.alive());
         assertThat(drain.exitCode()).as(drain.output()).isZero();
         assertThat(drain.output()).contains("The worker has left");
-        awaitLeft(worker);
+        awaitCleanExit(worker);
         Node again = pool().drain("worker-3");
         await().until(() -> !again.alive());
         assertThat(again.exitCode()).isNotZero();
@@ -193,65 +193,66 @@ class LeaveIT {
     void aSecondSignalOrTheTimeoutEndsTheWaiting() throws Exception {
         Path folder = Files.createDirectory(scratch.resolve("two"));
         try (TestPool two = TestPool.tight(TestPool.start(folder), 2)) {
-            Node impatient = waitsInVain(two);
+            Node impatient = startStuckDrain(two);
             long began = System.nanoTime();
             impatient.signal("TERM");
-            awaitLeft(impatient);
-            TimeLimit.check("immediate exit", Duration.ofNanos(System.nanoTime() - began), AT_ONCE);
+            awaitCleanExit(impatient);
+            TimeLimit.check(
+                    "immediate exit", Duration.ofNanos(System.nanoTime() - began), EXIT_LIMIT);
             assertThat(impatient.output()).contains("Leaving immediately");
 
             two.node("worker-2").signal("CONT");
-            two.startWorker("worker-1", "--drain-timeout", Integer.toString(SHORT_SECONDS));
-            two.awaitOnePartEach(2);
+            two.startWorker("worker-1", "--drain-timeout", Integer.toString(DRAIN_TIMEOUT_SECONDS));
+            two.awaitOneShardEach(2);
             began = System.nanoTime();
-            awaitLeft(waitsInVain(two));
+            awaitCleanExit(startStuckDrain(two));
             Duration took = Duration.ofNanos(System.nanoTime() - began);
-            assertThat(took).isGreaterThan(Duration.ofSeconds(SHORT_SECONDS / 2));
-            TimeLimit.check("the timeout", took, AT_ONCE.plusSeconds(SHORT_SECONDS));
+            assertThat(took).isGreaterThan(Duration.ofSeconds(DRAIN_TIMEOUT_SECONDS / 2));
+            TimeLimit.check("the timeout", took, EXIT_LIMIT.plusSeconds(DRAIN_TIMEOUT_SECONDS));
         } catch (Exception | Error e) {
             System.err.println("the pool's folder was " + scratch);
             throw e;
         }
     }
 
-    /** Tells a worker to leave in the middle of an answer for which it needs another that hangs. */
-    private static Node waitsInVain(TestPool two) throws Exception {
+    /** Sends SIGTERM to a worker during a generation that depends on a second, stopped worker. */
+    private static Node startStuckDrain(TestPool two) throws Exception {
         Node worker = two.node("worker-1");
-        int said = worker.output().length();
-        for (int i = 0; i < READERS; i++) {
-            var _ = Thread.ofVirtual().start(() -> readWhileItGoes(two));
+        int outputLength = worker.output().length();
+        for (int i = 0; i < CLIENTS; i++) {
+            var _ = Thread.ofVirtual().start(() -> requestUntilFailure(two));
         }
         await().until(() -> two.shards().stream().anyMatch(shard -> shard.getSessions() > 0));
         two.node("worker-2").signal("STOP");
         worker.signal("TERM");
-        await().until(() -> worker.output().substring(said).contains(WAITING));
+        await().until(() -> worker.output().substring(outputLength).contains(WAITING));
         return worker;
     }
 
-    private static void readWhileItGoes(TestPool pool) {
+    private static void requestUntilFailure(TestPool pool) {
         try {
             while (true) {
                 var _ = pool.client().complete(Questions.steady(pool.model()));
             }
         } catch (InferenceException lost) {
-            // The workers that it needs hang or leave.
+            // Expected: the workers of the route are stopped or leaving.
         }
     }
 
-    private static void awaitOneMore(EagerReader... readers) {
-        for (EagerReader reader : readers) {
-            int before = reader.answers();
-            await().until(() -> reader.answers() > before);
+    private static void awaitNextCompletion(StreamingClientLoop... clients) {
+        for (StreamingClientLoop client : clients) {
+            int before = client.completions();
+            await().until(() -> client.completions() > before);
         }
     }
 
-    private static void awaitLeft(Node worker) {
+    private static void awaitCleanExit(Node worker) {
         await().until(() -> !worker.alive());
         assertThat(worker.exitCode()).as(worker.output()).isZero();
     }
 
-    /** Does something to the worker of a stage in the middle of its answer. */
-    private Node answerWhile(int stage, Deed deed) throws Exception {
+    /** Runs a generation, and applies an action to the worker of one stage midway. */
+    private Node generateWithAction(int stage, WorkerAction action) throws Exception {
         StringBuilder text = new StringBuilder();
         Node worker = null;
         int pieces = 0;
@@ -262,7 +263,7 @@ class LeaveIT {
             while (stream.hasNext()) {
                 TextPiece piece = stream.next();
                 long now = System.nanoTime();
-                longest = pieces > PIECES_BEFORE ? Math.max(longest, now - last) : 0;
+                longest = pieces > PIECES_BEFORE_SIGNAL ? Math.max(longest, now - last) : 0;
                 last = now;
                 text.append(piece.text());
                 if (piece.tokens() > 0) {
@@ -270,17 +271,17 @@ class LeaveIT {
                             .isEqualTo(position < 0 ? piece.position() : position);
                     position = piece.position() + piece.tokens();
                 }
-                if (++pieces == PIECES_BEFORE) {
+                if (++pieces == PIECES_BEFORE_SIGNAL) {
                     String id = stream.answering().orElseThrow().route().get(stage).workerId();
                     worker = pool().node(id);
-                    deed.to(worker);
+                    action.apply(worker);
                 }
             }
         }
         System.out.printf(
                 "left stage %d: %d pieces, longest pause after it %.1f ms%n",
                 stage, pieces, longest / 1e6);
-        assertThat(text.toString()).isEqualTo(unbroken);
+        assertThat(text.toString()).isEqualTo(baseline);
         return Objects.requireNonNull(worker, "the completion was too short");
     }
 

@@ -14,26 +14,26 @@ import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
 /**
- * Chats with a pool's model of random weights in capital letters, each of which is one token. Every
- * token of an answer must be as likely as the whole model finds it: that shows wrong keys and
- * values long before the text does.
+ * Chats with a pool's random-weight model in capital letters, each of which is one token. Every
+ * generated token must have the same logprob as in the unsplit model, which reveals a corrupt KV
+ * cache long before the text does.
  */
 final class LetterChat {
-    /** Messages stand one behind the other. */
+    /** Concatenates the messages. */
     static final String TEMPLATE = "{% for message in messages %}{{ message.content }}{% endfor %}";
 
-    private static final int CERTAIN = 100;
+    private static final int LETTER_BIAS = 100;
 
     private final Http http;
     private final String model;
-    private final WholeModel whole;
-    private final double rounding;
+    private final WholeModel reference;
+    private final double tolerance;
 
-    /** As far as it has come. */
-    static final class Answer {
+    /** The part of a streamed response received so far. */
+    static final class Reply {
         final StringBuilder text = new StringBuilder();
 
-        /** The machines that gave it: at first, and after each repair. */
+        /** The workers of the initial route, and of the route after each repair. */
         final List<List<String>> routes = new ArrayList<>();
 
         private final List<Double> logprobs = new ArrayList<>();
@@ -41,7 +41,7 @@ final class LetterChat {
         int accepted;
         int rejected;
 
-        private void take(JsonNode event) {
+        private void onEvent(JsonNode event) {
             assertThat(event.has("error")).as("%s", event).isFalse();
             if (event.has("route")) {
                 routes.add(event.get("route").findValuesAsString("machine"));
@@ -58,13 +58,15 @@ final class LetterChat {
     }
 
     /**
-     * @param rounding by how much the logarithm of a chance may differ
+     * Creates a chat.
+     *
+     * @param tolerance the maximum difference between two logprobs
      */
-    LetterChat(TestPool pool, String key, WholeModel whole, double rounding) {
-        this.rounding = rounding;
+    LetterChat(TestPool pool, String key, WholeModel reference, double tolerance) {
+        this.tolerance = tolerance;
         this.http = new Http(pool.address(), "x-api-key", key, "x-sahkar-progress", "true");
         this.model = pool.model();
-        this.whole = whole;
+        this.reference = reference;
     }
 
     static String letters(Random random, int count) {
@@ -73,14 +75,17 @@ final class LetterChat {
                 .collect(Collectors.joining());
     }
 
-    /** A request for so many letters behind messages of the user and the assistant in turn. */
+    /**
+     * Builds a request for {@code letters} tokens; the messages alternate between user and
+     * assistant.
+     */
     ObjectNode request(int letters, String... messages) {
         ObjectNode request = JsonMapper.shared().createObjectNode().put("model", model);
         request.put("max_tokens", letters).put("seed", 1).put("logprobs", true).put("stream", true);
         request.putObject("stream_options").put("include_usage", true);
         ObjectNode bias = request.putObject("logit_bias");
         for (char letter = 'A'; letter <= 'Z'; letter++) {
-            bias.put(Integer.toString(whole.token(letter)), CERTAIN);
+            bias.put(Integer.toString(reference.token(letter)), LETTER_BIAS);
         }
         ArrayNode chat = request.putArray("messages");
         for (int i = 0; i < messages.length; i++) {
@@ -91,28 +96,29 @@ final class LetterChat {
         return request;
     }
 
-    Answer ask(ObjectNode request) throws Exception {
-        return ask(request, _ -> {});
+    Reply send(ObjectNode request) throws Exception {
+        return send(request, _ -> {});
     }
 
-    /** The same for who watches it grow. */
-    Answer ask(ObjectNode request, Consumer<Answer> watcher) throws Exception {
-        Answer answer = new Answer();
+    /** Sends a request, notifies the listener after each event, and verifies the logprobs. */
+    Reply send(ObjectNode request, Consumer<Reply> listener) throws Exception {
+        Reply reply = new Reply();
         http.stream(
                 "/v1/chat/completions",
                 request.toString(),
                 line -> {
                     if (line.endsWith("}")) {
-                        answer.take(
+                        reply.onEvent(
                                 JsonMapper.shared().readTree(line.substring(line.indexOf('{'))));
-                        watcher.accept(answer);
+                        listener.accept(reply);
                     }
                 });
         String prompt = String.join("", request.get("messages").findValuesAsString("content"));
-        assertThat(answer.text).hasSize(request.get("max_tokens").intValue());
-        assertThat(answer.logprobs.stream().mapToDouble(Double::doubleValue).toArray())
-                .as("with %d tokens cached, by %s", answer.cached, answer.routes)
-                .containsExactly(whole.logprobs(prompt, answer.text.toString()), within(rounding));
-        return answer;
+        assertThat(reply.text).hasSize(request.get("max_tokens").intValue());
+        assertThat(reply.logprobs.stream().mapToDouble(Double::doubleValue).toArray())
+                .as("with %d tokens cached, by %s", reply.cached, reply.routes)
+                .containsExactly(
+                        reference.logprobs(prompt, reply.text.toString()), within(tolerance));
+        return reply;
     }
 }

@@ -30,7 +30,7 @@ import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.TestMethodOrder;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Many requests: memory stays where it was. */
+/** Worker memory does not grow over many requests. */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @TestMethodOrder(MethodOrderer.OrderAnnotation.class)
 @CampaignOnly
@@ -38,15 +38,17 @@ class LoadIT {
     private static final int WARM_REQUESTS = 200;
     private static final int REQUESTS = 1_000;
     private static final int ROUNDS = 6;
-    private static final int AT_A_TIME = 8;
+    private static final int CONCURRENCY = 8;
 
-    /** What a round may leave behind: a session that is never let go leaves more. */
-    private static final long LEFT_BEHIND_BYTES = REQUESTS * (12L << 10);
+    /** The growth allowed per round; leaked sessions would exceed it. */
+    private static final long MAX_GROWTH_BYTES = REQUESTS * (12L << 10);
 
-    /** What a worker may hold beyond weights and KV. */
+    /** The memory that a worker may use beyond weights and KV cache. */
     private static final long OVERHEAD_BYTES = 300L << 20;
 
-    /** What it may hold in addition for the compute buffers of a second part of the 160M model. */
+    /**
+     * The additional memory allowed for the compute buffers of a second shard of the 160M model.
+     */
     private static final long SPARE_BUFFER_BYTES = 100L << 20;
 
     @TempDir private static Path scratch = Path.of("");
@@ -54,41 +56,40 @@ class LoadIT {
 
     @BeforeAll
     void start() throws Exception {
-        running = TestPool.lasting(scratch, Distribution.bundledModel(), 3, 3);
+        running = TestPool.servingWithProductionJvm(scratch, Distribution.bundledModel(), 3, 3);
     }
 
     @AfterAll
-    void end() {
+    void closePool() {
         pool().close();
     }
 
     @Test
     @Order(1)
-    void nothingOfThemIsLeft() throws Exception {
-        ask(WARM_REQUESTS);
+    void overheadIsBoundedAfterWarmUp() throws Exception {
+        sendRequests(WARM_REQUESTS);
         await().until(() -> pool().idle());
         assertOverheadAtMost(OVERHEAD_BYTES);
     }
 
     @Test
     @Order(2)
-    void requestsLeaveNoMemoryBehind() throws Exception {
-        Map<String, Long> most = resident();
+    void requestsDoNotLeakMemory() throws Exception {
+        Map<String, Long> peak = resident();
         boolean grows = true;
-        // Compiling and a heap being filled for the first time end some day; what requests leave
-        // behind never does.
+        // Growth from JIT compilation and first use of the heap stops eventually; a leak does not.
         for (int round = 1; grows && round <= ROUNDS; round++) {
-            ask(REQUESTS);
+            sendRequests(REQUESTS);
             Map<String, Long> after = resident();
             grows = false;
             for (Map.Entry<String, Long> worker : after.entrySet()) {
-                long earlier = Objects.requireNonNull(most.get(worker.getKey()));
-                grows |= worker.getValue() - earlier > LEFT_BEHIND_BYTES;
+                long earlier = Objects.requireNonNull(peak.get(worker.getKey()));
+                grows |= worker.getValue() - earlier > MAX_GROWTH_BYTES;
                 System.out.printf(
                         "round %d, %s: at most %d MB, after %d more requests %d MB%n",
                         round, worker.getKey(), earlier >> 20, REQUESTS, worker.getValue() >> 20);
             }
-            after.forEach((worker, bytes) -> most.merge(worker, bytes, Math::max));
+            after.forEach((worker, bytes) -> peak.merge(worker, bytes, Math::max));
         }
         assertThat(grows).as("memory grows in every round of %d requests", REQUESTS).isFalse();
     }
@@ -98,14 +99,14 @@ class LoadIT {
     void aSpareCostsOnlyItsWeightsKvAndBuffers() throws Exception {
         withdraw();
         serveLargerModel(TensorType.Q8_0);
-        pool().awaitTwoHolders(3);
+        pool().awaitTwoReplicas(3);
         assertOverheadAtMost(OVERHEAD_BYTES + SPARE_BUFFER_BYTES);
     }
 
     /** The workers are new: memory that the JVM kept from earlier models would hide the figure. */
     @Test
     @Order(4)
-    void weightsLieOutsideTheHeap() throws Exception {
+    void weightsAreOffHeap() throws Exception {
         withdraw();
         for (int i = 1; i <= 3; i++) {
             pool().node("worker-" + i).close();
@@ -115,7 +116,7 @@ class LoadIT {
         }
         pool().awaitPresent(6);
         serveLargerModel(TensorType.F16);
-        pool().awaitOnePartEach(6);
+        pool().awaitOneShardEach(6);
         assertOverheadAtMost(OVERHEAD_BYTES);
     }
 
@@ -168,12 +169,12 @@ class LoadIT {
         return bytes;
     }
 
-    private void ask(int count) throws Exception {
+    private void sendRequests(int count) throws Exception {
         List<InferenceRequest> requests =
                 IntStream.range(0, count)
                         .mapToObj(i -> Questions.tiny(pool().model(), Questions.different(i)))
                         .toList();
-        Questions.askAll(pool().client(), requests, AT_A_TIME);
+        Questions.completeAll(pool().client(), requests, CONCURRENCY);
     }
 
     private TestPool pool() {

@@ -18,8 +18,8 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
- * A model hub on loopback with one file. It counts what it sends, and holds its breath after so
- * many bytes, so that a test can break off what is half done.
+ * A model hub on loopback that serves one file. It counts the bytes sent and pauses at a given
+ * count, so that a test can interrupt a partial download.
  */
 final class LocalHub implements AutoCloseable {
     private static final String COMMIT = "0123456789abcdef0123456789abcdef01234567";
@@ -31,15 +31,17 @@ final class LocalHub implements AutoCloseable {
     private final AtomicLong sent = new AtomicLong();
     private final Path file;
     private final String sha256;
-    private final long holdsAfter;
+    private final long pauseAfterBytes;
 
     /**
-     * @param sha256 of the file, in hex
+     * Starts the hub.
+     *
+     * @param sha256 the file's digest, in hex
      */
-    LocalHub(Path file, String sha256, long holdsAfter) throws IOException {
+    LocalHub(Path file, String sha256, long pauseAfterBytes) throws IOException {
         this.file = file;
         this.sha256 = sha256;
-        this.holdsAfter = holdsAfter;
+        this.pauseAfterBytes = pauseAfterBytes;
         server = HttpServer.create(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), 0);
         server.setExecutor(threads);
         server.createContext("/api/models/" + REPOSITORY, this::describe);
@@ -47,27 +49,27 @@ final class LocalHub implements AutoCloseable {
         server.start();
     }
 
-    /** What an environment says to use this hub. */
+    /** The environment variables that point a process at this hub. */
     Map<String, String> environment() {
         return Map.of("HF_ENDPOINT", "http://127.0.0.1:" + server.getAddress().getPort());
     }
 
-    /** What people call the model. */
+    /** The model's name as a user types it. */
     String model() {
         return "hf.co/" + REPOSITORY;
     }
 
-    /** Whether it has sent so much that it waits. */
-    boolean holds() {
-        return sent.get() >= holdsAfter;
+    /** Whether downloads are paused at the byte limit. */
+    boolean isPaused() {
+        return sent.get() >= pauseAfterBytes;
     }
 
-    /** Sends the rest. */
+    /** Resumes paused downloads. */
     void release() {
         release.countDown();
     }
 
-    /** Bytes of the file that it has sent, to whomever. */
+    /** The bytes of the file sent to all clients. */
     long sent() {
         return sent.get();
     }
@@ -75,15 +77,15 @@ final class LocalHub implements AutoCloseable {
     private void describe(HttpExchange exchange) throws IOException {
         try (exchange) {
             long size = Files.size(file);
-            byte[] answer =
+            byte[] response =
                     """
                     {"id":"%s","sha":"%s","siblings":
                     [{"rfilename":"%s","size":%d,"lfs":{"sha256":"%s","size":%d}}]}\
                     """
                             .formatted(REPOSITORY, COMMIT, file.getFileName(), size, sha256, size)
                             .getBytes(StandardCharsets.UTF_8);
-            exchange.sendResponseHeaders(200, answer.length);
-            exchange.getResponseBody().write(answer);
+            exchange.sendResponseHeaders(200, response.length);
+            exchange.getResponseBody().write(response);
         }
     }
 
@@ -101,7 +103,7 @@ final class LocalHub implements AutoCloseable {
             byte[] part = new byte[1 << 16];
             OutputStream body = exchange.getResponseBody();
             for (long at = first; at <= last; ) {
-                if (holds()) {
+                if (isPaused()) {
                     release.await();
                 }
                 int count = in.read(part, 0, (int) Math.min(part.length, last + 1 - at));

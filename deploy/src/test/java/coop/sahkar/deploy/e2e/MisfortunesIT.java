@@ -35,12 +35,12 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * What an operator meets in a year, within an hour: three machines with a real model lose power,
- * disks, addresses, leaders and the time, one after the other and by chance, while readers ask. It
- * says how many were answered, and how long and why nobody was.
+ * A chaos test: three machines with a real model suffer random power cuts, full disks, address
+ * changes, leader loss and clock jumps, one at a time, while clients send requests. Reports how
+ * many requests succeeded, and the duration and cause of each outage.
  *
- * <p>{@code -Dsahkar.misfortunes.minutes} says for how long, {@code -Dsahkar.misfortunes.seed}
- * repeats what was drawn.
+ * <p>{@code -Dsahkar.misfortunes.minutes} sets the duration, and {@code -Dsahkar.misfortunes.seed}
+ * repeats a sequence of faults.
  */
 @CampaignOnly
 class MisfortunesIT {
@@ -48,25 +48,25 @@ class MisfortunesIT {
     private static final long SEED =
             Long.getLong("sahkar.misfortunes.seed", System.nanoTime() & 0xFFFF);
 
-    /** Of each machine, beside three copies of the model. */
+    /** Disk space per machine, in addition to three copies of the model. */
     private static final int DISK_KILOBYTES = 200_000;
 
-    private static final int LEAST_SECONDS = 5;
-    private static final int MOST_SECONDS = 40;
+    private static final int MIN_SECONDS = 5;
+    private static final int MAX_SECONDS = 40;
 
-    /** Short answers, so that there are many. */
+    /** Short completions, so that there are many. */
     private static final int TOKENS = 8;
 
     private static final long CLOCK_SECONDS = TimeUnit.HOURS.toSeconds(3);
 
     @TempDir private Path scratch = Path.of("");
 
-    private final Random chance = new Random(SEED);
+    private final Random random = new Random(SEED);
     private final List<PoolMachine> machines = new ArrayList<>();
 
-    private interface Blow {
-        /** Does it to a machine; what is returned undoes it. */
-        Undo fall(PoolMachine victim) throws Exception;
+    private interface Fault {
+        /** Injects the fault into a machine, and returns the action that undoes it. */
+        Undo inject(PoolMachine victim) throws Exception;
     }
 
     private interface Undo {
@@ -74,8 +74,8 @@ class MisfortunesIT {
     }
 
     @Test
-    void aPoolComesBackByItself() throws Exception {
-        NetworksHere.orSkip("the chaos test");
+    void aPoolRecoversByItself() throws Exception {
+        NamespaceSupport.orSkip("the chaos test");
         Path model = RealModel.orSkip("the chaos test");
         int diskKilobytes = DISK_KILOBYTES + Math.toIntExact(3 * Files.size(model) / 1024);
         try (NamespaceNetwork internet = NamespaceNetwork.create()) {
@@ -83,30 +83,30 @@ class MisfortunesIT {
                 for (String id : List.of("attic", "barn", "cellar")) {
                     machines.add(new PoolMachine(id, internet, scratch, diskKilobytes));
                 }
-                live(internet, model);
+                runScenario(internet, model);
             } finally {
                 machines.forEach(PoolMachine::close);
             }
         }
     }
 
-    private void live(NamespaceNetwork internet, Path model) throws Exception {
+    private void runScenario(NamespaceNetwork internet, Path model) throws Exception {
         List<String> gateways = new ArrayList<>();
         for (PoolMachine machine : machines) {
-            machine.begin(gateways);
+            machine.firstBoot(gateways);
             gateways.add(machine.gateway());
             await("three workers and coordinators")
                     .ignoreExceptions()
-                    .until(() -> present(machine) == gateways.size());
+                    .until(() -> presentWorkers(machine) == gateways.size());
         }
         try (InferenceClient client = InferenceClient.connect(gateways.toArray(String[]::new))) {
             String id = publish(internet, client, model);
-            try (Diary diary = new Diary(client, question(id))) {
-                powerCut(diary);
-                misfortunes(diary, internet, model);
-                diary.happens("all faults are over");
-                var _ = diary.untilNextAnswer();
-                System.out.println(diary.report());
+            try (AvailabilityMonitor timeline = new AvailabilityMonitor(client, question(id))) {
+                powerCut(timeline);
+                injectFaults(timeline, internet, model);
+                timeline.recordEvent("all faults are over");
+                var _ = timeline.awaitNextCompletion();
+                System.out.println(timeline.report());
             }
         }
     }
@@ -121,53 +121,57 @@ class MisfortunesIT {
         return InferenceRequest.ask(model, "Who are you?").with(options);
     }
 
-    /** From the end of every process to the first answer, with everything on disk. */
-    private void powerCut(Diary diary) throws Exception {
-        var _ = diary.untilNextAnswer();
+    /**
+     * Measures the time from killing every process to the first completion, with all data on disk.
+     */
+    private void powerCut(AvailabilityMonitor timeline) throws Exception {
+        var _ = timeline.awaitNextCompletion();
         for (PoolMachine machine : machines) {
-            machine.cut();
+            machine.powerOff();
         }
-        diary.happens("kill -9 of everything");
+        timeline.recordEvent("kill -9 of everything");
         for (PoolMachine machine : machines) {
             machine.boot();
         }
-        System.out.printf("the first completion came after %.1f s%n", diary.untilNextAnswer());
+        System.out.printf(
+                "the first completion came after %.1f s%n", timeline.awaitNextCompletion());
     }
 
-    private void misfortunes(Diary diary, NamespaceNetwork internet, Path model) throws Exception {
+    private void injectFaults(AvailabilityMonitor timeline, NamespaceNetwork internet, Path model)
+            throws Exception {
         System.out.printf("%d minutes of faults with seed %d%n", MINUTES, SEED);
-        Map<String, Blow> all = all(internet, model);
+        Map<String, Fault> faults = faults(internet, model);
         long end = System.nanoTime() + TimeUnit.MINUTES.toNanos(MINUTES);
         while (System.nanoTime() < end) {
-            String name = List.copyOf(all.keySet()).get(chance.nextInt(all.size()));
-            PoolMachine victim = machines.get(chance.nextInt(machines.size()));
-            diary.happens(name + " (" + victim.id + ")");
-            Undo undo = Objects.requireNonNull(all.get(name)).fall(victim);
-            passes();
+            String name = List.copyOf(faults.keySet()).get(random.nextInt(faults.size()));
+            PoolMachine victim = machines.get(random.nextInt(machines.size()));
+            timeline.recordEvent(name + " (" + victim.id + ")");
+            Undo undo = Objects.requireNonNull(faults.get(name)).inject(victim);
+            runForAWhile();
             undo.run();
-            diary.happens("the fault is undone");
-            passes();
+            timeline.recordEvent("the fault is undone");
+            runForAWhile();
         }
     }
 
-    /** Some time goes by, in which what ended starts again. */
-    private void passes() throws Exception {
-        int seconds = chance.nextInt(LEAST_SECONDS, MOST_SECONDS);
+    /** Waits for a random time, and restarts crashed processes meanwhile. */
+    private void runForAWhile() throws Exception {
+        int seconds = random.nextInt(MIN_SECONDS, MAX_SECONDS);
         for (int i = 0; i < seconds; i++) {
             TimeUnit.SECONDS.sleep(1);
             for (PoolMachine machine : machines) {
-                machine.look();
+                machine.restartCrashed();
             }
         }
     }
 
-    private Map<String, Blow> all(NamespaceNetwork internet, Path model) {
-        Map<String, Blow> all = new LinkedHashMap<>();
-        all.put(
+    private Map<String, Fault> faults(NamespaceNetwork internet, Path model) {
+        Map<String, Fault> faults = new LinkedHashMap<>();
+        faults.put(
                 "all machines lose power",
                 _ -> {
                     for (PoolMachine machine : machines) {
-                        machine.cut();
+                        machine.powerOff();
                     }
                     return () -> {
                         for (PoolMachine machine : machines) {
@@ -175,47 +179,47 @@ class MisfortunesIT {
                         }
                     };
                 });
-        all.put(
+        faults.put(
                 "a disk is full",
                 victim -> {
                     victim.fillDisk();
                     return victim::emptyDisk;
                 });
-        all.put(
+        faults.put(
                 "an address changes",
                 victim -> {
-                    victim.move();
-                    return victim::moveBack;
+                    victim.changeAddress();
+                    return victim::restoreAddress;
                 });
-        all.put(
+        faults.put(
                 "the leader is lost",
                 victim -> {
                     PoolMachine leader = leader(victim);
                     leader.killCoordinator();
                     return leader::startCoordinator;
                 });
-        all.put(
+        faults.put(
                 "a worker is drained",
                 victim -> {
                     victim.drain();
                     return victim::startWorker;
                 });
-        all.put("the model is resharded", _ -> cutAnew(internet, model));
-        all.put(
+        faults.put("the model is resharded", _ -> reshard(internet, model));
+        faults.put(
                 "a clock jumps",
                 victim -> {
-                    victim.clock().offBy(chance.nextBoolean() ? CLOCK_SECONDS : -CLOCK_SECONDS);
-                    return () -> victim.clock().offBy(0);
+                    victim.clock().setOffset(random.nextBoolean() ? CLOCK_SECONDS : -CLOCK_SECONDS);
+                    return () -> victim.clock().setOffset(0);
                 });
-        return all;
+        return faults;
     }
 
-    private Undo cutAnew(NamespaceNetwork internet, Path model) throws InterruptedException {
+    private Undo reshard(NamespaceNetwork internet, Path model) throws InterruptedException {
         try {
             Publication again =
                     Publisher.publish(
                             model,
-                            options(internet).withMinStages(chance.nextInt(4)),
+                            options(internet).withMinStages(random.nextInt(4)),
                             ProgressListener.NONE);
             return again::close;
         } catch (StoreException e) {
@@ -242,24 +246,24 @@ class MisfortunesIT {
         }
     }
 
-    /** Who leads, as a machine's coordinator knows it; that machine if it knows nobody. */
-    private PoolMachine leader(PoolMachine asked) {
-        ManagedChannel channel = TestPool.open(asked.gateway());
+    /** The leader according to a machine's coordinator, or that machine if it knows no leader. */
+    private PoolMachine leader(PoolMachine machine) {
+        ManagedChannel channel = TestPool.open(machine.gateway());
         try {
             String leader =
                     ClusterGrpc.newBlockingStub(channel)
                             .withDeadlineAfter(10, TimeUnit.SECONDS)
                             .group(GroupRequest.getDefaultInstance())
                             .getLeaderId();
-            return machines.stream().filter(m -> m.id.equals(leader)).findFirst().orElse(asked);
-        } catch (StatusRuntimeException away) {
-            return asked;
+            return machines.stream().filter(m -> m.id.equals(leader)).findFirst().orElse(machine);
+        } catch (StatusRuntimeException unreachable) {
+            return machine;
         } finally {
             channel.shutdownNow();
         }
     }
 
-    private static long present(PoolMachine machine) {
+    private static long presentWorkers(PoolMachine machine) {
         ManagedChannel channel = TestPool.open(machine.gateway());
         try {
             return PoolGrpc.newBlockingStub(channel)

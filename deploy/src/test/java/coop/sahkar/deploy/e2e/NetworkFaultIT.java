@@ -26,43 +26,53 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Workers on machines of their own, whose network fails in the middle of an answer: cables are
- * pulled, packets vanish in one direction, bytes take their time; and processes are killed and
- * stopped there, too. The reader gets the whole answer, each token once, after a bounded pause.
+ * Injects faults during generation on workers in separate network namespaces: links go down,
+ * packets are dropped in one direction or delayed, and processes are killed or stopped. The client
+ * gets the whole completion, each token exactly once, after a bounded pause.
  */
 @CampaignOnly
 class NetworkFaultIT {
-    /** At whose cables, and on whose way to the next stage, each fault is tried. */
+    /**
+     * The stages whose network interface, and whose link to the next stage, each fault is applied
+     * to.
+     */
     private static final List<Integer> STAGES = List.of(0, 1, 2);
 
-    private static final int PIECES_BEFORE = 10;
+    private static final int PIECES_BEFORE_FAULT = 10;
     private static final long DELAY_MILLIS = 25;
-    private static final int OTHER_READERS = 3;
+    private static final int OTHER_CLIENTS = 3;
 
-    /** Each may find one more way that does not work. */
-    private static final int MOST_ANSWERS_THAT_NOTICE = 3;
+    /** Each request may discover one more broken link. */
+    private static final int MAX_REQUESTS_WITH_REPAIRS = 3;
 
     private static final int FIRST_PORT = 7401;
 
-    /** Silence of 300 ms, a probe, a nudge and one more look: seconds on a busy machine. */
+    /**
+     * Detection takes 300 ms of silence, a probe, a nudge and one more check: seconds on a busy
+     * machine.
+     */
     private static final Duration PAUSE_BOUND = Duration.ofSeconds(15);
 
     @TempDir private Path scratch = Path.of("");
 
-    /** An answer, and how it fared after the blow. */
-    private record Answer(String before, String text, List<Long> atNanos, long struckNanos) {
+    /** A completion, with the arrival times of its pieces and the time of the fault. */
+    private record TimedCompletion(
+            String before, String text, List<Long> atNanos, long faultNanos) {
         long pauseMillis() {
             long longest = 0;
             for (int i = 1; i < atNanos.size(); i++) {
-                if (atNanos.get(i) > struckNanos) {
+                if (atNanos.get(i) > faultNanos) {
                     longest = Math.max(longest, atNanos.get(i) - atNanos.get(i - 1));
                 }
             }
             return TimeUnit.NANOSECONDS.toMillis(longest);
         }
 
-        /** Drafts that came true come together with the token before. */
-        long perTripMillis() {
+        /**
+         * Ignores short gaps, because accepted draft tokens arrive together with the preceding
+         * token.
+         */
+        long medianRoundTripMillis() {
             List<Long> gaps = new ArrayList<>();
             for (int i = 1; i < atNanos.size(); i++) {
                 long gap = atNanos.get(i) - atNanos.get(i - 1);
@@ -75,17 +85,17 @@ class NetworkFaultIT {
         }
     }
 
-    private interface Blow {
-        void fall(List<String> route) throws Exception;
+    private interface Fault {
+        void inject(List<String> route) throws Exception;
     }
 
     @BeforeEach
     void needsNetworks() {
-        NetworksHere.orSkip("network faults");
+        NamespaceSupport.orSkip("network faults");
     }
 
     @Test
-    void anAnswerOutlivesWhateverTheNetworkDoes() throws Exception {
+    void generationSurvivesEveryNetworkFault() throws Exception {
         try (NamespaceNetwork internet = NamespaceNetwork.create();
                 TestPool pool = TestPool.withDefaultTimeouts(scratch, internet.localAddress())) {
             for (int i = 1; i <= 6; i++) {
@@ -94,15 +104,15 @@ class NetworkFaultIT {
             }
             pool.awaitPresent(6);
             pool.publish(Distribution.bundledModel(), 3);
-            awaitSix(pool);
-            String unbroken = ask(pool, _ -> {}).text();
-            Battery battery = new Battery(pool, internet, unbroken);
-            battery.cables();
-            battery.oneWay();
-            battery.gateway();
-            battery.lasting();
-            battery.crowd();
-            battery.processes();
+            awaitSixWorkers(pool);
+            String baseline = generate(pool, _ -> {}).text();
+            FaultSuite suite = new FaultSuite(pool, internet, baseline);
+            suite.unplugEachStage();
+            suite.dropOneDirection();
+            suite.dropGatewayTraffic();
+            suite.persistentFaults();
+            suite.concurrentClients();
+            suite.stopAndKillWorker();
         } catch (Exception | Error e) {
             System.err.println("the pool's folder was " + scratch);
             throw e;
@@ -111,14 +121,14 @@ class NetworkFaultIT {
 
     @Test
     void aDelayIsNoFault() throws Exception {
-        List<LatencyProxy> ways = new ArrayList<>();
+        List<LatencyProxy> proxies = new ArrayList<>();
         try (NamespaceNetwork internet = NamespaceNetwork.create();
                 TestPool pool = TestPool.withDefaultTimeouts(scratch, internet.localAddress())) {
             for (int i = 1; i <= 3; i++) {
                 String id = "worker-" + i;
                 internet.addHost(id);
                 int port = FIRST_PORT + i;
-                ways.add(
+                proxies.add(
                         LatencyProxy.open(
                                 internet.localAddress(),
                                 new InetSocketAddress(internet.address(id), port)));
@@ -126,27 +136,30 @@ class NetworkFaultIT {
             }
             pool.awaitPresent(3);
             pool.publish(Distribution.bundledModel(), 3);
-            String unbroken = ask(pool, _ -> {}).text();
+            String baseline = generate(pool, _ -> {}).text();
 
-            Answer delayed = ask(pool, _ -> ways.forEach(way -> way.setDelayMillis(DELAY_MILLIS)));
-            Answer slow = ask(pool, _ -> {});
-            // A busy machine can hold up a worker as long as a lost one is silent.
+            TimedCompletion delayed =
+                    generate(
+                            pool,
+                            _ -> proxies.forEach(proxy -> proxy.setDelayMillis(DELAY_MILLIS)));
+            TimedCompletion slow = generate(pool, _ -> {});
+            // A busy machine can stall a worker long enough to trigger the failure detector.
             await("a completion without a repair")
                     .until(() -> {
                         long before = repairs(pool);
-                        assertThat(ask(pool, _ -> {}).text()).isEqualTo(unbroken);
+                        assertThat(generate(pool, _ -> {}).text()).isEqualTo(baseline);
                         return repairs(pool) == before;
                     });
 
             System.out.printf(
                     "delay of %d ms each way: longest pause %d ms, then a round trip of %d ms%n",
-                    DELAY_MILLIS, delayed.pauseMillis(), slow.perTripMillis());
-            assertThat(delayed.text()).isEqualTo(unbroken);
-            assertThat(slow.text()).isEqualTo(unbroken);
-            assertThat(slow.perTripMillis()).isGreaterThanOrEqualTo(3 * DELAY_MILLIS);
+                    DELAY_MILLIS, delayed.pauseMillis(), slow.medianRoundTripMillis());
+            assertThat(delayed.text()).isEqualTo(baseline);
+            assertThat(slow.text()).isEqualTo(baseline);
+            assertThat(slow.medianRoundTripMillis()).isGreaterThanOrEqualTo(3 * DELAY_MILLIS);
         } finally {
-            for (LatencyProxy way : ways) {
-                way.close();
+            for (LatencyProxy proxy : proxies) {
+                proxy.close();
             }
         }
     }
@@ -156,100 +169,105 @@ class NetworkFaultIT {
         return repairs.getRunning() + repairs.getFinished() + repairs.getFailed();
     }
 
-    /** All faults, one after the other, each with all six workers well. */
-    private record Battery(TestPool pool, NamespaceNetwork internet, String unbroken) {
-        void cables() throws Exception {
+    /** Runs all faults in sequence, each starting from six healthy workers. */
+    private record FaultSuite(TestPool pool, NamespaceNetwork internet, String baseline) {
+        void unplugEachStage() throws Exception {
             for (int victim : STAGES) {
                 assertThat(
-                                strike(
+                                checkFault(
                                         "cable of stage " + victim,
                                         route -> internet.unplug(route.get(victim))))
                         .isPositive();
             }
         }
 
-        void oneWay() throws Exception {
+        void dropOneDirection() throws Exception {
             for (int from : STAGES) {
                 int to = (from + 1) % 3;
                 assertThat(
-                                strike(
+                                checkFault(
                                         "drop %d → %d".formatted(from, to),
                                         route -> internet.drop(route.get(from), route.get(to))))
                         .isPositive();
-                strike(
+                checkFault(
                         "drop %d → %d".formatted(to, from),
                         route -> internet.drop(route.get(to), route.get(from)));
             }
         }
 
-        /** What is broken stays so: the next answers begin in a broken network. */
-        void lasting() throws Exception {
-            lasts("cable of stage 0 stays out", route -> internet.unplug(route.getFirst()));
-            lasts("drop 1 → 2 stays", route -> internet.drop(route.get(1), route.get(2)));
-            lasts("drop 2 → 1 stays", route -> internet.drop(route.get(2), route.get(1)));
+        /** The fault is not healed, so later requests start on a broken network. */
+        void persistentFaults() throws Exception {
+            checkPersistentFault(
+                    "cable of stage 0 stays out", route -> internet.unplug(route.getFirst()));
+            checkPersistentFault(
+                    "drop 1 → 2 stays", route -> internet.drop(route.get(1), route.get(2)));
+            checkPersistentFault(
+                    "drop 2 → 1 stays", route -> internet.drop(route.get(2), route.get(1)));
         }
 
-        /** Once a repair has told where the network is broken, answers keep away from there. */
-        private void lasts(String what, Blow blow) throws Exception {
-            calm();
-            Answer struck = ask(pool, blow);
-            int repairs = report(what, struck, struck.struckNanos(), 0);
-            assertWhole(what, struck);
-            for (int i = 1; i == 1 || (repairs > 0 && i <= MOST_ANSWERS_THAT_NOTICE); i++) {
+        /** Once a repair has located the fault, later routes avoid it. */
+        private void checkPersistentFault(String what, Fault fault) throws Exception {
+            awaitHealthy();
+            TimedCompletion faulted = generate(pool, fault);
+            int repairs = report(what, faulted, faulted.faultNanos(), 0);
+            assertMatchesBaseline(what, faulted);
+            for (int i = 1; i == 1 || (repairs > 0 && i <= MAX_REQUESTS_WITH_REPAIRS); i++) {
                 long began = System.nanoTime();
-                Answer next = ask(pool, _ -> {});
+                TimedCompletion next = generate(pool, _ -> {});
                 Duration took = Duration.ofNanos(System.nanoTime() - began);
                 String name = what + ", request " + i + " after it";
                 repairs = report(name, next, began, 0);
-                assertWhole(name, next);
+                assertMatchesBaseline(name, next);
                 TimeLimit.check(name, took, PAUSE_BOUND);
             }
             internet.heal();
             assertThat(repairs).as("%s: the last request avoids the fault", what).isZero();
         }
 
-        /** Several readers at once. */
-        void crowd() throws Exception {
-            calm();
-            try (ExecutorService readers = Executors.newVirtualThreadPerTaskExecutor()) {
-                List<Future<Answer>> others = new ArrayList<>();
-                for (int i = 0; i < OTHER_READERS; i++) {
-                    others.add(readers.submit(() -> ask(pool, _ -> {})));
+        void concurrentClients() throws Exception {
+            awaitHealthy();
+            try (ExecutorService clients = Executors.newVirtualThreadPerTaskExecutor()) {
+                List<Future<TimedCompletion>> others = new ArrayList<>();
+                for (int i = 0; i < OTHER_CLIENTS; i++) {
+                    others.add(clients.submit(() -> generate(pool, _ -> {})));
                 }
-                Answer struck = ask(pool, route -> internet.unplug(route.get(1)));
-                for (Future<Answer> other : others) {
-                    assertThat(other.get().text()).isEqualTo(unbroken);
+                TimedCompletion faulted = generate(pool, route -> internet.unplug(route.get(1)));
+                for (Future<TimedCompletion> other : others) {
+                    assertThat(other.get().text()).isEqualTo(baseline);
                 }
                 internet.heal();
                 report(
-                        "cable of stage 1, %d clients".formatted(OTHER_READERS + 1),
-                        struck,
-                        struck.struckNanos(),
+                        "cable of stage 1, %d clients".formatted(OTHER_CLIENTS + 1),
+                        faulted,
+                        faulted.faultNanos(),
                         0);
-                assertWhole("cable with concurrent clients", struck);
+                assertMatchesBaseline("cable with concurrent clients", faulted);
             }
         }
 
-        private void assertWhole(String what, Answer answer) {
-            assertThat(unbroken).as(what).startsWith(answer.before());
-            assertThat(answer.text()).as(what).isEqualTo(unbroken);
+        private void assertMatchesBaseline(String what, TimedCompletion completion) {
+            assertThat(baseline).as(what).startsWith(completion.before());
+            assertThat(completion.text()).as(what).isEqualTo(baseline);
         }
 
-        private void calm() {
-            awaitSix(pool);
+        private void awaitHealthy() {
+            awaitSixWorkers(pool);
             await().until(pool::idle);
         }
 
-        void gateway() throws Exception {
-            assertThat(strike("drop 0 → gateway", route -> internet.dropToLocal(route.getFirst())))
+        void dropGatewayTraffic() throws Exception {
+            assertThat(
+                            checkFault(
+                                    "drop 0 → gateway",
+                                    route -> internet.dropToLocal(route.getFirst())))
                     .isPositive();
-            strike("drop gateway → 0", route -> internet.dropFromLocal(route.getFirst()));
+            checkFault("drop gateway → 0", route -> internet.dropFromLocal(route.getFirst()));
         }
 
-        void processes() throws Exception {
+        void stopAndKillWorker() throws Exception {
             List<String> stopped = new ArrayList<>();
             assertThat(
-                            strike(
+                            checkFault(
                                     "SIGSTOP of stage 1",
                                     route -> {
                                         stopped.add(route.get(1));
@@ -257,32 +275,33 @@ class NetworkFaultIT {
                                     }))
                     .isPositive();
             pool.node(stopped.getFirst()).signal("CONT");
-            assertThat(strike("kill -9 of stage 1", route -> pool.node(route.get(1)).kill()))
+            assertThat(checkFault("kill -9 of stage 1", route -> pool.node(route.get(1)).kill()))
                     .isPositive();
         }
 
         /**
-         * Strikes in the middle of an answer. Gives how many repairs were asked for: where only
-         * what TCP sends back vanishes, an answer may end before anybody notices.
+         * Injects a fault during generation, and returns the number of repairs. If only TCP
+         * acknowledgements are dropped, the generation may finish before the fault is detected.
          */
-        private int strike(String what, Blow blow) throws Exception {
+        private int checkFault(String what, Fault fault) throws Exception {
             long began = System.nanoTime();
-            calm();
-            long calm = System.nanoTime();
-            Answer answer = ask(pool, blow);
+            awaitHealthy();
+            long healthyNanos = System.nanoTime();
+            TimedCompletion completion = generate(pool, fault);
             int repairs =
                     report(
                             what,
-                            answer,
-                            answer.struckNanos(),
-                            TimeUnit.NANOSECONDS.toMillis(calm - began));
+                            completion,
+                            completion.faultNanos(),
+                            TimeUnit.NANOSECONDS.toMillis(healthyNanos - began));
             internet.heal();
-            assertWhole(what, answer);
-            TimeLimit.check(what, Duration.ofMillis(answer.pauseMillis()), PAUSE_BOUND);
+            assertMatchesBaseline(what, completion);
+            TimeLimit.check(what, Duration.ofMillis(completion.pauseMillis()), PAUSE_BOUND);
             return repairs;
         }
 
-        private int report(String what, Answer answer, long sinceNanos, long calmMillis) {
+        private int report(
+                String what, TimedCompletion completion, long sinceNanos, long recoveryMillis) {
             List<RepairStatus> repairs = pool.status().getRepairs().getLastList();
             long sinceMillis = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - sinceNanos);
             StringBuilder found = new StringBuilder();
@@ -300,13 +319,13 @@ class NetworkFaultIT {
             }
             System.out.printf(
                     "%s: pause %d ms%s (healthy after %d ms)%n",
-                    what, answer.pauseMillis(), found, calmMillis);
+                    what, completion.pauseMillis(), found, recoveryMillis);
             return count;
         }
     }
 
-    private static void awaitSix(TestPool pool) {
-        pool.awaitOnePartEach(6);
+    private static void awaitSixWorkers(TestPool pool) {
+        pool.awaitOneShardEach(6);
     }
 
     private static void start(TestPool pool, NamespaceNetwork internet, String id)
@@ -325,12 +344,12 @@ class NetworkFaultIT {
                 command -> internet.inNamespace(id, command), id, arguments.toArray(String[]::new));
     }
 
-    private static Answer ask(TestPool pool, Blow blow) throws Exception {
+    private static TimedCompletion generate(TestPool pool, Fault fault) throws Exception {
         StringBuilder text = new StringBuilder();
         List<Long> times = new ArrayList<>();
         int next = -1;
         String before = "";
-        long struck = System.nanoTime();
+        long faultNanos = System.nanoTime();
         try (TokenStream stream = pool.client().stream(Questions.steady(pool.model()))) {
             while (stream.hasNext()) {
                 TextPiece piece = stream.next();
@@ -338,16 +357,16 @@ class NetworkFaultIT {
                 next = piece.position() + piece.tokens();
                 text.append(piece.text());
                 times.add(System.nanoTime());
-                if (times.size() == PIECES_BEFORE) {
-                    struck = System.nanoTime();
+                if (times.size() == PIECES_BEFORE_FAULT) {
+                    faultNanos = System.nanoTime();
                     before = text.toString();
-                    blow.fall(
+                    fault.inject(
                             stream.answering().orElseThrow().route().stream()
                                     .map(RouteStage::workerId)
                                     .toList());
                 }
             }
         }
-        return new Answer(before, text.toString(), times, struck);
+        return new TimedCompletion(before, text.toString(), times, faultNanos);
     }
 }

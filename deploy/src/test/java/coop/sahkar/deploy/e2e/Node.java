@@ -7,9 +7,9 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.concurrent.TimeUnit;
 
-/** A coordinator or a worker in a process of its own, for a test to ill-treat. */
+/** A coordinator or worker process that a test can signal and kill. */
 final class Node implements AutoCloseable {
-    private static final int END_SECONDS = 10;
+    private static final int EXIT_TIMEOUT_SECONDS = 10;
 
     private final String id;
     private final Process process;
@@ -25,7 +25,7 @@ final class Node implements AutoCloseable {
      * Starts a command of the distribution.
      *
      * @param builder the command, with nothing redirected yet
-     * @param scratch where its output goes; a node that starts again adds to it
+     * @param scratch the folder for its log; a restarted node appends to the same log
      */
     static Node start(ProcessBuilder builder, String id, Path scratch) throws IOException {
         Path log = scratch.resolve(id + ".log");
@@ -50,7 +50,7 @@ final class Node implements AutoCloseable {
         return process.exitValue();
     }
 
-    /** Everything it has printed. */
+    /** Everything that the process has printed. */
     String output() {
         try {
             return Files.readString(log, StandardCharsets.UTF_8);
@@ -59,7 +59,7 @@ final class Node implements AutoCloseable {
         }
     }
 
-    /** Takes the power away: {@code kill -9}. */
+    /** Kills the process with SIGKILL. */
     void kill() throws InterruptedException {
         process.destroyForcibly().waitFor();
     }
@@ -70,8 +70,8 @@ final class Node implements AutoCloseable {
     }
 
     /**
-     * Its resident memory, shared pages of files included. The JVM first returns freed native
-     * memory to the system, as a worker's does by itself every ten seconds.
+     * The process's resident memory, including shared file pages. First makes the JVM return freed
+     * native memory to the system, as a worker does by itself every ten seconds.
      */
     long residentBytes() throws IOException, InterruptedException {
         String jcmd = Path.of(System.getProperty("java.home"), "bin", "jcmd").toString();
@@ -94,12 +94,12 @@ final class Node implements AutoCloseable {
                 .orElseThrow();
     }
 
-    /** Ends it as a person would, and with force when it does not listen. */
+    /** Sends SIGTERM, and SIGKILL if the process does not exit in time. */
     @Override
     public void close() {
         process.destroy();
         try {
-            if (!process.waitFor(END_SECONDS, TimeUnit.SECONDS)) {
+            if (!process.waitFor(EXIT_TIMEOUT_SECONDS, TimeUnit.SECONDS)) {
                 kill();
             }
         } catch (InterruptedException e) {

@@ -10,35 +10,35 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Packages from npm in a folder of the build. They are missing, loudly, where there is no Node.js
- * 20 with npm, or where the packages cannot be had.
+ * A folder of npm packages in the build directory. Installation is skipped with a message if
+ * Node.js 20, npm or the packages are unavailable.
  *
- * @param name of the folder with their list under {@code src/test}, and of the one in the build
+ * @param name the name of both the folder under {@code src/test} that has {@code package.json}, and
+ *     the folder under {@code target}
  */
 record NpmFolder(String name) {
-    private static final int OLDEST_NODE = 20;
+    private static final int MIN_NODE_VERSION = 20;
 
-    /** Where they are. */
-    Path place() {
+    Path path() {
         return Path.of("target", name).toAbsolutePath();
     }
 
     /**
-     * Installs them.
+     * Installs the packages, and returns whether that succeeded.
      *
-     * @param files what else is copied beside the list
-     * @param skipped who has to do without them if it cannot be done
+     * @param files other files to copy next to {@code package.json}
+     * @param skipped what is reported as skipped on failure
      */
-    boolean installed(List<String> files, String skipped) throws InterruptedException {
+    boolean tryInstall(List<String> files, String skipped) throws InterruptedException {
         try {
-            Files.createDirectories(place());
+            Files.createDirectories(path());
             copy("package.json");
             copy("package-lock.json");
             for (String file : files) {
                 copy(file);
             }
             String version = run("node", "--version").getFirst();
-            if (Integer.parseInt(version.replaceAll("v(\\d+).*", "$1")) < OLDEST_NODE) {
+            if (Integer.parseInt(version.replaceAll("v(\\d+).*", "$1")) < MIN_NODE_VERSION) {
                 throw new IOException("Node.js is older than 20: " + version);
             }
             run("npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline");
@@ -52,22 +52,22 @@ record NpmFolder(String name) {
     private void copy(String file) throws IOException {
         Files.copy(
                 Path.of("src", "test", name, file),
-                place().resolve(file),
+                path().resolve(file),
                 StandardCopyOption.REPLACE_EXISTING);
     }
 
     /**
-     * Runs a command there to its end.
+     * Runs a command in the folder and waits for it to exit.
      *
      * @return the lines it printed
-     * @throws IOException if it cannot be run, or fails; it says all that was printed
+     * @throws IOException if it cannot start or fails; the message has all its output
      */
     List<String> run(String... command) throws IOException, InterruptedException {
-        Path printed = place().resolve("printed.txt");
-        Path errors = place().resolve("errors.txt");
+        Path printed = path().resolve("printed.txt");
+        Path errors = path().resolve("errors.txt");
         Process process =
                 new ProcessBuilder(command)
-                        .directory(place().toFile())
+                        .directory(path().toFile())
                         .redirectOutput(printed.toFile())
                         .redirectError(errors.toFile())
                         .start();

@@ -30,7 +30,7 @@ import com.openai.models.responses.ResponseStreamEvent;
 import com.openai.models.responses.ToolChoiceOptions;
 import java.util.List;
 
-/** OpenAI's own library for Java. */
+/** Test cases for OpenAI's official Java library. */
 final class OpenAiJavaCases implements AutoCloseable {
     private static final String CLIENT = "openai-java 4.101.0";
     private static final String CHAT = "/v1/chat/completions";
@@ -41,13 +41,13 @@ final class OpenAiJavaCases implements AutoCloseable {
     private final String model;
     private final OpenAIClient openAi;
 
-    /** What it makes a schema of. */
+    /** The library derives a JSON schema from this class. */
     public static final class Judgement {
         public boolean good;
         public long points;
     }
 
-    /** What it makes a function of. */
+    /** The library derives a tool definition from this class. */
     public static final class AddNumbers {
         public long first;
         public long second;
@@ -77,15 +77,15 @@ final class OpenAiJavaCases implements AutoCloseable {
                 of(CHAT, this::streams, "stream", "stream_options"),
                 of(CHAT, this::stops, "stop"),
                 of(CHAT, this::fillsAClass, "response_format: json_schema"),
-                of(CHAT, this::hearsErrors, "errors"),
-                of(CHAT, this::hangsUp, "hanging up"),
-                of(CHAT, this::calls, "tools", "tool_choice: required", "role: tool"),
-                of(CHAT, this::callsByName, "tool_choice: a function", "parallel_tool_calls"),
-                of(CHAT, this::streamsCalls, "tools, streamed"));
+                of(CHAT, this::receivesErrors, "errors"),
+                of(CHAT, this::disconnects, "hanging up"),
+                of(CHAT, this::callsTools, "tools", "tool_choice: required", "role: tool"),
+                of(CHAT, this::callsANamedTool, "tool_choice: a function", "parallel_tool_calls"),
+                of(CHAT, this::streamsToolCalls, "tools, streamed"));
     }
 
-    private static ClientCase of(String endpoint, ClientCase.Check check, String... shows) {
-        return new ClientCase(CLIENT, endpoint, List.of(shows), check);
+    private static ClientCase of(String endpoint, ClientCase.Check check, String... features) {
+        return new ClientCase(CLIENT, endpoint, List.of(features), check);
     }
 
     @Override
@@ -93,7 +93,7 @@ final class OpenAiJavaCases implements AutoCloseable {
         openAi.close();
     }
 
-    private ChatCompletionCreateParams.Builder ask() {
+    private ChatCompletionCreateParams.Builder request() {
         return ChatCompletionCreateParams.builder()
                 .model(model)
                 .addUserMessage(QUESTION)
@@ -101,12 +101,12 @@ final class OpenAiJavaCases implements AutoCloseable {
                 .maxCompletionTokens(24);
     }
 
-    private ChatCompletion answer(ChatCompletionCreateParams.Builder asked) {
-        return openAi.chat().completions().create(asked.build());
+    private ChatCompletion chat(ChatCompletionCreateParams.Builder request) {
+        return openAi.chat().completions().create(request.build());
     }
 
-    private static String text(ChatCompletion answer) {
-        return answer.choices().getFirst().message().content().orElseThrow();
+    private static String text(ChatCompletion completion) {
+        return completion.choices().getFirst().message().content().orElseThrow();
     }
 
     private void findsModels() {
@@ -115,24 +115,24 @@ final class OpenAiJavaCases implements AutoCloseable {
     }
 
     private void embeds() {
-        EmbeddingCreateParams.Builder asked = EmbeddingCreateParams.builder().model(model);
+        EmbeddingCreateParams.Builder request = EmbeddingCreateParams.builder().model(model);
         List<Embedding> two =
                 openAi.embeddings()
-                        .create(asked.inputOfArrayOfStrings(List.of(QUESTION, "A tide.")).build())
+                        .create(request.inputOfArrayOfStrings(List.of(QUESTION, "A tide.")).build())
                         .data();
         List<Float> one =
                 openAi.embeddings()
-                        .create(asked.input(QUESTION).build())
+                        .create(request.input(QUESTION).build())
                         .data()
                         .getFirst()
                         .embedding();
         assertThat(two).hasSize(2);
         assertThat(one).hasSameSizeAs(two.getLast().embedding());
-        assertThat(product(one, two.getFirst().embedding())).isGreaterThan(0.999);
-        assertThat(product(one, two.getLast().embedding())).isLessThan(0.99);
+        assertThat(dotProduct(one, two.getFirst().embedding())).isGreaterThan(0.999);
+        assertThat(dotProduct(one, two.getLast().embedding())).isLessThan(0.99);
     }
 
-    private static double product(List<Float> one, List<Float> other) {
+    private static double dotProduct(List<Float> one, List<Float> other) {
         double sum = 0;
         for (int i = 0; i < one.size(); i++) {
             sum += (double) one.get(i) * other.get(i);
@@ -141,21 +141,21 @@ final class OpenAiJavaCases implements AutoCloseable {
     }
 
     private void completes() {
-        CompletionCreateParams.Builder asked =
+        CompletionCreateParams.Builder request =
                 CompletionCreateParams.builder()
                         .model(model)
                         .prompt("A worker is")
                         .temperature(0.0)
                         .maxTokens(16)
                         .logprobs(1L);
-        var whole = openAi.completions().create(asked.build()).choices().getFirst();
+        var whole = openAi.completions().create(request.build()).choices().getFirst();
         assertThat(whole.logprobs().orElseThrow().tokens().orElseThrow()).isNotEmpty();
         String stop = whole.text().substring(3, 6);
-        var stopped = openAi.completions().create(asked.stop(stop).build()).choices().getFirst();
+        var stopped = openAi.completions().create(request.stop(stop).build()).choices().getFirst();
         assertThat(stopped.text()).isEqualTo(whole.text().substring(0, whole.text().indexOf(stop)));
     }
 
-    private ResponseCreateParams.Builder respond() {
+    private ResponseCreateParams.Builder responseRequest() {
         return ResponseCreateParams.builder()
                 .model(model)
                 .input(QUESTION)
@@ -168,10 +168,12 @@ final class OpenAiJavaCases implements AutoCloseable {
     }
 
     private void responds() {
-        Response first = openAi.responses().create(respond().instructions("Be kind.").build());
+        Response first =
+                openAi.responses().create(responseRequest().instructions("Be kind.").build());
         assertThat(text(first)).isNotBlank();
         assertThat(first.usage().orElseThrow().inputTokens()).isPositive();
-        Response next = openAi.responses().create(respond().previousResponseId(first.id()).build());
+        Response next =
+                openAi.responses().create(responseRequest().previousResponseId(first.id()).build());
         assertThat(next.usage().orElseThrow().inputTokens())
                 .isGreaterThan(first.usage().orElseThrow().outputTokens());
         assertThat(openAi.responses().retrieve(next.id()).previousResponseId())
@@ -182,7 +184,7 @@ final class OpenAiJavaCases implements AutoCloseable {
         ResponseAccumulator whole = ResponseAccumulator.create();
         StringBuilder deltas = new StringBuilder();
         try (StreamResponse<ResponseStreamEvent> stream =
-                openAi.responses().createStreaming(respond().build())) {
+                openAi.responses().createStreaming(responseRequest().build())) {
             stream.stream()
                     .peek(whole::accumulate)
                     .forEach(event ->
@@ -191,8 +193,8 @@ final class OpenAiJavaCases implements AutoCloseable {
         assertThat(deltas).hasToString(text(whole.response())).isNotBlank();
     }
 
-    private ResponseCreateParams.Builder respondByAdding() {
-        return respond()
+    private ResponseCreateParams.Builder addToolResponseRequest() {
+        return responseRequest()
                 .maxOutputTokens(160)
                 .addTool(AddNumbers.class)
                 .toolChoice(ToolChoiceOptions.REQUIRED)
@@ -200,7 +202,7 @@ final class OpenAiJavaCases implements AutoCloseable {
     }
 
     private void respondsWithCalls() {
-        Response first = openAi.responses().create(respondByAdding().build());
+        Response first = openAi.responses().create(addToolResponseRequest().build());
         ResponseFunctionToolCall call = first.output().getFirst().asFunctionCall();
         AddNumbers numbers = call.arguments(AddNumbers.class);
         var sum =
@@ -209,7 +211,7 @@ final class OpenAiJavaCases implements AutoCloseable {
                         .output("" + (numbers.first + numbers.second))
                         .build();
         ResponseCreateParams.Builder next =
-                respond()
+                responseRequest()
                         .previousResponseId(first.id())
                         .inputOfResponse(List.of(ResponseInputItem.ofFunctionCallOutput(sum)));
         assertThat(text(openAi.responses().create(next.build()))).isNotBlank();
@@ -219,7 +221,7 @@ final class OpenAiJavaCases implements AutoCloseable {
         ResponseAccumulator whole = ResponseAccumulator.create();
         StringBuilder deltas = new StringBuilder();
         try (StreamResponse<ResponseStreamEvent> stream =
-                openAi.responses().createStreaming(respondByAdding().build())) {
+                openAi.responses().createStreaming(addToolResponseRequest().build())) {
             stream.stream()
                     .peek(whole::accumulate)
                     .forEach(event ->
@@ -231,26 +233,28 @@ final class OpenAiJavaCases implements AutoCloseable {
         assertThat(call.arguments()).isEqualTo(deltas.toString());
     }
 
-    @SuppressWarnings("deprecation") // seed: OpenAI has grown tired of it, users have not
+    @SuppressWarnings("deprecation") // seed is deprecated, but still widely used
     private void chats() {
-        ChatCompletion answer = answer(ask().n(2).logprobs(true).seed(5));
-        assertThat(answer.choices()).hasSize(2);
-        assertThat(text(answer)).isNotBlank();
-        assertThat(answer.choices().getFirst().logprobs().orElseThrow().content().orElseThrow())
+        ChatCompletion completion = chat(request().n(2).logprobs(true).seed(5));
+        assertThat(completion.choices()).hasSize(2);
+        assertThat(text(completion)).isNotBlank();
+        assertThat(completion.choices().getFirst().logprobs().orElseThrow().content().orElseThrow())
                 .isNotEmpty();
-        assertThat(answer.usage().orElseThrow().promptTokens()).isPositive();
-        ChatCompletionCreateParams.Builder chance = ask().temperature(1.0).seed(7);
-        assertThat(text(answer(chance))).isEqualTo(text(answer(chance)));
+        assertThat(completion.usage().orElseThrow().promptTokens()).isPositive();
+        ChatCompletionCreateParams.Builder sampled = request().temperature(1.0).seed(7);
+        assertThat(text(chat(sampled))).isEqualTo(text(chat(sampled)));
     }
 
     private void streams() {
-        ChatCompletion whole = answer(ask());
+        ChatCompletion whole = chat(request());
         StringBuilder text = new StringBuilder();
         long tokens;
         ChatCompletionStreamOptions usage =
                 ChatCompletionStreamOptions.builder().includeUsage(true).build();
         try (StreamResponse<ChatCompletionChunk> stream =
-                openAi.chat().completions().createStreaming(ask().streamOptions(usage).build())) {
+                openAi.chat()
+                        .completions()
+                        .createStreaming(request().streamOptions(usage).build())) {
             List<ChatCompletionChunk> chunks = stream.stream().toList();
             chunks.forEach(chunk ->
                     chunk.choices()
@@ -262,73 +266,76 @@ final class OpenAiJavaCases implements AutoCloseable {
     }
 
     private void stops() {
-        String text = text(answer(ask()));
+        String text = text(chat(request()));
         String stop = text.substring(text.length() / 2, text.length() / 2 + 3);
-        ChatCompletion stopped = answer(ask().stop(stop));
+        ChatCompletion stopped = chat(request().stop(stop));
         assertThat(text(stopped)).isEqualTo(text.substring(0, text.indexOf(stop)));
         assertThat(stopped.choices().getFirst().finishReason())
                 .isEqualTo(ChatCompletion.Choice.FinishReason.STOP);
     }
 
     private void fillsAClass() {
-        var asked = ask().maxCompletionTokens(200).responseFormat(Judgement.class).build();
-        var answer = openAi.chat().completions().create(asked);
-        assertThat(answer.choices().getFirst().message().content()).isPresent();
+        var request = request().maxCompletionTokens(200).responseFormat(Judgement.class).build();
+        var completion = openAi.chat().completions().create(request);
+        assertThat(completion.choices().getFirst().message().content()).isPresent();
     }
 
-    private void hearsErrors() {
-        assertThatThrownBy(() -> answer(ask().model("gpt-9")))
+    private void receivesErrors() {
+        assertThatThrownBy(() -> chat(request().model("gpt-9")))
                 .isInstanceOf(NotFoundException.class)
                 .hasMessageContaining("404");
-        assertThatThrownBy(() -> answer(ask().temperature(9.0)))
+        assertThatThrownBy(() -> chat(request().temperature(9.0)))
                 .isInstanceOfSatisfying(
                         BadRequestException.class,
                         refused -> assertThat(refused.param()).contains("temperature"));
-        assertThatThrownBy(() -> answer(ask().addUserMessage("word ".repeat(2_000))))
+        assertThatThrownBy(() -> chat(request().addUserMessage("word ".repeat(2_000))))
                 .isInstanceOfSatisfying(
                         BadRequestException.class,
                         refused -> assertThat(refused.code()).contains("context_length_exceeded"));
     }
 
-    private void hangsUp() throws Exception {
-        ChatCompletionCreateParams longAnswers =
-                ask().n(8)
+    private void disconnects() throws Exception {
+        ChatCompletionCreateParams longRequest =
+                request()
+                        .n(8)
                         .maxCompletionTokens(400)
                         .putAdditionalBodyProperty("ignore_eos", JsonValue.from(true))
                         .build();
-        HungUp.isNoticed(
+        ClientDisconnects.assertDetected(
                 pool,
                 () -> {
                     try (StreamResponse<ChatCompletionChunk> stream =
-                            openAi.chat().completions().createStreaming(longAnswers)) {
+                            openAi.chat().completions().createStreaming(longRequest)) {
                         assertThat(stream.stream().limit(3)).hasSize(3);
                     }
                 });
     }
 
-    private ChatCompletionCreateParams.Builder askToAdd() {
-        return askFor(AddNumbers.class).toolChoice(ChatCompletionToolChoiceOption.Auto.REQUIRED);
+    private ChatCompletionCreateParams.Builder addToolRequest() {
+        return toolRequest(AddNumbers.class)
+                .toolChoice(ChatCompletionToolChoiceOption.Auto.REQUIRED);
     }
 
-    private ChatCompletionCreateParams.Builder askFor(Class<?> function) {
-        return ask().maxCompletionTokens(160).addTool(function).parallelToolCalls(false);
+    private ChatCompletionCreateParams.Builder toolRequest(Class<?> function) {
+        return request().maxCompletionTokens(160).addTool(function).parallelToolCalls(false);
     }
 
-    private static ChatCompletionMessageFunctionToolCall onlyCall(ChatCompletion answer) {
-        ChatCompletion.Choice choice = answer.choices().getFirst();
+    private static ChatCompletionMessageFunctionToolCall onlyCall(ChatCompletion completion) {
+        ChatCompletion.Choice choice = completion.choices().getFirst();
         assertThat(choice.finishReason()).isEqualTo(ChatCompletion.Choice.FinishReason.TOOL_CALLS);
         assertThat(choice.message().toolCalls().orElseThrow()).hasSize(1);
         return choice.message().toolCalls().orElseThrow().getFirst().asFunction();
     }
 
-    private void calls() {
-        ChatCompletion answer = answer(askToAdd());
-        var call = onlyCall(answer);
+    private void callsTools() {
+        ChatCompletion completion = chat(addToolRequest());
+        var call = onlyCall(completion);
         AddNumbers numbers = call.function().arguments(AddNumbers.class);
         ChatCompletion last =
-                answer(
-                        ask().addTool(AddNumbers.class)
-                                .addMessage(answer.choices().getFirst().message())
+                chat(
+                        request()
+                                .addTool(AddNumbers.class)
+                                .addMessage(completion.choices().getFirst().message())
                                 .addMessage(
                                         ChatCompletionToolMessageParam.builder()
                                                 .toolCallId(call.id())
@@ -337,7 +344,7 @@ final class OpenAiJavaCases implements AutoCloseable {
         assertThat(text(last)).isNotBlank();
     }
 
-    private void callsByName() {
+    private void callsANamedTool() {
         ChatCompletionNamedToolChoice named =
                 ChatCompletionNamedToolChoice.builder()
                         .function(
@@ -345,15 +352,15 @@ final class OpenAiJavaCases implements AutoCloseable {
                                         .name("Judgement")
                                         .build())
                         .build();
-        var call = onlyCall(answer(askFor(Judgement.class).toolChoice(named)));
+        var call = onlyCall(chat(toolRequest(Judgement.class).toolChoice(named)));
         assertThat(call.function().name()).isEqualTo("Judgement");
         assertThat(call.function().arguments(Judgement.class)).isNotNull();
     }
 
-    private void streamsCalls() {
+    private void streamsToolCalls() {
         ChatCompletionAccumulator whole = ChatCompletionAccumulator.create();
         try (StreamResponse<ChatCompletionChunk> stream =
-                openAi.chat().completions().createStreaming(askToAdd().build())) {
+                openAi.chat().completions().createStreaming(addToolRequest().build())) {
             stream.stream().forEach(whole::accumulate);
         }
         var call = onlyCall(whole.chatCompletion());

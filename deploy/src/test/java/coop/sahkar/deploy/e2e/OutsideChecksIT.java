@@ -8,24 +8,24 @@ import java.nio.file.Path;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Whoever keeps checks of such APIs elsewhere can have them run against a pool. */
+/** Runs an external API conformance script against a pool. */
 @SystemStage
 class OutsideChecksIT extends WithPool {
     @Test
-    void aScriptThatAsksWhatClientsAskIsContent(@TempDir Path scratch) throws Exception {
+    void theExternalScriptPasses(@TempDir Path scratch) throws Exception {
         Path script =
-                NamedPath.orSkip(
+                ConfiguredPath.orSkip(
                         "sahkar.test.checks",
                         "a Python script that takes the pool's address",
                         "the API, with external checks");
-        Path said = scratch.resolve("output.txt");
+        Path output = scratch.resolve("output.txt");
         Process run =
                 new ProcessBuilder("python3", script.toString(), "http://" + pool().address())
                         .redirectErrorStream(true)
-                        .redirectOutput(said.toFile())
+                        .redirectOutput(output.toFile())
                         .start();
         try {
-            assertThat(run.waitFor()).as(() -> contentOf(said.toFile())).isZero();
+            assertThat(run.waitFor()).as(() -> contentOf(output.toFile())).isZero();
         } finally {
             run.destroyForcibly();
         }

@@ -13,17 +13,18 @@ import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import tools.jackson.databind.ObjectMapper;
 
-/** Pages show what models, machines and chats hold, whatever that is. */
+/** The web pages render arbitrary model output, names and chats safely. */
 class PageContentIT extends InBrowser {
     @Test
-    void aPoolThatAsksForAKeyGetsOne() {
+    void promptsForAKeyWhenThePoolRequiresOne() {
         try (Visitor dara = visitor(1200, 640, ColorScheme.LIGHT)) {
             Page page = dara.page();
             page.route(
                     "**/v1/models",
                     route -> {
-                        String shown = route.request().headers().getOrDefault("authorization", "");
-                        if (shown.equals("Bearer none-of-ours")) {
+                        String authorization =
+                                route.request().headers().getOrDefault("authorization", "");
+                        if (authorization.equals("Bearer none-of-ours")) {
                             route.resume();
                         } else {
                             route.fulfill(new Route.FulfillOptions().setStatus(401).setBody("{}"));
@@ -39,7 +40,9 @@ class PageContentIT extends InBrowser {
             }
             page.route(
                     "**/v1/account",
-                    route -> json(route, "", Map.of("account", "dara", "role", "member"), ""));
+                    route ->
+                            fulfillJson(
+                                    route, "", Map.of("account", "dara", "role", "member"), ""));
             page.locator(".keydesk input").fill("none-of-ours");
             page.locator(".keydesk .main").click();
             page.locator(".setup select").waitFor();
@@ -48,8 +51,8 @@ class PageContentIT extends InBrowser {
     }
 
     @Test
-    void whateverAModelWritesStaysText() throws Exception {
-        String written =
+    void modelOutputIsEscaped() throws Exception {
+        String modelOutput =
                 """
                 <script>alert(1)</script> <img src=x onerror=alert(2)> [here](javascript:alert(3))
                 ![picture](https://elsewhere.example/?secret) \u202eeb ot
@@ -63,10 +66,10 @@ class PageContentIT extends InBrowser {
                         + "x<b>".repeat(250_000);
         try (Visitor bela = visitor(360, 740, ColorScheme.DARK)) {
             Page page = bela.page();
-            page.route("**/v1/chat/completions", route -> answer(route, written));
+            page.route("**/v1/chat/completions", route -> fulfillCompletion(route, modelOutput));
             bela.open("/");
             bela.ask("<img src=x onerror=alert(4)>");
-            var text = bela.answer().locator(".markdown");
+            var text = bela.awaitReply().locator(".markdown");
             assertThat(text.textContent())
                     .contains("<script>alert(1)</script>", "<img src=x onerror=alert(2)>", "here")
                     .contains("⟨U+202E⟩one")
@@ -82,7 +85,7 @@ class PageContentIT extends InBrowser {
             page.getByText("Copy").last().click();
             page.getByText("Copied").waitFor();
 
-            // More text comes in the very frame in which she goes back to the beginning.
+            // More text arrives in the same frame in which the user scrolls back to the top.
             page.evaluate(
                     """
                     async () => {
@@ -95,15 +98,15 @@ class PageContentIT extends InBrowser {
                       chats.put({ ...chat, messages: [...chat.messages.slice(0, -1), longer] });
                     }
                     """);
-            bela.answer().getByText("and more").waitFor();
+            bela.awaitReply().getByText("and more").waitFor();
             assertThat(page.evaluate("scrollY")).isEqualTo(100);
-            bela.assertFine();
+            bela.assertNoProblems();
         }
     }
 
     @Test
-    void textThatRunsFromRightToLeftDoesSoWithItsMarksAndColumns() throws Exception {
-        String written =
+    void rightToLeftListsAndTablesAreLaidOutRightToLeft() throws Exception {
+        String modelOutput =
                 """
                 - عنصر أول
                 - عنصر ثان
@@ -118,26 +121,26 @@ class PageContentIT extends InBrowser {
                 """;
         try (Visitor amal = visitor(320, 740, ColorScheme.LIGHT)) {
             Page page = amal.page();
-            page.route("**/v1/chat/completions", route -> answer(route, written));
+            page.route("**/v1/chat/completions", route -> fulfillCompletion(route, modelOutput));
             amal.open("/");
             amal.ask("؟");
             assertThat(
-                            amal.answer()
+                            amal.awaitReply()
                                     .locator("ul, table")
                                     .evaluateAll(
                                             "all => all.map(e => getComputedStyle(e).direction)"))
                     .isEqualTo(List.of("rtl", "rtl", "ltr"));
-            assertThat(amal.answer().locator("td[align=right]").textContent()).isEqualTo("د");
-            assertThat(amal.answer().locator("ol[start='3']").count())
+            assertThat(amal.awaitReply().locator("td[align=right]").textContent()).isEqualTo("د");
+            assertThat(amal.awaitReply().locator("ol[start='3']").count())
                     .as("lists that resume their numbering")
                     .isEqualTo(1);
-            amal.assertFine();
+            amal.assertNoProblems();
         }
     }
 
     @Test
-    void formulasAreSetAndWhatOnlyLooksLikeOneStaysAsWritten() throws Exception {
-        String written =
+    void formulasAreRenderedAndLookalikesStayText() throws Exception {
+        String modelOutput =
                 """
                 The roots \\(x_{1,2}\\) of $a*x^2 * b$ cost $5 or $6; see $HOME and `$x$`.
 
@@ -150,30 +153,32 @@ class PageContentIT extends InBrowser {
                 """;
         try (Visitor gita = visitor(320, 740, ColorScheme.LIGHT)) {
             Page page = gita.page();
-            page.route("**/v1/chat/completions", route -> answer(route, written));
+            page.route("**/v1/chat/completions", route -> fulfillCompletion(route, modelOutput));
             gita.open("/");
             gita.ask("?");
-            Locator text = gita.answer().locator(".markdown");
+            Locator text = gita.awaitReply().locator(".markdown");
             text.locator("math").nth(2).waitFor();
             assertThat(text.locator("math").count()).isEqualTo(3);
             assertThat(text.locator("mfrac").count()).isEqualTo(1);
             assertThat(text.locator("a, b, em, li").count()).isZero();
             assertThat(text.textContent())
                     .contains("cost $5 or $6; see $HOME and $x$.", "Broken: $\\frac{1$.");
-            gita.assertFine();
+            gita.assertNoProblems();
         }
     }
 
-    /** Whoever names a model or a machine writes into everybody's page of the pool(). */
+    /** Model and machine names are untrusted input that appears on every user's pool page. */
     @Test
-    void whateverAnythingIsCalledStaysTextAndFits() throws Exception {
+    void namesAreEscapedAndDoNotOverflow() throws Exception {
         String name = "<img src=x onerror=alert(5)>\u202e" + "very-long-name-".repeat(20);
         Map<String, Object> machines =
                 Map.of("total", 1, "first", 0, "data", List.of(machine(name)));
         try (Visitor hari = visitor(320, 740, ColorScheme.LIGHT)) {
             Page page = hari.page();
-            page.route("**/v1/pool/machines*", route -> json(route, "", machines, ""));
-            page.route("**/v1/pool/events", route -> json(route, "data: ", poolWith(name), "\n\n"));
+            page.route("**/v1/pool/machines*", route -> fulfillJson(route, "", machines, ""));
+            page.route(
+                    "**/v1/pool/events",
+                    route -> fulfillJson(route, "data: ", poolWith(name), "\n\n"));
             hari.open("/pool");
             page.locator(".machines tbody tr").waitFor();
             assertThat(page.locator(".card h3").textContent()).startsWith(name);
@@ -182,13 +187,13 @@ class PageContentIT extends InBrowser {
             assertThat(page.locator(".card .strip").textContent())
                     .as("layers are numbered as in the coordinator's messages")
                     .contains("layers 0 to 3");
-            hari.assertFine();
-            hari.picture("long-name");
+            hari.assertNoProblems();
+            hari.screenshot("long-name");
         }
     }
 
     @Test
-    void whatACoordinatorFindsIsSaidInTheReadersLanguageAndElseInItsOwnWords() throws Exception {
+    void findingsAreTranslatedWithAnEnglishFallback() throws Exception {
         Map<String, Object> known =
                 finding("disk_full", Map.of("folder", "/srv/models", "free_bytes", 12_000_000));
         Map<String, Object> findings =
@@ -199,32 +204,36 @@ class PageContentIT extends InBrowser {
                         List.of(known, finding("of_a_later_version", Map.of())));
         try (Visitor dara = visitor(1000, 740, ColorScheme.LIGHT)) {
             Page page = dara.page();
-            dara.holds("dara");
+            dara.setApiKey("dara");
             page.addInitScript("localStorage.setItem('sahkar.language', 'hi')");
             page.route(
                     "**/v1/account",
-                    route -> json(route, "", Map.of("account", "dara", "role", "operator"), ""));
-            page.route("**/v1/findings", route -> json(route, "", findings, ""));
+                    route ->
+                            fulfillJson(
+                                    route, "", Map.of("account", "dara", "role", "operator"), ""));
+            page.route("**/v1/findings", route -> fulfillJson(route, "", findings, ""));
             page.route(
-                    "**/v1/pool/events", route -> json(route, "data: ", poolWith("tiny"), "\n\n"));
+                    "**/v1/pool/events",
+                    route -> fulfillJson(route, "data: ", poolWith("tiny"), "\n\n"));
             dara.open("/operate");
             Locator found = page.locator(".findings li");
             found.getByText("की डिस्क भर गई है").waitFor();
             assertThat(found.allTextContents())
-                    .anyMatch(said -> said.contains("/srv/models") && !said.contains("in English"))
-                    .anyMatch(said -> said.contains("of_a_later_version, in English"));
+                    .anyMatch(text -> text.contains("11.4 MiB"))
+                    .anyMatch(text -> text.contains("/srv/models") && !text.contains("in English"))
+                    .anyMatch(text -> text.contains("of_a_later_version, in English"));
         }
     }
 
     @Test
-    void whoeverComesWithAPhoneIsToldWhereToLendAComputer() throws Exception {
+    void theJoinPageTellsPhoneUsersToUseAComputer() throws Exception {
         try (Visitor esha = visitor(360, 740, ColorScheme.LIGHT)) {
             Page page = esha.page();
             page.addInitScript(
                     "Object.defineProperty(Navigator.prototype, 'userAgent', { value: 'Android' })");
             esha.open("/join");
             page.getByText("On a computer, open " + pool().address() + "/join").waitFor();
-            esha.assertFine();
+            esha.assertNoProblems();
         }
     }
 
@@ -281,13 +290,13 @@ class PageContentIT extends InBrowser {
     }
 
     private static Map<String, Object> poolWith(String name) {
-        Map<String, Object> picture = new LinkedHashMap<>();
-        picture.put("coordinators", 1);
-        picture.put("led", true);
-        picture.put("running", 0);
-        picture.put("waiting", 0);
-        picture.put("machines", Map.of("known", 1, "present", 1, "lent_bytes", 1));
-        picture.put(
+        Map<String, Object> summary = new LinkedHashMap<>();
+        summary.put("coordinators", 1);
+        summary.put("led", true);
+        summary.put("running", 0);
+        summary.put("waiting", 0);
+        summary.put("machines", Map.of("known", 1, "present", 1, "lent_bytes", 1));
+        summary.put(
                 "models",
                 List.of(
                         Map.of(
@@ -304,32 +313,32 @@ class PageContentIT extends InBrowser {
                                 "block_count",
                                 240,
                                 "holders",
-                                manyStretches(),
+                                manySpans(),
                                 "explanation",
                                 name,
                                 "withdrawn_at",
                                 0)));
-        picture.put(
+        summary.put(
                 "events",
                 List.of(Map.of("at", 1, "what", "joined", "machines", List.of(name), "count", 1)));
-        picture.put("hour", List.of(List.of(0, 0, 0)));
-        picture.put("day", List.of(List.of(0, 0, 0)));
-        return picture;
+        summary.put("hour", List.of(List.of(0, 0, 0)));
+        summary.put("day", List.of(List.of(0, 0, 0)));
+        return summary;
     }
 
-    /** As in a large pool, where neighbouring blocks are on other machines. */
-    private static List<List<Integer>> manyStretches() {
+    /** Mimics a large pool, where adjacent layers are on different machines. */
+    private static List<List<Integer>> manySpans() {
         return IntStream.range(0, 60).mapToObj(at -> List.of(4 * at, 4 * at + 4, at % 13)).toList();
     }
 
-    private static void json(Route route, String before, Object value, String after) {
+    private static void fulfillJson(Route route, String before, Object value, String after) {
         String type = before.isEmpty() ? "application/json" : "text/event-stream";
         String body = before + new ObjectMapper().writeValueAsString(value) + after;
         route.fulfill(new Route.FulfillOptions().setContentType(type).setBody(body));
     }
 
     @Test
-    void ofALongChatTheNewestMessagesAreDrawnAndOthersWhenWantedOrPrinted() throws Exception {
+    void aLongChatRendersOlderMessagesOnDemandOrForPrinting() throws Exception {
         try (Visitor fumi = visitor(1200, 640, ColorScheme.LIGHT)) {
             Page page = fumi.page();
             fumi.open("/");
@@ -352,11 +361,11 @@ class PageContentIT extends InBrowser {
             assertThat(messages.count()).isEqualTo(80);
             page.pdf();
             assertThat(messages.count()).as("when printed").isEqualTo(200);
-            fumi.assertFine();
+            fumi.assertNoProblems();
         }
     }
 
-    private static void answer(Route route, String text) {
+    private static void fulfillCompletion(Route route, String text) {
         String delta =
                 new ObjectMapper()
                         .writeValueAsString(

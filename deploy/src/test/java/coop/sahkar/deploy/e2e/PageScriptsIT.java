@@ -10,7 +10,7 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.Assumptions;
 import org.junit.jupiter.api.Test;
 
-/** The scripts of the browser pages are typed, formatted, and free of what a linter finds. */
+/** The scripts of the web pages pass the type checker, the formatter and the linter. */
 @SystemStage
 class PageScriptsIT {
     private static final Path SOURCES =
@@ -18,11 +18,11 @@ class PageScriptsIT {
     private static final NpmFolder TOOLS = new NpmFolder("page");
 
     @Test
-    void typesFitAndNothingIsUntidy() throws Exception {
+    void scriptsPassTypeCheckAndLint() throws Exception {
         Assumptions.assumeTrue(
-                TOOLS.installed(
+                TOOLS.tryInstall(
                         List.of("tsconfig.json", "biome.json"), "the checks of the page scripts"));
-        Path copies = TOOLS.place().resolve("page");
+        Path copies = TOOLS.path().resolve("page");
         Folders.delete(copies);
         Files.createDirectories(copies);
         try (Stream<Path> files = Files.list(SOURCES)) {

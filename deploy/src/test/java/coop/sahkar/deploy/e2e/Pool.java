@@ -5,7 +5,7 @@ import static org.awaitility.Awaitility.await;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.ModelInfo;
 import coop.sahkar.coordinator.state.FeatureLevel;
-import coop.sahkar.deploy.cli.Inside;
+import coop.sahkar.deploy.cli.InProcessCli;
 import coop.sahkar.proto.v1.ClusterGrpc;
 import coop.sahkar.proto.v1.GroupRequest;
 import coop.sahkar.proto.v1.LedgerGrpc;
@@ -52,7 +52,7 @@ abstract class Pool implements AutoCloseable {
     private final ManagedChannel channel;
     private final InferenceClient client;
     private String model = "";
-    private int parts;
+    private int shardCount;
 
     Pool(Path scratch, String host, int port) {
         this.scratch = scratch;
@@ -67,9 +67,9 @@ abstract class Pool implements AutoCloseable {
         publish(published, stages, "");
     }
 
-    /** The same with another chat template than its own. */
+    /** Publishes a model with a different chat template, and waits until it is served. */
     void publish(Path published, int stages, String template) throws Exception {
-        parts = stages;
+        shardCount = stages;
         PublishOptions options =
                 PublishOptions.local(List.of(address()), TestDefaults.TIME)
                         .withMinStages(stages)
@@ -82,7 +82,7 @@ abstract class Pool implements AutoCloseable {
         }
     }
 
-    /** Takes a model out of the pool, as its operator would in a pool that promises no notice. */
+    /** Withdraws a model immediately, after setting the notice period to zero. */
     void withdraw(String name) throws Exception {
         run("policy", "set", "pool.withdrawal_notice_seconds=0");
         run("models", "withdraw", name);
@@ -116,32 +116,33 @@ abstract class Pool implements AutoCloseable {
         return all.build();
     }
 
-    /** Runs a command as the coordinator's operator; what it prints. */
+    /** Runs a command as the coordinator's operator, and returns its output. */
     String run(String... command) {
         return succeeded(asOperator(command));
     }
 
     /** The output of a command that must have succeeded. */
-    static String succeeded(Inside.Run run) {
+    static String succeeded(InProcessCli.Run run) {
         Assertions.assertEquals(0, run.exitCode(), run.err());
         return run.out();
     }
 
-    /** The same with one that is refused; what it says. */
+    /** Runs an operator command that must fail, and returns its output and error. */
     String fails(String... command) {
-        Inside.Run run = asOperator(command);
+        InProcessCli.Run run = asOperator(command);
         Assertions.assertNotEquals(0, run.exitCode(), run.out());
         return run.out() + run.err();
     }
 
-    private Inside.Run asOperator(String... command) {
+    private InProcessCli.Run asOperator(String... command) {
         List<String> arguments = new ArrayList<>(List.of(command));
         arguments.addAll(List.of("--coordinator", address()));
         arguments.addAll(List.of("--data", scratch.resolve(COORDINATOR).toString()));
-        return Inside.run(Map.of("HOME", scratch.toString()), arguments.toArray(String[]::new));
+        return InProcessCli.run(
+                Map.of("HOME", scratch.toString()), arguments.toArray(String[]::new));
     }
 
-    /** Waits until a model is served that others have published. */
+    /** Waits until a model that was published by other means is served. */
     void awaitServed(String published) {
         model = published;
         awaitServed();
@@ -162,7 +163,7 @@ abstract class Pool implements AutoCloseable {
         return ready();
     }
 
-    /** Fails if a node has ended by itself. */
+    /** Fails if a node has exited unexpectedly. */
     void checkNodes() {}
 
     /** The output of all nodes that have their own, for the message of a failed test. */
@@ -170,7 +171,7 @@ abstract class Pool implements AutoCloseable {
         return "";
     }
 
-    /** Whether the model is whole now, whoever has ended. */
+    /** Whether the model is ready, even if nodes have exited. */
     boolean ready() {
         return client.models().stream()
                 .filter(known -> known.id().equals(model))
@@ -185,13 +186,13 @@ abstract class Pool implements AutoCloseable {
         return status().getWorkersList().stream().filter(WorkerStatus::getPresent).count();
     }
 
-    /** Ids of the workers that serve the model, in the order of their blocks, replicas included. */
+    /** Ids of the workers that serve the model, in layer order, replicas included. */
     List<String> chain() {
         return Serving.chain(status());
     }
 
-    /** Waits until so many workers serve a part each, and nobody a spare beside it any more. */
-    void awaitOnePartEach(int workers) {
+    /** Waits until the given number of workers serve exactly one shard each. */
+    void awaitOneShardEach(int workers) {
         await("one shard per worker; workers: " + workers)
                 .until(() -> {
                     List<String> chain = chain();
@@ -199,15 +200,19 @@ abstract class Pool implements AutoCloseable {
                 });
     }
 
-    /** Waits until the model is whole, and each of its parts with two of so many workers. */
-    void awaitTwoHolders(int workers) {
+    /**
+     * Waits until the given number of workers are present, the model is ready, and each shard has
+     * two replicas.
+     */
+    void awaitTwoReplicas(int workers) {
         await("two replicas of each shard")
-                .until(() -> present() == workers && ready() && chain().size() == 2 * parts);
+                .until(() -> present() == workers && ready() && chain().size() == 2 * shardCount);
     }
 
-    /** Waits until any worker can be lost: each block of the model is served by two. */
+    /** Waits until any worker can be lost: each layer of the model is served by two workers. */
     void awaitSpares() {
-        await("a spare for every layer").until(() -> ready() && Serving.twice(status(), model));
+        await("a spare for every layer")
+                .until(() -> ready() && Serving.isReplicated(status(), model));
     }
 
     /** Every shard as its worker last reported it. */
@@ -218,7 +223,7 @@ abstract class Pool implements AutoCloseable {
                 .toList();
     }
 
-    /** Whether no shard has a session or keeps room for one. */
+    /** Whether no shard has a session or a KV cache reservation. */
     boolean idle() {
         return shards().stream()
                 .allMatch(shard -> shard.getSessions() == 0 && shard.getKvReserved() == 0);

@@ -11,17 +11,16 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One machine of a pool: it has a network, a disk and a clock of its own, and runs a coordinator
- * and a worker as services, which start again as {@code sahkar service install} has systemd start
- * them.
+ * A simulated machine with its own network, disk and clock. It runs a coordinator and a worker, and
+ * restarts them as systemd would after {@code sahkar service install}.
  */
 final class PoolMachine implements AutoCloseable {
     static final int GATEWAY_PORT = 7311;
 
     private static final long RESTART_NANOS = TimeUnit.SECONDS.toNanos(10);
 
-    /** Done, asked to end, a wrong option, removed: systemd leaves those be. */
-    private static final Set<Integer> STAYS_ENDED = Set.of(0, 143, 2, 8);
+    /** systemd does not restart after success, SIGTERM, a usage error or removal from the pool. */
+    private static final Set<Integer> NO_RESTART_EXIT_CODES = Set.of(0, 143, 2, 8);
 
     final String id;
     private final NamespaceNetwork internet;
@@ -29,21 +28,23 @@ final class PoolMachine implements AutoCloseable {
     private final Path scratch;
     private final SmallDisk disk;
     private final Path data;
-    private final WrongClock clock;
+    private final SkewedClock clock;
     private final Service coordinator = new Service("coordinator");
     private final Service worker = new Service("worker");
 
-    /** A process that is to run, and how it is started again. */
+    /** A process that is restarted when it crashes. */
     private final class Service {
         private final String command;
         private @Nullable Node node;
-        private long endedNanos;
+        private long exitedNanos;
 
         Service(String command) {
             this.command = command;
         }
 
-        /** Starts it with options that it did not know, or with none: it has kept what it needs. */
+        /**
+         * Starts the process. Only new options are needed, because it has saved the earlier ones.
+         */
         void start(String... more) throws IOException {
             List<String> arguments = new ArrayList<>(List.of(command));
             arguments.addAll(List.of(more));
@@ -51,17 +52,17 @@ final class PoolMachine implements AutoCloseable {
             if (command.equals("worker")) {
                 arguments.addAll(List.of("--memory", "1G", "--threads", "1"));
             }
-            node = Node.start(inside(arguments), id + "-" + command, scratch);
-            endedNanos = 0;
+            node = Node.start(commandInNamespace(arguments), id + "-" + command, scratch);
+            exitedNanos = 0;
         }
 
-        void look(long nowNanos) throws IOException {
-            if (node == null || node.alive() || STAYS_ENDED.contains(node.exitCode())) {
+        void restartCrashed(long nowNanos) throws IOException {
+            if (node == null || node.alive() || NO_RESTART_EXIT_CODES.contains(node.exitCode())) {
                 return;
             }
-            if (endedNanos == 0) {
-                endedNanos = nowNanos;
-            } else if (nowNanos - endedNanos > RESTART_NANOS) {
+            if (exitedNanos == 0) {
+                exitedNanos = nowNanos;
+            } else if (nowNanos - exitedNanos > RESTART_NANOS) {
                 start();
             }
         }
@@ -83,22 +84,22 @@ final class PoolMachine implements AutoCloseable {
         internet.addHost(id);
         this.data = scratch.resolve(id);
         this.disk = SmallDisk.mount(data, diskKilobytes);
-        this.clock = WrongClock.of(scratch.resolve(id + ".clock"));
+        this.clock = SkewedClock.of(scratch.resolve(id + ".clock"));
     }
 
-    private ProcessBuilder inside(List<String> arguments) throws IOException {
+    private ProcessBuilder commandInNamespace(List<String> arguments) throws IOException {
         ProcessBuilder builder = sahkar.command(arguments);
         builder.command(internet.inNamespace(id, builder.command()));
-        clock.shownTo(builder);
+        clock.applyTo(builder);
         return builder;
     }
 
     /**
-     * Starts both for the first time.
+     * Starts the coordinator and the worker for the first time.
      *
-     * @param gateways of the coordinators that are there; none for the first
+     * @param gateways those of the existing coordinators; empty for the first machine
      */
-    synchronized void begin(List<String> gateways) throws IOException {
+    synchronized void firstBoot(List<String> gateways) throws IOException {
         String address = internet.address(id);
         List<String> first = new ArrayList<>();
         if (!gateways.isEmpty()) {
@@ -122,19 +123,18 @@ final class PoolMachine implements AutoCloseable {
         return internet.address(id) + ":" + GATEWAY_PORT;
     }
 
-    /** Starts again what has ended by itself, as systemd does. */
-    synchronized void look() throws IOException {
-        coordinator.look(System.nanoTime());
-        worker.look(System.nanoTime());
+    /** Restarts crashed processes, as systemd does. */
+    synchronized void restartCrashed() throws IOException {
+        coordinator.restartCrashed(System.nanoTime());
+        worker.restartCrashed(System.nanoTime());
     }
 
-    /** The power goes. */
-    synchronized void cut() throws InterruptedException {
+    synchronized void powerOff() throws InterruptedException {
         coordinator.kill();
         worker.kill();
     }
 
-    /** The power comes back. */
+    /** Starts both processes after a power cut. */
     synchronized void boot() throws IOException {
         coordinator.start();
         worker.start();
@@ -148,9 +148,12 @@ final class PoolMachine implements AutoCloseable {
         coordinator.start();
     }
 
-    /** Has the worker leave in order. */
+    /** Makes the worker leave gracefully. */
     void drain() throws IOException {
-        Node.start(inside(List.of("drain", "--data", data.toString())), id + "-drain", scratch);
+        Node.start(
+                commandInNamespace(List.of("drain", "--data", data.toString())),
+                id + "-drain",
+                scratch);
     }
 
     synchronized void startWorker() throws IOException, InterruptedException {
@@ -158,14 +161,14 @@ final class PoolMachine implements AutoCloseable {
         worker.start();
     }
 
-    /** The machine gets another address, and its operator tells the worker. */
-    synchronized void move() throws IOException, InterruptedException {
+    /** Changes the machine's address, and restarts the worker on the new one. */
+    synchronized void changeAddress() throws IOException, InterruptedException {
         String address = internet.changeAddress(id);
         worker.kill();
         worker.start("--listen", address + ":7400");
     }
 
-    void moveBack() throws IOException {
+    void restoreAddress() throws IOException {
         internet.restoreAddress(id);
     }
 
@@ -177,15 +180,15 @@ final class PoolMachine implements AutoCloseable {
         disk.empty();
     }
 
-    /** The clock that its processes go by. */
-    WrongClock clock() {
+    /** The clock that this machine's processes see. */
+    SkewedClock clock() {
         return clock;
     }
 
     @Override
     public void close() {
         try {
-            cut();
+            powerOff();
             disk.close();
         } catch (IOException e) {
             System.err.println("could not unmount a test disk: " + e.getMessage());

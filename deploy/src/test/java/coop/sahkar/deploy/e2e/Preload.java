@@ -5,19 +5,19 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.util.concurrent.TimeUnit;
 
-/** Small libraries in C that make a process see the world as a test wants it (LD_PRELOAD). */
+/** Builds small C libraries that tests inject into a process with {@code LD_PRELOAD}. */
 final class Preload {
     private static final Path SOURCES = Path.of("src/test").toAbsolutePath();
 
     private Preload() {}
 
     /**
-     * Compiles one.
+     * Compiles a shared library.
      *
-     * @param source below {@code src/test}
-     * @throws IOException also if there is no C compiler
+     * @param source a path relative to {@code src/test}
+     * @throws IOException if compilation fails or there is no C compiler
      */
-    static Path compiled(String source, Path library) throws IOException, InterruptedException {
+    static Path compile(String source, Path library) throws IOException, InterruptedException {
         String from = SOURCES.resolve(source).toString();
         Process compiler =
                 new ProcessBuilder("cc", "-shared", "-fPIC", "-o", library.toString(), from, "-ldl")

@@ -28,9 +28,8 @@ import tools.jackson.databind.ObjectMapper;
 import tools.jackson.databind.node.ObjectNode;
 
 /**
- * A pool of real processes that serves callers with keys only, everybody as talkative as can be.
- * Afterwards prompts, answers and keys are looked for in everything that was printed and in every
- * file.
+ * Runs a pool of real processes that requires API keys, at the highest log level. Then searches all
+ * output and files for prompts, completions and keys.
  */
 @SystemStage
 class PrivacyIT {
@@ -43,8 +42,8 @@ class PrivacyIT {
     private final List<String> secrets = new ArrayList<>(List.of(MARKER));
 
     @Test
-    void keysAreAskedForLimitedAndRevokedAndNothingThatWasSaidIsKept() throws Exception {
-        try (TestPool pool = TestPool.talkative(scratch)) {
+    void keysAreEnforcedAndNoPromptCompletionOrKeyIsStored() throws Exception {
+        try (TestPool pool = TestPool.verbose(scratch)) {
             pool.startWorker("worker-1", "-vv");
             pool.startWorker("worker-2", "-vv");
             pool.awaitPresent(2);
@@ -52,31 +51,32 @@ class PrivacyIT {
             pool.run("policy", "set", "anonymous=off", "tiers.member.requests_per_minute=8");
             String key = pool.run("keys", "create", "--account", "asha").strip();
             secrets.add(key);
-            asks(pool, key);
-            revokes(pool, key);
+            sendRequests(pool, key);
+            revokeKey(pool, key);
             assertThat(pool.logs()).as("debug logging is on").contains("DEBUG");
         }
-        nothingIsKept();
+        assertNoSecretOnDisk();
     }
 
-    private void asks(TestPool pool, String key) throws Exception {
+    private void sendRequests(TestPool pool, String key) throws Exception {
         assertThat(chat(pool, "none", "").statusCode()).isEqualTo(401);
-        try (InferenceClient stranger = pool.client("");
+        try (InferenceClient anonymous = pool.client("");
                 InferenceClient asha = pool.client(key)) {
             InferenceRequest request = Questions.brief(pool.model(), QUESTION);
-            assertThatThrownBy(() -> stranger.complete(request))
+            assertThatThrownBy(() -> anonymous.complete(request))
                     .isInstanceOf(InferenceException.Unauthorized.class);
-            Completion answer = asha.complete(request);
-            said(answer.text());
+            Completion completion = asha.complete(request);
+            addSecret(completion.text());
         }
         JsonNode whole = JSON.readTree(chat(pool, key, "").body());
-        said(whole.at("/choices/0/message/content").stringValue());
+        addSecret(whole.at("/choices/0/message/content").stringValue());
         assertThat(chat(pool, key, "stream").body()).contains("data: [DONE]");
         assertThat(chat(pool, key, MARKER).statusCode()).isEqualTo(200); // an unknown field
-        HttpResponse<String> wrong = post(pool, key, "/v1/chat/completions", "{\"" + MARKER);
-        assertThat(wrong.statusCode()).isEqualTo(400);
-        ObjectNode kept = JSON.createObjectNode().put("model", pool.model()).put("input", QUESTION);
-        assertThat(post(pool, key, "/v1/responses", kept.toString()).statusCode()).isEqualTo(200);
+        HttpResponse<String> malformed = post(pool, key, "/v1/chat/completions", "{\"" + MARKER);
+        assertThat(malformed.statusCode()).isEqualTo(400);
+        ObjectNode stored =
+                JSON.createObjectNode().put("model", pool.model()).put("input", QUESTION);
+        assertThat(post(pool, key, "/v1/responses", stored.toString()).statusCode()).isEqualTo(200);
         ObjectNode plain =
                 JSON.createObjectNode().put("model", pool.model()).put("prompt", QUESTION);
         assertThat(post(pool, key, "/api/generate", plain.toString()).statusCode()).isEqualTo(200);
@@ -89,12 +89,12 @@ class PrivacyIT {
         assertThat(last.headers().firstValueAsLong("retry-after").orElse(0)).isBetween(1L, 61L);
     }
 
-    private void said(String answer) {
-        assertThat(answer.strip()).hasSizeGreaterThan(12);
-        secrets.add(answer.strip());
+    private void addSecret(String completion) {
+        assertThat(completion.strip()).hasSizeGreaterThan(12);
+        secrets.add(completion.strip());
     }
 
-    private void revokes(TestPool pool, String key) throws Exception {
+    private void revokeKey(TestPool pool, String key) throws Exception {
         String list = pool.run("keys", "list");
         assertThat(list).contains("asha", "active").doesNotContain(key);
         String id =
@@ -107,7 +107,7 @@ class PrivacyIT {
         assertThat(chat(pool, key, "").statusCode()).isEqualTo(401);
     }
 
-    private void nothingIsKept() throws IOException {
+    private void assertNoSecretOnDisk() throws IOException {
         List<Path> files;
         try (Stream<Path> all = Files.walk(scratch)) {
             files = all.filter(Files::isRegularFile).toList();

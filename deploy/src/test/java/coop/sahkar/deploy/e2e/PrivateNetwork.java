@@ -11,11 +11,11 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
 /**
- * A network of its own on this machine, joined to it by one cable: from inside one can dial out;
- * nobody outside reaches the loopback address that a worker in it listens on.
+ * A network namespace connected to this machine by one veth pair. Processes inside can connect out,
+ * but the loopback address that a worker listens on there is unreachable from outside.
  */
 final class PrivateNetwork implements AutoCloseable {
-    /** Named after the process that made it. */
+    /** Namespaces are named after the process that created them. */
     private static final Pattern OWNED = Pattern.compile("sk(\\d{1,9})");
 
     private static final String OUTSIDE = "10.77.31.1";
@@ -27,8 +27,8 @@ final class PrivateNetwork implements AutoCloseable {
         this.name = name;
     }
 
-    /** Whether this process may make networks: as root, with iproute2 there. */
-    static boolean possible() {
+    /** Whether this process can create namespaces, which needs root and iproute2. */
+    static boolean isSupported() {
         try (PrivateNetwork ignored = new PrivateNetwork("skprobe")) {
             NetworkCommand.run("ip", "netns", "add", ignored.name);
             return true;
@@ -38,7 +38,7 @@ final class PrivateNetwork implements AutoCloseable {
     }
 
     static PrivateNetwork create() throws IOException {
-        clear();
+        removeStale();
         PrivateNetwork network = new PrivateNetwork("sk" + ProcessHandle.current().pid());
         try {
             network.build();
@@ -50,9 +50,10 @@ final class PrivateNetwork implements AutoCloseable {
     }
 
     /**
-     * What a test that was killed left behind has the same addresses, and would take the packets.
+     * Removes namespaces left by killed tests; they have the same addresses and would receive the
+     * packets.
      */
-    private static void clear() throws IOException {
+    private static void removeStale() throws IOException {
         Path networks = Path.of("/run/netns");
         if (!Files.isDirectory(networks)) {
             return;
@@ -78,20 +79,20 @@ final class PrivateNetwork implements AutoCloseable {
         NetworkCommand.run("ip", "-n", name, "link", "set", "lo", "up");
     }
 
-    /** This machine as it is seen from inside. */
+    /** This machine's address as seen from the namespace. */
     static String outside() {
         return OUTSIDE;
     }
 
-    /** The command that runs another inside. */
+    /** Wraps a command so that it runs in the namespace. */
     List<String> inside(List<String> command) {
         List<String> all = new ArrayList<>(List.of("ip", "netns", "exec", name));
         all.addAll(command);
         return all;
     }
 
-    /** Pulls the cable inside: what is sent is lost, and nobody is told. */
-    void cut() throws IOException {
+    /** Takes the inner interface down, so that packets are dropped silently. */
+    void disconnect() throws IOException {
         NetworkCommand.run("ip", "-n", name, "link", "set", name + "i", "down");
     }
 

@@ -20,13 +20,13 @@ import java.util.HexFormat;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** An operator publishes models with nothing but a browser. */
+/** An operator publishes models using only a browser. */
 @SystemStage
 class PublishPageIT {
     @TempDir private Path scratch = Path.of("");
 
     @Test
-    void aHubsModelIsStoppedHalfwayAndPublishedAfterAllAndThenAFile() throws Exception {
+    void stopsAndRetriesAHubModelAndThenPublishesAFile() throws Exception {
         Path large = model("hub/large-Q8_0.gguf", 1);
         Path small = model("models/small-Q8_0.gguf", 2);
         String digest =
@@ -47,13 +47,13 @@ class PublishPageIT {
             String key = HostKey.read(scratch.resolve("coordinator/coordinator")).orElseThrow();
             try (Visitor gita = chromium.visitor(pool, 1000, 640, ColorScheme.LIGHT)) {
                 Page page = gita.page();
-                gita.holds(key);
+                gita.setApiKey(key);
                 gita.open("/operate");
                 publish(page, hub.model());
                 page.getByText("Reading it: ").waitFor();
-                gita.assertFine();
+                gita.assertNoProblems();
                 page.locator("progress").evaluate("bar => bar.scrollIntoView({ block: 'center' })");
-                gita.picture("publish");
+                gita.screenshot("publish");
                 page.getByLabel("Stop publishing " + hub.model()).click();
                 page.getByText("Stopped by you.").waitFor();
 
@@ -68,19 +68,19 @@ class PublishPageIT {
                 publish(page, small.toString());
                 served.nth(1).waitFor();
                 page.evaluate("scrollTo(0, 0)");
-                gita.assertFine();
-                gita.picture("operate-light");
+                gita.assertNoProblems();
+                gita.screenshot("operate-light");
                 gita.open("/join");
-                gita.picture("join");
+                gita.screenshot("join");
             }
             assertThat(pool.client().models()).hasSize(2).allMatch(ModelInfo::ready);
         }
     }
 
     private static void publish(Page page, String model) {
-        Locator named = page.locator("input[name=model]");
-        named.fill(model);
-        named.press("Enter");
+        Locator field = page.locator("input[name=model]");
+        field.fill(model);
+        field.press("Enter");
     }
 
     private Path model(String name, int seed) throws IOException {

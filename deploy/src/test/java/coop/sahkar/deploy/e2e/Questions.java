@@ -10,15 +10,15 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 
-/** What tests ask of the bundled model. */
+/** Requests that tests send to the bundled model. */
 final class Questions {
-    /** A story takes long enough for something to happen in the middle of it. */
+    /** A story is long enough to inject a fault during its generation. */
     static final String STORY = "Tell me a story.";
 
     /**
-     * An answer in which every token wins by 0.39 or more in logits, the first 170 of them. A story
-     * has ties of a few thousandths, and then rows computed again in other batches, which differ in
-     * their last bits, may rightly tell another one.
+     * A prompt whose first 170 generated tokens each win by a logit margin of at least 0.39. A
+     * story has near ties of a few thousandths, so rows recomputed in different batches, which
+     * differ in their last bits, may legitimately change it.
      */
     private static final String STEADY = "Count from 3 to 30.";
 
@@ -33,22 +33,22 @@ final class Questions {
 
     private Questions() {}
 
-    /** A greedy answer, as long as the model makes it. */
+    /** A greedy chat request without a token limit. */
     static InferenceRequest brief(String model, String question) {
         return InferenceRequest.ask(model, question).with(greedy().build());
     }
 
-    /** A long greedy answer that is the same however its rows were batched. */
+    /** A request for a long greedy completion that does not depend on batching. */
     static InferenceRequest steady(String model) {
         return InferenceRequest.ask(model, STEADY).with(greedy().maxTokens(STEADY_TOKENS).build());
     }
 
-    /** The first few tokens of a greedy answer. */
+    /** A request for the first few tokens of a greedy completion. */
     static InferenceRequest tiny(String model, String question) {
         return InferenceRequest.ask(model, question).with(greedy().maxTokens(TINY_TOKENS).build());
     }
 
-    /** An answer by chance. */
+    /** A request that samples with the given seed. */
     static InferenceRequest sampled(String model, String question, long seed) {
         return InferenceRequest.ask(model, question)
                 .with(
@@ -60,13 +60,13 @@ final class Questions {
                                 .build());
     }
 
-    /** What any model makes of a few words. */
+    /** A plain text completion request, which works with any model. */
     static InferenceRequest continued(String model, int tokens) {
         return InferenceRequest.prompt(model, "members lend their machines")
                 .with(greedy().maxTokens(tokens).build());
     }
 
-    /** One of many questions. */
+    /** A question that varies with {@code number}. */
     static String different(int number) {
         String name = NAMES.get(number % NAMES.size());
         return number % 2 == 0
@@ -74,17 +74,18 @@ final class Questions {
                 : "Say: %s likes the turtle %d.".formatted(name, number % 10);
     }
 
-    /** The texts of answers of which so many are asked for at a time. */
-    static List<String> askAll(InferenceClient client, List<InferenceRequest> requests, int atATime)
+    /** Runs the requests with the given concurrency, and returns their texts in order. */
+    static List<String> completeAll(
+            InferenceClient client, List<InferenceRequest> requests, int concurrency)
             throws Exception {
-        try (ExecutorService threads = Executors.newFixedThreadPool(atATime)) {
-            List<Future<String>> answers = new ArrayList<>();
+        try (ExecutorService threads = Executors.newFixedThreadPool(concurrency)) {
+            List<Future<String>> futures = new ArrayList<>();
             for (InferenceRequest request : requests) {
-                answers.add(threads.submit(() -> client.complete(request).text()));
+                futures.add(threads.submit(() -> client.complete(request).text()));
             }
             List<String> texts = new ArrayList<>();
-            for (Future<String> answer : answers) {
-                texts.add(answer.get());
+            for (Future<String> future : futures) {
+                texts.add(future.get());
             }
             return texts;
         }

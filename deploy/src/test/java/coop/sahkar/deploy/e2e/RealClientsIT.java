@@ -17,9 +17,8 @@ import org.junit.jupiter.api.DynamicTest;
 import org.junit.jupiter.api.TestFactory;
 
 /**
- * Clients that know nothing of us, unchanged, against a running pool of the bundled model. What
- * they got done stands in the table of {@code docs/clients.md}; {@code
- * -Dsahkar.clients.update=true} writes it anew.
+ * Runs unmodified third-party clients against a pool with the bundled model. The results must match
+ * the table in {@code docs/clients.md}; {@code -Dsahkar.clients.update=true} regenerates it.
  */
 @SystemStage
 class RealClientsIT extends WithPool {
@@ -35,7 +34,7 @@ class RealClientsIT extends WithPool {
     }
 
     @AfterAll
-    void end() {
+    void closeClients() {
         if (openAi != null) {
             openAi.close();
         }
@@ -45,13 +44,13 @@ class RealClientsIT extends WithPool {
     }
 
     @TestFactory
-    Stream<DynamicTest> clientsGetWhatTheyAskFor() throws Exception {
+    Stream<DynamicTest> clientCasesPass() throws Exception {
         List<ClientCase> cases = new ArrayList<>(Objects.requireNonNull(openAi).all());
         cases.addAll(Objects.requireNonNull(anthropic).all());
         cases.addAll(new LangChainCases(pool()).all());
         cases.addAll(NpmCases.all(pool()));
         ClientTable table = new ClientTable(PAGE, cases.stream().map(ClientCase::client).toList());
-        List<ClientCase> done = new ArrayList<>();
+        List<ClientCase> passed = new ArrayList<>();
         Stream<DynamicTest> tests =
                 cases.stream()
                         .map(one ->
@@ -60,7 +59,7 @@ class RealClientsIT extends WithPool {
                                         () -> {
                                             one.check().run();
                                             table.add(one);
-                                            done.add(one);
+                                            passed.add(one);
                                         }));
         return Stream.concat(
                 tests,
@@ -68,7 +67,8 @@ class RealClientsIT extends WithPool {
                         dynamicTest(
                                 "docs/clients.md is up to date",
                                 () -> {
-                                    assumeTrue(done.size() == cases.size(), "some clients failed");
+                                    assumeTrue(
+                                            passed.size() == cases.size(), "some clients failed");
                                     compare(table);
                                 })));
     }
@@ -77,7 +77,7 @@ class RealClientsIT extends WithPool {
         if (Boolean.getBoolean("sahkar.clients.update")) {
             table.write();
         }
-        assertThat(table.stands())
+        assertThat(table.isUpToDate())
                 .as(
                         "the table in %s matches this run; -Dsahkar.clients.update=true regenerates it",
                         PAGE)

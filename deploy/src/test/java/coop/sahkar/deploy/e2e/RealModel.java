@@ -2,18 +2,18 @@ package coop.sahkar.deploy.e2e;
 
 import java.nio.file.Path;
 
-/** For tests that want a model that people use, not the one that comes along. */
+/** Locates a real model for tests that need more than the bundled one. */
 public final class RealModel {
     private static final String FILE = "sahkar.test.model";
 
     private RealModel() {}
 
     /**
-     * The GGUF file that is named. Skips a test, aloud, where none is.
+     * Returns the configured GGUF file, or skips the test if there is none.
      *
-     * @param what is not tested then
+     * @param untested what a skip leaves untested
      */
-    public static Path orSkip(String what) {
-        return NamedPath.orSkip(FILE, "a GGUF file", what);
+    public static Path orSkip(String untested) {
+        return ConfiguredPath.orSkip(FILE, "a GGUF file", untested);
     }
 }

@@ -27,8 +27,8 @@ import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Workers serve a model that people use in three parts, each held by two of them, and answer as one
- * process with all of it does; also when a worker is killed in the middle of an answer.
+ * Workers serve a real model in three shards with two replicas each. Completions match those of the
+ * unsplit model in one process, even if a worker is killed during generation.
  */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @SystemStage
@@ -49,13 +49,13 @@ class RealModelIT {
                     "Write a short poem about rivers.",
                     "Give me three tips for sleeping well.");
 
-    /** Of the last answer, before a worker is killed. */
-    private static final int TOKENS_BEFORE = 12;
+    /** Tokens of the last completion that are received before a worker is killed. */
+    private static final int TOKENS_BEFORE_KILL = 12;
 
     private static final String ANSWER = "li.assistant .markdown";
-    private static final int SOME_LETTERS = 60;
+    private static final int MIN_NEW_CHARS = 60;
 
-    /** The page's answer is the likeliest one, and does not end before a worker is killed. */
+    /** Makes the page's generation greedy, and keeps it from ending before a worker is killed. */
     private static final String ENDLESS =
             """
             const send = fetch;
@@ -76,7 +76,7 @@ class RealModelIT {
     }
 
     @BeforeEach
-    void revive() throws Exception {
+    void restartKilledWorkers() throws Exception {
         for (int i = 1; i <= STAGES; i++) {
             if (!pool.node("worker-" + i).alive()) {
                 pool.awaitPresent(STAGES - 1);
@@ -88,36 +88,36 @@ class RealModelIT {
     }
 
     @AfterAll
-    void end() {
+    void closePool() {
         if (pool != null) {
             pool.close();
         }
     }
 
     @Test
-    void answersAreThoseOfTheWholeModel() throws Exception {
+    void completionsMatchTheUnsplitModel() throws Exception {
         try (WholeModel whole = new WholeModel(file, scratch)) {
             for (String question : QUESTIONS) {
-                Completion answer =
+                Completion completion =
                         question.equals(QUESTIONS.getLast())
-                                ? struck(pool, greedy(pool, whole, question))
+                                ? completeWithWorkerKilled(pool, greedy(pool, whole, question))
                                 : pool.client().complete(greedy(pool, whole, question));
-                Verdict verdict = whole.judge(question, answer, MAX_TOKENS);
+                Verdict verdict = whole.judge(question, completion, MAX_TOKENS);
                 System.out.println(question + " " + verdict);
-                assertThat(verdict.isPlausible()).as("%s %s", question, answer.text()).isTrue();
+                assertThat(verdict.isPlausible()).as("%s %s", question, completion.text()).isTrue();
             }
         }
     }
 
     @Test
-    void whoReadsInABrowserSeesTheRingMendAndTheTextGoOn() throws Exception {
+    void theChatPageShowsTheRepairAndTheTextContinues() throws Exception {
         try (WholeModel whole = new WholeModel(file, scratch)) {
-            assumeTrue(whole.chats(), "the model has no chat template");
+            assumeTrue(whole.hasChatTemplate(), "the model has no chat template");
         }
         try (Chromium chromium = Chromium.start();
                 Visitor asha = chromium.visitor(pool, 1000, 640, ColorScheme.LIGHT)) {
             Page page = asha.page();
-            asha.holds(HostKey.read(scratch.resolve("coordinator/coordinator")).orElseThrow());
+            asha.setApiKey(HostKey.read(scratch.resolve("coordinator/coordinator")).orElseThrow());
             page.addInitScript(ENDLESS);
             asha.open("/");
             asha.ask(QUESTIONS.getLast());
@@ -131,50 +131,51 @@ class RealModelIT {
             awaitMoreThan(page, page.locator(ANSWER).textContent().length());
             page.locator(".composer").getByText("Stop").click();
 
-            assertThat(asha.answer().textContent()).contains("was lost during the answer");
-            asha.picture("real-chat");
-            asha.assertFine();
+            assertThat(asha.awaitReply().textContent()).contains("was lost during the answer");
+            asha.screenshot("real-chat");
+            asha.assertNoProblems();
 
             page.setViewportSize(1000, 860);
             asha.open("/pool");
             page.locator(".machines").getByText(lost).waitFor();
-            asha.picture("real-pool");
+            asha.screenshot("real-pool");
         }
     }
 
-    /** Waits until the answer has some words more than so many letters. */
-    private static void awaitMoreThan(Page page, int letters) {
+    /** Waits until the response is a few words longer than the given number of characters. */
+    private static void awaitMoreThan(Page page, int chars) {
         page.waitForCondition(() ->
                 String.join("", page.locator(ANSWER).allTextContents()).length()
-                        > letters + SOME_LETTERS);
+                        > chars + MIN_NEW_CHARS);
     }
 
     private static InferenceRequest greedy(TestPool pool, WholeModel whole, String question) {
         InferenceRequest request =
-                whole.chats()
+                whole.hasChatTemplate()
                         ? InferenceRequest.ask(pool.model(), question)
                         : InferenceRequest.prompt(pool.model(), question);
         return request.with(
                 GenerationOptions.builder().temperature(0).maxTokens(MAX_TOKENS).build());
     }
 
-    /** Has a worker killed that the answer runs through. */
-    private static Completion struck(TestPool pool, InferenceRequest request) throws Exception {
+    /** Kills a worker of the route during generation. */
+    private static Completion completeWithWorkerKilled(TestPool pool, InferenceRequest request)
+            throws Exception {
         List<Integer> positions = new ArrayList<>();
-        boolean due = true;
+        boolean killPending = true;
         try (TokenStream stream = pool.client().stream(request)) {
             while (stream.hasNext()) {
                 TextPiece piece = stream.next();
                 for (int i = 0; i < piece.tokens(); i++) {
                     positions.add(piece.position() + i);
                 }
-                if (due && positions.size() >= TOKENS_BEFORE) {
-                    due = false;
+                if (killPending && positions.size() >= TOKENS_BEFORE_KILL) {
+                    killPending = false;
                     List<RouteStage> route = stream.answering().orElseThrow().route();
                     pool.node(route.get(route.size() / 2).workerId()).kill();
                 }
             }
-            assertThat(due).as("the completion is long enough").isFalse();
+            assertThat(killPending).as("the completion is long enough").isFalse();
             assertThat(positions)
                     .as("no token twice, none left out")
                     .isEqualTo(

@@ -12,7 +12,7 @@ import coop.sahkar.coordinator.gateway.GatewayOptions;
 import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.log.SnapshotCodec;
 import coop.sahkar.coordinator.state.PoolState;
-import coop.sahkar.deploy.cli.Inside;
+import coop.sahkar.deploy.cli.InProcessCli;
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.testing.ManualTime;
 import coop.sahkar.testing.TestDefaults;
@@ -52,7 +52,7 @@ class ReleasedDataIT {
     /** Years after every deadline in the fixtures. */
     private static final Instant LATER = Instant.parse("2036-06-01T12:00:00Z");
 
-    /** Where the weights of the shard lie in the model: from byte to byte. */
+    /** The byte ranges of the shard's weights in the model file. */
     private static final List<Span> WEIGHTS =
             List.of(
                     new Span(39_008, 456_800),
@@ -144,7 +144,7 @@ class ReleasedDataIT {
         copyCoordinator(fixture);
         Folders.copy(fixture.resolve("data/worker"), scratch.resolve("w-one/worker"));
         Path shard = scratch.resolve("w-one").resolve(SHARD);
-        putTogether(shard);
+        assembleShard(shard);
         FileTime written = Files.getLastModifiedTime(shard);
 
         try (TestPool pool = TestPool.start(scratch)) {
@@ -262,9 +262,9 @@ class ReleasedDataIT {
 
     private void assertStateAfterDeadline(Fixture fixture, String address) {
         await().untilAsserted(() ->
-                assertThat(operate(address, "vote", "show", fixture.proposal()))
+                assertThat(runAsOperator(address, "vote", "show", fixture.proposal()))
                         .contains(fixture.result()));
-        String policy = operate(address, "policy");
+        String policy = runAsOperator(address, "policy");
         fixture.voted()
                 .forEach((name, value) -> assertThat(policy.lines()).contains(name + "=" + value));
         assertStateIsIntact(fixture, address);
@@ -272,22 +272,22 @@ class ReleasedDataIT {
 
     /** Asserts what holds both before and after the proposal's deadline. */
     private void assertStateIsIntact(Fixture fixture, String address) {
-        assertRows(operate(address, "coordinator", "status"), List.of("alpha leads"));
-        assertRows(operate(address, "vote"), List.of(fixture.proposal() + " asha"));
-        String policy = operate(address, "policy");
+        assertRows(runAsOperator(address, "coordinator", "status"), List.of("alpha leads"));
+        assertRows(runAsOperator(address, "vote"), List.of(fixture.proposal() + " asha"));
+        String policy = runAsOperator(address, "policy");
         fixture.policy()
                 .forEach((name, value) -> {
                     if (!fixture.voted().containsKey(name)) {
                         assertThat(policy.lines()).contains(name + "=" + value);
                     }
                 });
-        String keys = operate(address, "keys", "list");
+        String keys = runAsOperator(address, "keys", "list");
         assertRows(keys, fixture.keyRows());
         assertThat(keys).doesNotContain("revoked");
-        String ledger = operate(address, "ledger");
+        String ledger = runAsOperator(address, "ledger");
         assertRows(ledger, fixture.ledgerRows());
         assertThat(ledger).containsPattern("(?m)^asha .* w-one$").contains("together are zero");
-        assertThat(operate(address, "models")).contains(MODEL_NAME);
+        assertThat(runAsOperator(address, "models")).contains(MODEL_NAME);
     }
 
     private static void assertRows(String table, List<String> rows) {
@@ -299,7 +299,7 @@ class ReleasedDataIT {
     }
 
     /** Runs a command with the operator key of the coordinator's data folder. */
-    private String operate(String address, String... command) {
+    private String runAsOperator(String address, String... command) {
         return run(Map.of("SAHKAR_COORDINATOR", address), command);
     }
 
@@ -307,7 +307,7 @@ class ReleasedDataIT {
         Map<String, String> environment = new HashMap<>(settings);
         environment.put("HOME", scratch.toString());
         environment.put("SAHKAR_DATA", data().toString());
-        Inside.Run run = Inside.run(environment, command);
+        InProcessCli.Run run = InProcessCli.run(environment, command);
         assertThat(run.exitCode()).as(run.err()).isZero();
         return run.out();
     }
@@ -325,7 +325,7 @@ class ReleasedDataIT {
         }
     }
 
-    private static void putTogether(Path shard) throws IOException {
+    private static void assembleShard(Path shard) throws IOException {
         byte[] model = Files.readAllBytes(Distribution.bundledModel());
         Path head = shard.resolveSibling(shard.getFileName() + ".head");
         try (OutputStream out = Files.newOutputStream(shard)) {

@@ -25,7 +25,7 @@ import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.TestMethodOrder;
 import org.junit.jupiter.api.io.TempDir;
 
-/** What survives the end of a process: models, placement, fetched shards, the books. */
+/** Models, placement, downloaded shards and the ledger survive process restarts. */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @TestMethodOrder(MethodOrderer.OrderAnnotation.class)
 class RestartIT {
@@ -40,14 +40,14 @@ class RestartIT {
     }
 
     @AfterAll
-    void end() {
+    void closePool() {
         pool().close();
     }
 
     @Test
     @Order(1)
     void aKilledCoordinatorKeepsModelsAndPlacement() throws Exception {
-        String answer = answer();
+        String expected = complete();
         PoolStatus before = pool().status();
 
         pool().coordinator().kill();
@@ -59,14 +59,14 @@ class RestartIT {
         assertThat(after.getGeneration()).isEqualTo(before.getGeneration());
         assertThat(assignments(after)).isEqualTo(assignments(before));
         assertThat(pool().present()).isEqualTo(3);
-        assertThat(answer()).isEqualTo(answer);
+        assertThat(complete()).isEqualTo(expected);
     }
 
     /** Marathi has digits of its own. */
     @Test
     @Order(2)
-    void aKilledWorkerComesBackWithWhatItHadFetchedInAnotherLanguage() throws Exception {
-        String answer = answer();
+    void aWorkerRestartedInAnotherLocaleReusesItsShards() throws Exception {
+        String expected = complete();
         Map<Path, FileTime> files = shardFiles();
         assertThat(files).hasSize(3);
         long generation = pool().status().getGeneration();
@@ -78,7 +78,7 @@ class RestartIT {
         assertThat(pool().fails("doctor")).contains("now   No worker serves layers");
         String usual = System.getenv().getOrDefault("SAHKAR_JAVA_OPTS", "");
         pool().withWorkers(
-                        TestPool.ONE_PART,
+                        TestPool.ONE_SHARD_MEMORY,
                         Map.of("SAHKAR_JAVA_OPTS", usual + " -Duser.language=mr"));
         for (int i = 1; i <= 3; i++) {
             pool().startWorker("worker-" + i);
@@ -86,15 +86,15 @@ class RestartIT {
         pool().awaitPresent(3);
         pool().awaitServed();
 
-        assertThat(answer()).isEqualTo(answer);
+        assertThat(complete()).isEqualTo(expected);
         assertThat(shardFiles()).as("not fetched again").isEqualTo(files);
         assertThat(pool().status().getGeneration()).isGreaterThanOrEqualTo(generation);
     }
 
     @Test
     @Order(3)
-    void whatWasPostedOutlivesTheCoordinatorAndGoesOn() throws Exception {
-        answer();
+    void theLedgerSurvivesACoordinatorRestart() throws Exception {
+        complete();
         await().until(() -> pool().ledger().getHead().getEarnedMicros() > 0);
         long before = pool().ledger().getHead().getEarnedMicros();
 
@@ -103,21 +103,21 @@ class RestartIT {
         pool().awaitServed();
         assertThat(pool().ledger().getHead().getEarnedMicros()).isGreaterThanOrEqualTo(before);
 
-        answer();
+        complete();
         await().until(() -> pool().ledger().getHead().getEarnedMicros() > before);
-        LedgerPart books = pool().ledger();
-        assertThat(books.getHead().getSumMicros()).isZero();
-        assertThat(books.getAccountsList())
+        LedgerPart ledger = pool().ledger();
+        assertThat(ledger.getHead().getSumMicros()).isZero();
+        assertThat(ledger.getAccountsList())
                 .extracting(LedgerAccount::getName)
                 .containsExactly(
                         "commons", "worker/worker-1", "worker/worker-2", "worker/worker-3");
         assertThat(
-                        books.getAccountsList().stream()
+                        ledger.getAccountsList().stream()
                                 .mapToLong(LedgerAccount::getBalanceMicros)
                                 .sum())
                 .isZero();
-        assertThat(books.getAccounts(0).getBalanceMicros()).as("the commons").isNegative();
-        assertThat(books.getPostingsList()).isNotEmpty();
+        assertThat(ledger.getAccounts(0).getBalanceMicros()).as("the commons").isNegative();
+        assertThat(ledger.getPostingsList()).isNotEmpty();
     }
 
     @Test
@@ -138,7 +138,7 @@ class RestartIT {
         assertThat(pool().run("policy").lines()).contains(change, "votes.members_decide=on");
     }
 
-    private String answer() {
+    private String complete() {
         return pool().client().complete(Questions.brief(pool().model(), QUESTION)).text();
     }
 

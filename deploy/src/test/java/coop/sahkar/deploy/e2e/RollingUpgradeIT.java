@@ -7,7 +7,7 @@ import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.ModelInfo;
 import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.coordinator.state.FeatureLevel;
-import coop.sahkar.deploy.cli.Inside;
+import coop.sahkar.deploy.cli.InProcessCli;
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.proto.v1.ClusterGrpc;
 import coop.sahkar.proto.v1.GroupReply;
@@ -37,8 +37,8 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Three machines with a released version are upgraded one after the other, while readers ask. It
- * says how they fared.
+ * Upgrades three machines from a released version one at a time while clients send requests, and
+ * reports what the clients saw.
  */
 @SystemStage
 class RollingUpgradeIT {
@@ -53,7 +53,7 @@ class RollingUpgradeIT {
     private final class Machine {
         final String id;
         final String gateway;
-        private final String log;
+        private final String raftAddress;
         private final ManagedChannel channel;
         private Distribution sahkar;
         private @Nullable Node coordinator;
@@ -63,14 +63,15 @@ class RollingUpgradeIT {
             this.id = id;
             this.sahkar = sahkar;
             this.gateway = "127.0.0.1:" + FreePort.pick("127.0.0.1");
-            this.log = "127.0.0.1:" + FreePort.pick("127.0.0.1");
+            this.raftAddress = "127.0.0.1:" + FreePort.pick("127.0.0.1");
             this.channel = TestPool.open(gateway);
         }
 
         void startCoordinator(String... first) throws IOException {
             List<String> arguments = new ArrayList<>(List.of("coordinator"));
             arguments.addAll(List.of(first));
-            arguments.addAll(List.of("--id", id, "--listen", gateway, "--raft-listen", log));
+            arguments.addAll(
+                    List.of("--id", id, "--listen", gateway, "--raft-listen", raftAddress));
             coordinator = start("coordinator", arguments);
             await(id + " knows a leader")
                     .ignoreExceptions()
@@ -107,16 +108,19 @@ class RollingUpgradeIT {
                     .count();
         }
 
-        /** What its operator does: ends both as a service manager would, and starts the others. */
+        /**
+         * Upgrades as an operator would: stops both processes with SIGTERM, and starts those of the
+         * new build.
+         */
         void upgrade(Distribution next) throws Exception {
-            end(worker);
-            end(coordinator);
+            stop(worker);
+            stop(coordinator);
             sahkar = next;
             startCoordinator();
             startWorker();
         }
 
-        private static void end(@Nullable Node node) throws Exception {
+        private static void stop(@Nullable Node node) throws Exception {
             if (node != null) {
                 node.signal("TERM");
                 await(node.id() + " to exit").until(() -> !node.alive());
@@ -134,20 +138,20 @@ class RollingUpgradeIT {
     }
 
     @AfterEach
-    void end() {
+    void closeMachines() {
         machines.forEach(Machine::close);
     }
 
     @Test
-    void aPoolIsUpgradedMachineByMachineWhileItAnswers() throws Exception {
-        Distribution now = new Distribution(scratch).withDefaultTimeouts();
+    void aPoolKeepsServingDuringARollingUpgrade() throws Exception {
+        Distribution current = new Distribution(scratch).withDefaultTimeouts();
         Distribution released =
-                now.of(
-                        NamedPath.orSkip(
+                current.of(
+                        ConfiguredPath.orSkip(
                                 "sahkar.test.released",
                                 "the distribution that deploy/src/test/released/build.sh makes",
                                 "the rolling upgrade of a serving pool"));
-        begin(released);
+        startPool(released);
         int level = machines.getFirst().group().getLevel();
         assertThat(level).isLessThan(FeatureLevel.SUPPORTED);
         try (InferenceClient client = InferenceClient.connect(gateways().toArray(String[]::new))) {
@@ -155,28 +159,29 @@ class RollingUpgradeIT {
             String key = find(KEY, run("keys", "create", "--account", "asha"));
             run("policy", "set", "tiers.member.requests_per_minute=7777");
             List<String> policy = run("policy").lines().toList();
-            try (Diary diary = new Diary(client, Questions.steady(model))) {
-                var _ = diary.untilNextAnswer();
+            try (AvailabilityMonitor timeline =
+                    new AvailabilityMonitor(client, Questions.steady(model))) {
+                var _ = timeline.awaitNextCompletion();
                 for (Machine machine : machines) {
                     assertThat(machine.group().getLevel()).isEqualTo(level);
-                    diary.happens(machine.id + " is upgraded");
-                    machine.upgrade(now);
-                    awaitWhole(client);
-                    diary.happens(machine.id + " is back");
-                    var _ = diary.untilNextAnswer();
+                    timeline.recordEvent(machine.id + " is upgraded");
+                    machine.upgrade(current);
+                    awaitModelReady(client);
+                    timeline.recordEvent(machine.id + " is back");
+                    var _ = timeline.awaitNextCompletion();
                 }
-                System.out.println(diary.report());
-                assertThat(diary.failed()).as("failed requests").isZero();
-                assertThat(diary.heard()).as("answers").hasSize(1);
+                System.out.println(timeline.report());
+                assertThat(timeline.failed()).as("failed requests").isZero();
+                assertThat(timeline.texts()).as("answers").hasSize(1);
             }
             assertThat(run("policy").lines()).containsAll(policy);
-            opens(key, model);
+            assertKeyWorks(key, model);
         }
         await("the current feature level")
                 .until(() -> machines.getFirst().group().getLevel() == FeatureLevel.SUPPORTED);
     }
 
-    private void begin(Distribution released) throws IOException {
+    private void startPool(Distribution released) throws IOException {
         for (String id : List.of("attic", "barn", "cellar")) {
             Machine machine = new Machine(id, released);
             machines.add(machine);
@@ -204,7 +209,7 @@ class RollingUpgradeIT {
                                 .allMatch(machine -> machine.workers() == machines.size()));
     }
 
-    private void awaitWhole(InferenceClient client) {
+    private void awaitModelReady(InferenceClient client) {
         awaitWorkers();
         await("a served model")
                 .ignoreExceptions()
@@ -216,12 +221,12 @@ class RollingUpgradeIT {
                 PublishOptions.local(gateways(), TestDefaults.TIME).withMinStages(STAGES);
         try (Publication publication =
                 Publisher.publish(Distribution.bundledModel(), options, ProgressListener.NONE)) {
-            awaitWhole(client);
+            awaitModelReady(client);
             return publication.modelId();
         }
     }
 
-    private void opens(String key, String model) {
+    private void assertKeyWorks(String key, String model) {
         try (InferenceClient asha =
                 InferenceClient.builder().addresses(gateways()).key(key).build()) {
             assertThat(asha.complete(Questions.tiny(model, "Who are you?")).text()).isNotEmpty();
@@ -238,8 +243,9 @@ class RollingUpgradeIT {
         List<String> arguments = new ArrayList<>(List.of(command));
         arguments.addAll(List.of("--coordinator", String.join(",", gateways())));
         arguments.addAll(List.of("--data", scratch.resolve("attic").toString()));
-        Inside.Run run =
-                Inside.run(Map.of("HOME", scratch.toString()), arguments.toArray(String[]::new));
+        InProcessCli.Run run =
+                InProcessCli.run(
+                        Map.of("HOME", scratch.toString()), arguments.toArray(String[]::new));
         assertThat(run.exitCode()).as(run.err()).isZero();
         return run.out();
     }

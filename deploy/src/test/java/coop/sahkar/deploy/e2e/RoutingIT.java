@@ -29,11 +29,11 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Ways between real workers, and more requests than they have room for. */
+/** Latency measurement between real workers, and admission control under overload. */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @SystemStage
 class RoutingIT {
-    /** More than the chain has room for and the queue takes of one caller. */
+    /** More than the workers' capacity plus the queue limit for one caller. */
     private static final int REQUESTS = 160;
 
     private static final int WORKERS = 3;
@@ -43,56 +43,61 @@ class RoutingIT {
     @BeforeAll
     void start(@TempDir Path scratch) throws Exception {
         running = TestPool.serving(scratch, Distribution.bundledModel(), WORKERS, WORKERS);
-        pool().awaitTwoHolders(WORKERS);
+        pool().awaitTwoReplicas(WORKERS);
     }
 
     @AfterAll
-    void end() {
+    void closePool() {
         pool().close();
     }
 
     @Test
-    void workersMeasureTheWaysToTheNextStagesAndTheStatusShowsThem() {
+    void statusShowsLatenciesToDownstreamStages() {
         await().untilAsserted(() -> {
             PoolStatus status = pool().status();
             for (WorkerStatus worker : status.getWorkersList()) {
                 assertThat(worker.getLatenciesList())
                         .extracting(PeerLatency::getWorkerId)
-                        .containsExactlyElementsOf(next(status, worker));
+                        .containsExactlyElementsOf(downstream(status, worker));
                 assertThat(worker.getLatenciesList())
-                        .allSatisfy(way -> assertThat(way.getMicros()).isBetween(1, 1_000_000));
+                        .allSatisfy(
+                                latency -> assertThat(latency.getMicros()).isBetween(1, 1_000_000));
             }
         });
         for (WorkerStatus worker : pool().status().getWorkersList()) {
             String from = worker.getHello().getWorkerId();
             worker.getLatenciesList()
-                    .forEach(way ->
+                    .forEach(latency ->
                             System.out.printf(
-                                    "%s to %s: %d µs%n", from, way.getWorkerId(), way.getMicros()));
+                                    "%s to %s: %d µs%n",
+                                    from, latency.getWorkerId(), latency.getMicros()));
         }
     }
 
-    /** Who else serves what follows on a part of this worker; the head follows on the tail. */
-    private static SortedSet<String> next(PoolStatus status, WorkerStatus worker) {
+    /**
+     * The other workers that serve the stage after one of this worker's shards; the head follows
+     * the tail.
+     */
+    private static SortedSet<String> downstream(PoolStatus status, WorkerStatus worker) {
         int blocks = status.getModels(0).getBlockCount();
         Set<Integer> ends =
                 worker.getShardsList().stream()
                         .map(shard -> shard.getSpan().getEnd() % blocks)
                         .collect(Collectors.toSet());
-        SortedSet<String> next = new TreeSet<>();
+        SortedSet<String> downstream = new TreeSet<>();
         for (WorkerStatus other : status.getWorkersList()) {
             if (!other.equals(worker)
                     && other.getShardsList().stream()
                             .anyMatch(shard -> ends.contains(shard.getSpan().getFirst()))) {
-                next.add(other.getHello().getWorkerId());
+                downstream.add(other.getHello().getWorkerId());
             }
         }
-        return next;
+        return downstream;
     }
 
     @Test
-    void whoIsLetInOrWaitsIsAnsweredAndTheRestAreToldWhenToComeBack() throws Exception {
-        List<Object> outcomes = ask();
+    void admittedAndQueuedRequestsCompleteAndTheRestGetRetryAfter() throws Exception {
+        List<Object> outcomes = overload();
         List<String> texts =
                 outcomes.stream().filter(String.class::isInstance).map(String.class::cast).toList();
         List<InferenceException.Overloaded> refusals =
@@ -121,29 +126,29 @@ class RoutingIT {
     }
 
     /** The workers are stopped until the queue has overflowed: no request can end before that. */
-    private List<Object> ask() throws Exception {
+    private List<Object> overload() throws Exception {
         signalWorkers("STOP");
         try (ExecutorService threads = Executors.newVirtualThreadPerTaskExecutor()) {
-            List<Future<Object>> asked = new ArrayList<>();
+            List<Future<Object>> futures = new ArrayList<>();
             for (int i = 0; i < REQUESTS; i++) {
                 int number = i;
-                asked.add(threads.submit(() -> answer(number)));
+                futures.add(threads.submit(() -> completeOrRefusal(number)));
             }
             try {
                 await("a waiting request").until(() -> pool().status().getWaiting() > 0);
-                await("a refused request").until(() -> asked.stream().anyMatch(Future::isDone));
+                await("a refused request").until(() -> futures.stream().anyMatch(Future::isDone));
             } finally {
                 signalWorkers("CONT");
             }
             List<Object> outcomes = new ArrayList<>();
-            for (Future<Object> one : asked) {
+            for (Future<Object> one : futures) {
                 outcomes.add(one.get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS));
             }
             return outcomes;
         }
     }
 
-    private Object answer(int number) {
+    private Object completeOrRefusal(int number) {
         try {
             var request = Questions.sampled(pool().model(), Questions.different(number), number);
             return pool().client().complete(request).text();

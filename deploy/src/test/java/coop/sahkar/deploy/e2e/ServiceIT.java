@@ -20,9 +20,9 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * A worker as a service of systemd: installed, killed, back by itself, removed. The systemd is a
- * real one of its own, that of a user, in a mount namespace where /run looks as if it had started
- * the machine.
+ * A worker as a systemd service: installed, killed, restarted automatically and removed. Uses a
+ * real, private user instance of systemd, in a mount namespace where {@code /run} looks as if
+ * systemd had booted the machine.
  */
 @SystemStage
 class ServiceIT {
@@ -31,7 +31,7 @@ class ServiceIT {
     @TempDir private static Path scratch = Path.of("");
 
     @Test
-    void aWorkerRunsByItself() throws Exception {
+    void aWorkerServiceIsInstalledRestartedAndRemoved() throws Exception {
         assumeTrue(
                 "root".equals(System.getProperty("user.name"))
                         && Files.isExecutable(SYSTEMD)
@@ -39,7 +39,7 @@ class ServiceIT {
                                 .allMatch(tool -> Files.isExecutable(Path.of("/usr/bin", tool))),
                 "services, which need root, systemd, unshare and nsenter");
         try (TestPool pool = TestPool.start(scratch);
-                Booted machine = Booted.start(scratch.resolve("home"))) {
+                UserSystemd machine = UserSystemd.start(scratch.resolve("home"))) {
             assertThat(machine.sahkar(1, "service", "--user", "remove", "worker"))
                     .contains("No worker is installed");
             assertThat(machine.sahkar(2, "service", "--user", "install", "worker", "--memry", "1G"))
@@ -69,9 +69,9 @@ class ServiceIT {
         }
     }
 
-    /** What looks like a machine that systemd has started, as far as one user sees it. */
-    private record Booted(Process holder, Path home) implements AutoCloseable {
-        static Booted start(Path home) throws IOException {
+    /** A systemd user instance in its own mount namespace. */
+    private record UserSystemd(Process holder, Path home) implements AutoCloseable {
+        static UserSystemd start(Path home) throws IOException {
             Files.createDirectories(home);
             String script =
                     """
@@ -86,7 +86,7 @@ class ServiceIT {
                     builder.redirectErrorStream(true)
                             .redirectOutput(home.resolve("systemd.log").toFile())
                             .start();
-            Booted machine = new Booted(holder, home);
+            UserSystemd machine = new UserSystemd(holder, home);
             await("systemd")
                     .until(() ->
                             machine.inside("systemctl", "--user", "is-system-running").exitCode()
@@ -104,7 +104,7 @@ class ServiceIT {
                     home.resolve(".config").toString());
         }
 
-        /** Runs a command of the distribution there; all that it says. */
+        /** Runs a command of the distribution in the namespace, and returns its output. */
         String sahkar(int exitCode, String... arguments) throws IOException, InterruptedException {
             List<String> command = new ArrayList<>(List.of(Distribution.launcher().toString()));
             command.addAll(List.of(arguments));
@@ -134,17 +134,17 @@ class ServiceIT {
             builder.environment().put("JAVA_HOME", System.getProperty("java.home"));
             Process process = builder.start();
             process.getOutputStream().close();
-            String said =
+            String output =
                     new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
             assertThat(process.waitFor(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS))
-                    .as(said)
+                    .as(output)
                     .isTrue();
-            return new Distribution.Run(process.exitValue(), said, "");
+            return new Distribution.Run(process.exitValue(), output, "");
         }
 
         @Override
         public void close() {
-            holder.destroy(); // ends its services, too
+            holder.destroy(); // also stops its services
             try {
                 if (!holder.waitFor(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)) {
                     holder.destroyForcibly();

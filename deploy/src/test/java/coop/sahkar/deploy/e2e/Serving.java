@@ -13,11 +13,11 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.stream.IntStream;
 
-/** Who serves what, by a pool's status. */
+/** Derives from a pool's status which workers serve which layers. */
 final class Serving {
     private Serving() {}
 
-    /** Ids of the workers that serve a part, in the order of their blocks. */
+    /** Ids of the workers that serve a shard, in layer order. */
     static List<String> chain(PoolStatus status) {
         record Served(int first, String worker) {}
         List<Served> served = new ArrayList<>();
@@ -34,8 +34,8 @@ final class Serving {
         return served.stream().map(Served::worker).toList();
     }
 
-    /** Whether each block of a model that is served at all is served by two workers. */
-    static boolean twice(PoolStatus status, String model) {
+    /** Whether every served layer of a model is served by at least two workers. */
+    static boolean isReplicated(PoolStatus status, String model) {
         Map<Integer, Set<String>> holders = new TreeMap<>();
         for (WorkerStatus worker : status.getWorkersList()) {
             worker.getShardsList().stream()

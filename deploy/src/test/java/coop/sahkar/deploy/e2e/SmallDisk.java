@@ -13,10 +13,10 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 
-/** A file system in memory that is soon full. Only root may mount one; tests skip otherwise. */
+/** A small tmpfs that fills up quickly. Mounting it needs root; tests are skipped otherwise. */
 final class SmallDisk implements AutoCloseable {
     private static final int PAGE_BYTES = 4096;
-    private static final int MOST_PAGES = 1 << 20;
+    private static final int MAX_PAGES = 1 << 20;
 
     private final Path path;
 
@@ -24,7 +24,7 @@ final class SmallDisk implements AutoCloseable {
         this.path = path;
     }
 
-    /** Mounts one of so many kilobytes. */
+    /** Mounts a tmpfs of the given size. */
     static SmallDisk mount(Path path, int kilobytes) throws Exception {
         Files.createDirectories(path);
         boolean mounted =
@@ -40,16 +40,16 @@ final class SmallDisk implements AutoCloseable {
         return new SmallDisk(path);
     }
 
-    /** Makes room while it is in use. */
+    /** Resizes the file system while it is in use. */
     void grow(int kilobytes) throws Exception {
         run("mount", "-o", "remount,size=" + kilobytes + "k", path.toString());
     }
 
-    /** Takes all the room that is left, in a file of its own; again, when there is some again. */
+    /** Takes all free space with a filler file. Can be called again after space was freed. */
     void fill() throws IOException {
         byte[] page = new byte[PAGE_BYTES];
         try (OutputStream out = Files.newOutputStream(filler(), CREATE, APPEND)) {
-            for (int i = 0; i < MOST_PAGES; i++) {
+            for (int i = 0; i < MAX_PAGES; i++) {
                 out.write(page);
             }
             throw new IOException(path + " does not fill up");
@@ -62,7 +62,7 @@ final class SmallDisk implements AutoCloseable {
         }
     }
 
-    /** Gives back what {@link #fill} took. */
+    /** Frees the space that {@link #fill} took. */
     void empty() throws IOException {
         Files.delete(filler());
     }

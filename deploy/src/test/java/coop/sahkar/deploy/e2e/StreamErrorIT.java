@@ -19,50 +19,52 @@ import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
 
 /**
- * What an HTTP reader sees, byte for byte, when a worker of the route is lost in the middle of the
- * answer and nobody else holds its blocks: an error in the stream's own shape, then its end.
+ * The exact bytes that an HTTP client receives when a worker of the route is lost during generation
+ * and no other worker serves its layers: an error event in the stream's format, then the end of the
+ * stream.
  */
 @SystemStage
 class StreamErrorIT {
     private static final String CHAT = "/v1/chat/completions";
     private static final String DATA = "data: ";
-    private static final int EVENTS_BEFORE = 10;
+    private static final int EVENTS_BEFORE_FAULT = 10;
 
-    /** Other workers are looked for during 10 s. */
+    /** The gateway looks for a replacement worker for 10 s. */
     private static final Duration ERROR_BOUND = Duration.ofSeconds(20);
 
     /**
-     * A stopped process keeps its connections: at the latest the end of its lease of 10 s tells.
+     * A stopped process keeps its connections open, so detection can take until its 10 s lease
+     * expires.
      */
     private static final Duration SILENCE_BOUND = Duration.ofSeconds(30);
 
     @TempDir private Path scratch = Path.of("");
     @AutoClose private @Nullable TestPool running;
 
-    private interface Blow {
-        void fall(Node worker) throws IOException, InterruptedException;
+    private interface Fault {
+        void inject(Node worker) throws IOException, InterruptedException;
     }
 
-    /** Events of a stream that something happened to, and how long it went on after that. */
-    private record Seen(List<String> events, Duration took) {}
+    /** The events of a stream, and how long it lasted after the fault. */
+    private record StreamResult(List<String> events, Duration took) {}
 
     @Test
     void aMiddleThatStaysDeadIsAnError() throws Exception {
         running = TestPool.tight(TestPool.start(scratch), 3);
-        Seen seen = strike(1, Node::kill);
-        assertError(seen.events());
-        TimeLimit.check("to the error", seen.took(), ERROR_BOUND);
-        heal(1);
+        StreamResult result = streamWithFault(1, Node::kill);
+        assertError(result.events());
+        TimeLimit.check("to the error", result.took(), ERROR_BOUND);
+        restartDeadWorkers(1);
     }
 
     @Test
     @CampaignOnly
     void aTailThatStaysDeadIsAnError() throws Exception {
         running = TestPool.tight(TestPool.start(scratch), 3);
-        Seen seen = strike(2, Node::kill);
-        assertError(seen.events());
-        TimeLimit.check("to the error", seen.took(), ERROR_BOUND);
-        heal(2);
+        StreamResult result = streamWithFault(2, Node::kill);
+        assertError(result.events());
+        TimeLimit.check("to the error", result.took(), ERROR_BOUND);
+        restartDeadWorkers(2);
     }
 
     @Test
@@ -71,20 +73,20 @@ class StreamErrorIT {
         running = TestPool.tight(TestPool.withDefaultTimeouts(scratch, Pool.LOOPBACK), 3);
         String tail = pool().chain().get(2);
         try {
-            Seen seen = strike(2, worker -> worker.signal("STOP"));
-            assertError(seen.events());
-            TimeLimit.check("to the error", seen.took(), SILENCE_BOUND);
+            StreamResult result = streamWithFault(2, worker -> worker.signal("STOP"));
+            assertError(result.events());
+            TimeLimit.check("to the error", result.took(), SILENCE_BOUND);
         } finally {
             pool().node(tail).signal("CONT");
         }
         pool().awaitPresent(3);
         pool().awaitServed();
-        assertWhole();
+        assertStreamCompletes();
     }
 
-    /** Text events, then one error with all four keys, and not another line. */
+    /** Asserts text events, then one error with all four keys, and nothing after it. */
     private static void assertError(List<String> events) {
-        assertThat(events).hasSizeGreaterThan(EVENTS_BEFORE);
+        assertThat(events).hasSizeGreaterThan(EVENTS_BEFORE_FAULT);
         assertThat(events).allMatch(event -> event.startsWith(DATA + "{"));
         JsonNode error = json(events.getLast()).get("error");
         assertThat(error.propertyNames())
@@ -96,7 +98,7 @@ class StreamErrorIT {
                 .noneMatch(event -> json(event).has("error"));
     }
 
-    private void heal(int stage) throws Exception {
+    private void restartDeadWorkers(int stage) throws Exception {
         for (int i = 1; i <= 3; i++) {
             String worker = "worker-" + i;
             if (!pool().node(worker).alive()) {
@@ -106,18 +108,18 @@ class StreamErrorIT {
         pool().awaitPresent(3);
         pool().awaitServed();
         assertThat(pool().chain()).as("stage %d is back", stage).hasSize(3);
-        assertWhole();
+        assertStreamCompletes();
     }
 
-    private void assertWhole() throws Exception {
-        Seen seen = strike(0, _ -> {});
-        assertThat(seen.events().getLast()).isEqualTo(DATA + "[DONE]");
+    private void assertStreamCompletes() throws Exception {
+        StreamResult result = streamWithFault(0, _ -> {});
+        assertThat(result.events().getLast()).isEqualTo(DATA + "[DONE]");
     }
 
-    private Seen strike(int stage, Blow blow) throws Exception {
+    private StreamResult streamWithFault(int stage, Fault fault) throws Exception {
         Node victim = pool().node(pool().chain().get(stage));
         List<String> events = new ArrayList<>();
-        long[] struckNanos = {System.nanoTime()};
+        long[] faultNanos = {System.nanoTime()};
         String body =
                 """
                 {"model":"%s","stream":true,"temperature":0,
@@ -133,17 +135,17 @@ class StreamErrorIT {
                                 return;
                             }
                             events.add(line);
-                            if (events.size() == EVENTS_BEFORE) {
-                                fall(blow, victim);
-                                struckNanos[0] = System.nanoTime();
+                            if (events.size() == EVENTS_BEFORE_FAULT) {
+                                inject(fault, victim);
+                                faultNanos[0] = System.nanoTime();
                             }
                         });
-        return new Seen(events, Duration.ofNanos(System.nanoTime() - struckNanos[0]));
+        return new StreamResult(events, Duration.ofNanos(System.nanoTime() - faultNanos[0]));
     }
 
-    private static void fall(Blow blow, Node victim) {
+    private static void inject(Fault fault, Node victim) {
         try {
-            blow.fall(victim);
+            fault.inject(victim);
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         } catch (InterruptedException e) {

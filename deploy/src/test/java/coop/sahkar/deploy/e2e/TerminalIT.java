@@ -17,7 +17,7 @@ import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** The demo as a person at a terminal meets it: {@code script} gives it a terminal of its own. */
+/** Runs the demo interactively, in a pseudo-terminal provided by {@code script}. */
 @SystemStage
 class TerminalIT {
     private static final Path SCRIPT = Path.of("/usr/bin/script");
@@ -28,8 +28,8 @@ class TerminalIT {
     @TempDir private Path scratch = Path.of("");
 
     @Test
-    void aConversationIsLedStoppedAndLeft() throws Exception {
-        try (Typed demo = new Typed()) {
+    void aChatCanBeInterruptedResetAndQuit() throws Exception {
+        try (DemoTerminal demo = new DemoTerminal()) {
             demo.awaitPrompt(1);
             demo.type("Tell me a story.\r");
             demo.awaitText("Once upon");
@@ -44,13 +44,13 @@ class TerminalIT {
             demo.awaitPrompt(4);
             demo.type("/quit\r");
             assertThat(demo.exitCode()).isZero();
-            demo.assertNothingLeft();
+            demo.assertNoWorkersLeft();
         }
     }
 
     @Test
     void ctrlCTwiceAtThePromptEndsEverything() throws Exception {
-        try (Typed demo = new Typed()) {
+        try (DemoTerminal demo = new DemoTerminal()) {
             demo.awaitPrompt(1);
             demo.press(CTRL_C);
             demo.awaitText("Press Ctrl-C again or Ctrl-D to exit");
@@ -62,41 +62,42 @@ class TerminalIT {
             demo.awaitPrompt(4);
             demo.press(CTRL_C);
             assertThat(demo.exitCode()).isEqualTo(130);
-            demo.assertNothingLeft();
+            demo.assertNoWorkersLeft();
         }
     }
 
     @Test
-    void aNarrowTerminalGetsACellALine() throws Exception {
+    void aNarrowTerminalGetsOneCellPerLine() throws Exception {
         assumeThat(SCRIPT).exists();
         ProcessBuilder narrow = new Distribution(scratch).command(List.of("providers"));
         String command = "stty cols 60; exec " + String.join(" ", narrow.command());
         Path screen = scratch.resolve("screen.txt");
-        Process shown =
+        Process process =
                 narrow.command(SCRIPT.toString(), "-q", "-e", "-c", command, "/dev/null")
                         .redirectOutput(screen.toFile())
                         .start();
-        assertThat(shown.waitFor()).isZero();
+        assertThat(process.waitFor()).isZero();
         assertThat(screen).content().contains("\n  KEY          GROQ_API_KEY");
     }
 
     @Test
-    void homeIsWhereTheEnvironmentSays() throws Exception {
+    void tildeExpandsToTheHomeVariable() throws Exception {
         assertThat(new Distribution(scratch).run("version", "--config", "~/absent").err())
                 .contains(scratch.resolve("absent").toString());
     }
 
-    /** {@code sahkar demo} with somebody typing. */
-    private final class Typed implements AutoCloseable {
+    /** {@code sahkar demo} in a pseudo-terminal that the test types into. */
+    private final class DemoTerminal implements AutoCloseable {
         private final Distribution sahkar = new Distribution(scratch);
         private final Path screen = scratch.resolve("screen.txt");
         private final Process process;
         private final OutputStream keys;
 
-        Typed() throws IOException {
+        DemoTerminal() throws IOException {
             assumeThat(SCRIPT).exists();
             ProcessBuilder demo = sahkar.command(List.of("demo", "--workers", "1"));
-            // A shell that stays in between answers for a Ctrl-C that the demo has already handled.
+            // Without exec, the intermediate shell would react to a Ctrl-C that the demo has
+            // already handled.
             String command = "exec " + String.join(" ", demo.command());
             demo.command(SCRIPT.toString(), "-q", "-e", "-c", command, "/dev/null");
             demo.environment().put("TERM", "xterm");
@@ -116,26 +117,29 @@ class TerminalIT {
         }
 
         void awaitText(String text) {
-            await(text).until(() -> shown().contains(text));
+            await(text).until(() -> screenText().contains(text));
         }
 
-        /** What is typed before a line is read may be lost; each prompt begins with a code. */
+        /**
+         * Input typed before the prompt may be lost. Each prompt starts with an escape sequence,
+         * which is counted here.
+         */
         void awaitPrompt(int which) {
-            await("prompt " + which).until(() -> shown().split(PROMPT, -1).length > which);
+            await("prompt " + which).until(() -> screenText().split(PROMPT, -1).length > which);
         }
 
-        private String shown() throws IOException {
+        private String screenText() throws IOException {
             return Files.readString(screen, StandardCharsets.ISO_8859_1);
         }
 
         int exitCode() throws Exception {
             assertThat(process.waitFor(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS))
-                    .as(shown())
+                    .as(screenText())
                     .isTrue();
             return process.exitValue();
         }
 
-        void assertNothingLeft() {
+        void assertNoWorkersLeft() {
             await().until(() -> sahkar.workers().isEmpty());
         }
 

@@ -15,38 +15,36 @@ import java.util.function.UnaryOperator;
 import org.junit.jupiter.api.Assertions;
 
 /**
- * A pool of real processes from the built distribution, on free ports of this machine. Whatever a
- * test did to them, closing the pool, or the end of this JVM, ends them all.
+ * A pool of real processes from the built distribution, on free local ports. Closing the pool or
+ * exiting this JVM kills them all, whatever state a test left them in.
  */
 final class TestPool extends Pool {
-    /** A worker lends room for any part of the bundled model, and for copies of other parts. */
-    private static final String ROOMY = "2G";
+    /** Enough worker memory for any shard of the bundled model, plus replicas of other shards. */
+    private static final String AMPLE_MEMORY = "2G";
 
-    /**
-     * It has room for one part of two or three with 2,048 positions, and for no other beside it.
-     */
-    static final String ONE_PART = "38M";
+    /** Enough worker memory for exactly one of two or three shards, with 2,048 positions. */
+    static final String ONE_SHARD_MEMORY = "38M";
 
     private final Distribution sahkar;
     private final int raftPort;
     private final Map<String, Node> nodes = new ConcurrentHashMap<>();
-    private final Thread lastResort = new Thread(this::killAll, "kill-test-pool");
+    private final Thread shutdownHook = new Thread(this::killAll, "kill-test-pool");
     private final Map<String, String> environment = new ConcurrentHashMap<>();
-    private String memory = ROOMY;
+    private String memory = AMPLE_MEMORY;
 
     private TestPool(Path scratch, String host, Distribution sahkar) throws IOException {
         super(scratch, host, FreePort.pick(host));
         this.sahkar = sahkar;
         this.raftPort = FreePort.pick(LOOPBACK);
-        Runtime.getRuntime().addShutdownHook(lastResort);
+        Runtime.getRuntime().addShutdownHook(shutdownHook);
     }
 
-    /** A pool with a coordinator and nobody else yet. */
+    /** Starts a pool with one coordinator and no workers. */
     static TestPool start(Path scratch) throws IOException {
         return start(scratch, LOOPBACK);
     }
 
-    /** The same on another address of this machine. */
+    /** Starts a pool with one coordinator on another address of this machine. */
     static TestPool start(Path scratch, String host) throws IOException {
         return start(scratch, host, new Distribution(scratch), "--expose-without-encryption");
     }
@@ -57,16 +55,16 @@ final class TestPool extends Pool {
         return start(scratch, host, sahkar, "--expose-without-encryption");
     }
 
-    /** A pool whose coordinator says everything. */
-    static TestPool talkative(Path scratch) throws IOException {
+    /** Starts a pool whose coordinator logs at the highest level. */
+    static TestPool verbose(Path scratch) throws IOException {
         return start(scratch, LOOPBACK, new Distribution(scratch), "-vv");
     }
 
-    private static TestPool start(Path scratch, String host, Distribution sahkar, String how)
+    private static TestPool start(Path scratch, String host, Distribution sahkar, String option)
             throws IOException {
         TestPool pool = new TestPool(scratch, host, sahkar);
         try {
-            pool.startCoordinator(how);
+            pool.startCoordinator(option);
             pool.awaitFeatures();
             return pool;
         } catch (RuntimeException | Error e) {
@@ -75,32 +73,35 @@ final class TestPool extends Pool {
         }
     }
 
-    /** A pool whose {@code workers} serve a model in at least {@code stages} parts. */
+    /** Starts a pool whose {@code workers} serve a model in at least {@code stages} shards. */
     static TestPool serving(Path scratch, Path model, int workers, int stages) throws Exception {
         return serving(start(scratch), model, workers, stages);
     }
 
-    /** Serves the bundled model on workers with room for one part each, so none is a spare. */
+    /**
+     * Serves the bundled model on workers with memory for one shard each, so there are no spares.
+     */
     static TestPool tight(TestPool pool, int workers) throws Exception {
         return serving(pool.withTightWorkers(), Distribution.bundledModel(), workers, workers);
     }
 
-    /** The same pool, whose workers from now on have room for a part each. */
+    /** Gives workers started from now on memory for one shard each. */
     TestPool withTightWorkers() {
-        memory = ONE_PART;
+        memory = ONE_SHARD_MEMORY;
         return this;
     }
 
-    /** The same pool, whose nodes from now on lend so much, and see this in their environment. */
+    /** Sets the lent memory and extra environment variables of nodes started from now on. */
     TestPool withWorkers(String lent, Map<String, String> more) {
         memory = lent;
         environment.putAll(more);
         return this;
     }
 
-    /** The same for what is measured: its JVMs are as a donor's. */
-    static TestPool lasting(Path scratch, Path model, int workers, int stages) throws Exception {
-        Distribution sahkar = Distribution.lasting(scratch);
+    /** Starts a serving pool whose JVMs have a donor's settings, for measurements. */
+    static TestPool servingWithProductionJvm(Path scratch, Path model, int workers, int stages)
+            throws Exception {
+        Distribution sahkar = Distribution.withProductionJit(scratch);
         TestPool pool = start(scratch, LOOPBACK, sahkar, "--expose-without-encryption");
         return serving(pool, model, workers, stages);
     }
@@ -121,7 +122,7 @@ final class TestPool extends Pool {
         }
     }
 
-    /** Starts the coordinator, for the first time or again, and waits until it answers. */
+    /** Starts or restarts the coordinator, and waits until it responds. */
     Node startCoordinator(String... more) throws IOException {
         Node node = launchCoordinator(more);
         channel().resetConnectBackoff();
@@ -145,24 +146,24 @@ final class TestPool extends Pool {
         return start(COORDINATOR, arguments);
     }
 
-    /** Starts a worker, for the first time or again, and does not wait. */
+    /** Starts or restarts a worker, and does not wait. */
     Node startWorker(String id, String... more) throws IOException {
         return start(id, workerArguments(id, more));
     }
 
-    /** Has a worker told to leave, as from another terminal; a command of its own. */
+    /** Runs {@code sahkar drain} for a worker in a separate process. */
     Node drain(String id) throws IOException {
         List<String> arguments = List.of("drain", "--data", scratch().resolve(id).toString());
         return Node.start(sahkar.command(arguments), "drain-" + id, scratch());
     }
 
-    /** Has another process run a command that speaks with this pool; waits for nothing. */
-    Node running(String... words) throws IOException {
-        List<String> arguments = new ArrayList<>(List.of(words));
+    /** Starts a CLI command against this pool in a separate process, and does not wait. */
+    Node startCommand(String... args) throws IOException {
+        List<String> arguments = new ArrayList<>(List.of(args));
         arguments.addAll(List.of("--coordinator", address()));
         ProcessBuilder command = sahkar.command(arguments);
         command.environment().putAll(environment);
-        return Node.start(command, words[0], scratch());
+        return Node.start(command, args[0], scratch());
     }
 
     private List<String> workerArguments(String id, String... more) {
@@ -178,24 +179,24 @@ final class TestPool extends Pool {
     }
 
     /**
-     * Starts a worker in a network of its own.
+     * Starts a worker through a wrapper command, for example in a network namespace.
      *
-     * @param inside makes of a command the one that runs it there
+     * @param wrapper wraps the worker's command line
      */
-    Node startWorkerIn(UnaryOperator<List<String>> inside, String id, String... more)
+    Node startWorkerIn(UnaryOperator<List<String>> wrapper, String id, String... more)
             throws IOException {
         ProcessBuilder command = sahkar.command(workerArguments(id, more));
-        command.command(inside.apply(command.command()));
-        return started(Node.start(command, id, scratch()));
+        command.command(wrapper.apply(command.command()));
+        return register(Node.start(command, id, scratch()));
     }
 
     private Node start(String id, List<String> arguments) throws IOException {
         ProcessBuilder command = sahkar.command(arguments);
         command.environment().putAll(environment);
-        return started(Node.start(command, id, scratch()));
+        return register(Node.start(command, id, scratch()));
     }
 
-    private Node started(Node node) {
+    private Node register(Node node) {
         String id = node.id();
         nodes.put(id, node);
         return node;
@@ -238,6 +239,6 @@ final class TestPool extends Pool {
         super.close();
         killAll();
         nodes.values().forEach(Node::close);
-        Runtime.getRuntime().removeShutdownHook(lastResort);
+        Runtime.getRuntime().removeShutdownHook(shutdownHook);
     }
 }

@@ -17,19 +17,19 @@ import java.util.Objects;
 import java.util.concurrent.CopyOnWriteArrayList;
 
 /**
- * Somebody who looks at a coordinator's pages, with a browser of his own that remembers nothing. He
- * notices whatever a page should not do.
+ * A fresh browser session on a coordinator's web pages. Records console errors, dialogs and
+ * requests to other origins.
  */
 final class Visitor implements AutoCloseable {
-    /** What a browser lacks on a page that came unencrypted from another machine. */
+    /** Removes the browser APIs that are unavailable on a plain HTTP page from another machine. */
     private static final String INSECURE =
             """
             delete Crypto.prototype.randomUUID;
             Object.defineProperty(Navigator.prototype, "clipboard", { value: undefined });
             """;
 
-    private static final Path PICTURES = Path.of("target", "pages");
-    private static final String BARRIERS =
+    private static final Path SCREENSHOTS = Path.of("target", "pages");
+    private static final String ACCESSIBILITY_CHECK =
             """
             async () => (await axe.run({ resultTypes: ["violations"] })).violations
                 .map((fault) => `${fault.id}: ${fault.nodes.map((node) => node.html).join(" ")}`)
@@ -38,7 +38,7 @@ final class Visitor implements AutoCloseable {
     private final BrowserContext context;
     private final Page page;
     private final String origin;
-    private final List<String> faults = new CopyOnWriteArrayList<>();
+    private final List<String> problems = new CopyOnWriteArrayList<>();
 
     Visitor(Browser browser, String address, int width, int height, ColorScheme colours) {
         this.origin = "http://" + address;
@@ -52,14 +52,14 @@ final class Visitor implements AutoCloseable {
         this.page = context.newPage();
         page.onConsoleMessage(message -> {
             if (message.type().equals("error") || message.type().equals("warning")) {
-                faults.add(message.text());
+                problems.add(message.text());
             }
         });
-        page.onPageError(faults::add);
-        page.onDialog(dialog -> faults.add("a dialog: " + dialog.message()));
+        page.onPageError(problems::add);
+        page.onDialog(dialog -> problems.add("a dialog: " + dialog.message()));
         page.onRequest(request -> {
             if (!request.url().startsWith(origin) && !request.url().startsWith("data:")) {
-                faults.add("a request to " + request.url());
+                problems.add("a request to " + request.url());
             }
         });
     }
@@ -68,8 +68,8 @@ final class Visitor implements AutoCloseable {
         return page;
     }
 
-    /** Has entered that API key on an earlier visit. */
-    void holds(String key) {
+    /** Stores an API key as if it had been entered on an earlier visit. */
+    void setApiKey(String key) {
         page.addInitScript("localStorage.setItem('sahkar.key', '" + key + "')");
     }
 
@@ -84,26 +84,28 @@ final class Visitor implements AutoCloseable {
         Locator field = page.locator(".composer textarea");
         field.fill(question);
         page.locator(".composer button.main:enabled").waitFor();
-        Locator asked = page.locator("li.user");
-        int before = asked.count();
+        Locator userMessages = page.locator("li.user");
+        int before = userMessages.count();
         field.press("Enter");
-        asked.nth(before).waitFor();
+        userMessages.nth(before).waitFor();
     }
 
-    /** Waits until the last answer is complete. */
-    Locator answer() {
+    /** Waits until the last reply is complete. */
+    Locator awaitReply() {
         page.locator("li.assistant:last-child .reply[aria-busy=false]").waitFor();
         return page.locator("li.assistant:last-child");
     }
 
-    /** Takes a picture of what is seen, for people. */
-    void picture(String name) {
-        page.screenshot(new Page.ScreenshotOptions().setPath(PICTURES.resolve(name + ".png")));
+    /** Saves a screenshot for manual review. */
+    void screenshot(String name) {
+        page.screenshot(new Page.ScreenshotOptions().setPath(SCREENSHOTS.resolve(name + ".png")));
     }
 
-    /** Nothing went wrong, nothing hangs over, and nothing keeps people with other senses out. */
-    void assertFine() throws IOException {
-        assertThat(faults).as("at " + page.url()).isEmpty();
+    /**
+     * Asserts that there were no errors, no horizontal overflow and no accessibility violations.
+     */
+    void assertNoProblems() throws IOException {
+        assertThat(problems).as("at " + page.url()).isEmpty();
         assertThat(page.evaluate("document.documentElement.scrollWidth - innerWidth"))
                 .as("pixels of horizontal overflow at " + page.url())
                 .isEqualTo(0);
@@ -111,10 +113,13 @@ final class Visitor implements AutoCloseable {
                 Objects.requireNonNull(Visitor.class.getResourceAsStream("/axe.min.js"))) {
             page.evaluate(new String(script.readAllBytes(), StandardCharsets.UTF_8));
         }
-        assertThat((List<?>) page.evaluate(BARRIERS)).as("at " + page.url()).isEmpty();
+        assertThat((List<?>) page.evaluate(ACCESSIBILITY_CHECK)).as("at " + page.url()).isEmpty();
     }
 
-    /** Leaves the page first: Playwright throws if one asks for something while it is closed. */
+    /**
+     * Leaves the page first, because Playwright throws if a page sends a request while it is being
+     * closed.
+     */
     @Override
     public void close() {
         page.navigate("about:blank");

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.time.Duration;
 import org.junit.jupiter.api.Test;
 
-/** Three members take over the policy of their pool and change it, with the command line. */
+/** Three members take control of their pool's policy and change it by vote, using the CLI. */
 class VoteIT extends WithPool {
     private static final String PRICE = "ledger.answer_price_micros";
 

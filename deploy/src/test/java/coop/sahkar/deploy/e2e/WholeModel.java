@@ -31,20 +31,20 @@ import java.util.function.IntPredicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A model in one piece, in this process, on the llama.cpp that comes along: what the answers of a
- * pool are held against. Greedy, one token after the other.
+ * The unsplit model in this process, on the bundled llama.cpp: the reference for a pool's
+ * completions. Decodes greedily, one token at a time.
  */
 final class WholeModel implements AutoCloseable {
     private static final int CONTEXT = 1024;
     private static final int CHUNK = 128;
-    private static final int NOBODY = -1;
+    private static final int NO_TOKEN = -1;
 
     private final Arena arena = Arena.ofConfined();
     private final LlamaModel model;
     private final LlamaStage stage;
     private final LlamaVocabulary vocabulary;
 
-    /** None in a base model, which goes on with a text as it is. */
+    /** Null for a base model, which continues the text as it is. */
     private final @Nullable ChatTemplate template;
 
     private final BatchInput rows;
@@ -61,29 +61,28 @@ final class WholeModel implements AutoCloseable {
         rows = new BatchInput(arena, CHUNK, model.width());
     }
 
-    /** Whether it answers questions, or goes on with a text. */
-    boolean chats() {
+    boolean hasChatTemplate() {
         return template != null;
     }
 
-    /** What it says to a question, in so many tokens at most. */
-    String answer(String question, int maxTokens) throws StageException {
+    /** Generates a greedy completion of at most {@code maxTokens}. */
+    String generate(String question, int maxTokens) throws StageException {
         ByteArrayOutputStream text = new ByteArrayOutputStream();
-        MemorySegment logits = ask(question);
+        MemorySegment logits = prefill(question);
         for (int i = 0; i < maxTokens; i++) {
-            int token = likeliest(logits, _ -> true);
+            int token = argmax(logits, _ -> true);
             if (vocabulary.isEndOfGeneration(token)) {
                 break;
             }
             text.writeBytes(vocabulary.piece(token));
-            logits = goOn(token);
+            logits = decode(token);
         }
         return text.toString(StandardCharsets.UTF_8);
     }
 
     /** Compares a pool's greedy completion of at most {@code maxTokens} with this model's. */
     Verdict judge(String question, Completion completion, int maxTokens) throws StageException {
-        String expected = answer(question, maxTokens);
+        String expected = generate(question, maxTokens);
         boolean ended = completion.finishReason() == Completion.FinishReason.STOP;
         return completion.text().equals(expected)
                 ? new Verdict.Same()
@@ -97,8 +96,9 @@ final class WholeModel implements AutoCloseable {
      *
      * @param ended whether the completion ended with an end-of-generation token
      */
-    List<TokenMargin> choices(String question, String answer, boolean ended) throws StageException {
-        byte[] text = answer.getBytes(StandardCharsets.UTF_8);
+    List<TokenMargin> choices(String question, String completion, boolean ended)
+            throws StageException {
+        byte[] text = completion.getBytes(StandardCharsets.UTF_8);
         Deque<List<Integer>> branches = new ArrayDeque<>();
         List<TokenMargin> likeliest = score(question, text, ended, List.of(), branches);
         List<TokenMargin> choices = likeliest;
@@ -127,17 +127,17 @@ final class WholeModel implements AutoCloseable {
             throws StageException {
         List<TokenMargin> choices = new ArrayList<>();
         List<Integer> tokens = new ArrayList<>();
-        MemorySegment logits = ask(question);
+        MemorySegment logits = prefill(question);
         for (int at = 0; at < text.length; ) {
             byte[] rest = Arrays.copyOfRange(text, at, text.length);
-            IntPredicate fits = candidate -> begins(rest, vocabulary.piece(candidate));
+            IntPredicate fits = candidate -> startsWith(rest, vocabulary.piece(candidate));
             boolean forced = tokens.size() < prefix.size();
-            int token = forced ? prefix.get(tokens.size()) : likeliest(logits, fits);
+            int token = forced ? prefix.get(tokens.size()) : argmax(logits, fits);
             if (!forced && plausible(choices)) {
                 for (int other = 0; other < vocabulary.size(); other++) {
                     if (other != token
                             && fits.test(other)
-                            && lead(logits, other) >= -DivergenceJudge.TIE_TOLERANCE) {
+                            && margin(logits, other) >= -DivergenceJudge.TIE_TOLERANCE) {
                         List<Integer> branch = new ArrayList<>(tokens);
                         branch.add(other);
                         branches.push(branch);
@@ -145,14 +145,14 @@ final class WholeModel implements AutoCloseable {
                 }
             }
             tokens.add(token);
-            choices.add(new TokenMargin(vocabulary.piece(token).length, lead(logits, token)));
+            choices.add(new TokenMargin(vocabulary.piece(token).length, margin(logits, token)));
             at += vocabulary.piece(token).length;
-            logits = goOn(token);
+            logits = decode(token);
         }
         if (ended) {
             choices.add(
                     new TokenMargin(
-                            0, lead(logits, likeliest(logits, vocabulary::isEndOfGeneration))));
+                            0, margin(logits, argmax(logits, vocabulary::isEndOfGeneration))));
         }
         return choices;
     }
@@ -162,26 +162,26 @@ final class WholeModel implements AutoCloseable {
         return vocabulary.tokenize(String.valueOf(letter), false, false)[0];
     }
 
-    /** How likely each letter of an answer is, as logarithms, where each is a token. */
+    /** The logprob of each letter of a completion in which every letter is one token. */
     double[] logprobs(String question, String letters) throws StageException {
         double[] logprobs = new double[letters.length()];
-        MemorySegment logits = ask(question);
+        MemorySegment logits = prefill(question);
         for (int i = 0; i < logprobs.length; i++) {
             int token = token(letters.charAt(i));
             logprobs[i] = TokenLogprob.of(logits, vocabulary.size(), token, 0).getFirst().logprob();
-            logits = goOn(token);
+            logits = decode(token);
         }
         return logprobs;
     }
 
-    private static boolean begins(byte[] text, byte[] piece) {
+    private static boolean startsWith(byte[] text, byte[] piece) {
         return piece.length > 0
                 && piece.length <= text.length
                 && Arrays.equals(text, 0, piece.length, piece, 0, piece.length);
     }
 
-    /** Reads a question; the logits of the answer's first token. */
-    private MemorySegment ask(String question) throws StageException {
+    /** Processes the prompt, and returns the logits for the first generated token. */
+    private MemorySegment prefill(String question) throws StageException {
         int[] prompt = tokens(question);
         stage.truncate(0, 0);
         int row = 0;
@@ -207,34 +207,34 @@ final class WholeModel implements AutoCloseable {
         return vocabulary.tokenize(text, !startsWithBos, true);
     }
 
-    private MemorySegment goOn(int token) throws StageException {
+    private MemorySegment decode(int token) throws StageException {
         rows.clear();
         int row = rows.add(token, position++, 0, true);
         stage.compute(rows);
         return stage.logits(row);
     }
 
-    private static double lead(MemorySegment logits, int token) {
-        double most = Double.NEGATIVE_INFINITY;
+    private static double margin(MemorySegment logits, int token) {
+        double max = Double.NEGATIVE_INFINITY;
         for (long other = 0; other < logits.byteSize() / Float.BYTES; other++) {
             if (other != token) {
-                most = Math.max(most, logits.getAtIndex(ValueLayout.JAVA_FLOAT, other));
+                max = Math.max(max, logits.getAtIndex(ValueLayout.JAVA_FLOAT, other));
             }
         }
-        return logits.getAtIndex(ValueLayout.JAVA_FLOAT, token) - most;
+        return logits.getAtIndex(ValueLayout.JAVA_FLOAT, token) - max;
     }
 
-    private int likeliest(MemorySegment logits, IntPredicate allowed) {
-        int best = NOBODY;
-        float most = Float.NEGATIVE_INFINITY;
+    private int argmax(MemorySegment logits, IntPredicate allowed) {
+        int best = NO_TOKEN;
+        float max = Float.NEGATIVE_INFINITY;
         for (int token = 0; token < vocabulary.size(); token++) {
             float logit = logits.getAtIndex(ValueLayout.JAVA_FLOAT, token);
-            if (logit > most && allowed.test(token)) {
+            if (logit > max && allowed.test(token)) {
                 best = token;
-                most = logit;
+                max = logit;
             }
         }
-        if (best == NOBODY) {
+        if (best == NO_TOKEN) {
             throw new IllegalStateException("no token is allowed");
         }
         return best;

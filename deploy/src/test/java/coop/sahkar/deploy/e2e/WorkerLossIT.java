@@ -19,29 +19,29 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Workers that are killed or stopped in the middle of an answer. First without spares: the reader
- * gets a clear error in bounded time, and the pool heals when the worker returns. Then with a spare
- * for every span: the reader gets the whole answer, each token once.
+ * Kills or stops workers during a generation. Without spares, the client gets a clear error in
+ * bounded time, and the pool recovers when the worker returns. With a spare for every span, the
+ * client gets the whole completion, each token exactly once.
  */
 @SystemStage
 class WorkerLossIT {
-    private static final int PIECES_BEFORE = 10;
+    private static final int PIECES_BEFORE_FAULT = 10;
 
-    /** Without a spare: the gateway looks for one for 10 s, then says that there is none. */
+    /** Without a spare, the gateway looks for one for 10 s and then reports an error. */
     private static final Duration ERROR_BOUND = Duration.ofSeconds(20);
 
     /**
-     * A stopped process keeps its connections. Its silence is noticed after a multiple of the pace
-     * so far, and it has 400 ms to answer; on a busy machine all of that takes longer. It must not
-     * take as long as the lease, whose end tells everybody.
+     * A stopped process keeps its connections open. The stall is detected after a multiple of the
+     * inter-token time so far, and the worker then has 400 ms to respond; on a busy machine both
+     * take longer. Detection must be faster than lease expiry, which notifies all nodes anyway.
      */
     private static final Duration STOPPED_PAUSE_BOUND = Duration.ofSeconds(6);
 
     @TempDir private Path scratch = Path.of("");
     @AutoClose private @Nullable TestPool running;
-    private String unbroken = "";
+    private String baselineText = "";
 
-    /** How an answer went that something happened to. */
+    /** The result of a generation with an injected fault. */
     private record Outcome(
             String text,
             int tokens,
@@ -49,18 +49,18 @@ class WorkerLossIT {
             Duration took,
             Duration pause) {}
 
-    private interface Blow {
-        void fall(String worker) throws Exception;
+    private interface Fault {
+        void inject(String worker) throws Exception;
     }
 
-    /** Serves the model on three workers that have room for one part each. */
+    /** Serves the model on three workers that have memory for one shard each. */
     private void serve(TestPool pool) throws Exception {
         running = TestPool.tight(pool, 3);
-        unbroken = pool().client().complete(Questions.steady(pool().model())).text();
+        baselineText = pool().client().complete(Questions.steady(pool().model())).text();
     }
 
     @Test
-    void withoutASpareTheReaderHearsAndThePoolHeals() throws Exception {
+    void withoutASpareTheClientGetsAnErrorAndThePoolRecovers() throws Exception {
         serve(TestPool.start(scratch));
         String victim = pool().chain().getFirst();
 
@@ -71,23 +71,23 @@ class WorkerLossIT {
         assertThat(outcome.failure())
                 .isInstanceOf(InferenceException.Lost.class)
                 .hasMessageContaining(victim);
-        assertThat(unbroken).startsWith(outcome.text());
+        assertThat(baselineText).startsWith(outcome.text());
         pool().startWorker(victim);
         pool().awaitPresent(3);
         pool().awaitServed();
-        assertWhole(generate(_ -> victim, _ -> {}));
+        assertComplete(generate(_ -> victim, _ -> {}));
     }
 
     @Test
     @CampaignOnly
-    void aWorkerThatReturnsInTimeFinishesTheAnswer() throws Exception {
+    void aWorkerThatRestartsInTimeFinishesTheGeneration() throws Exception {
         serve(TestPool.start(scratch));
         for (int stage = 1; stage < 3; stage++) {
-            Outcome outcome = generateAndStrike(stage, this::restart);
+            Outcome outcome = generateWithFault(stage, this::restart);
             report("killed stage " + stage + " and restarted it", outcome);
             TimeLimit.check("time to completion", outcome.took(), ERROR_BOUND);
             if (outcome.failure() == null) {
-                assertWhole(outcome);
+                assertComplete(outcome);
             } else {
                 assertThat(outcome.failure()).isInstanceOf(InferenceException.Lost.class);
             }
@@ -97,26 +97,26 @@ class WorkerLossIT {
     }
 
     @Test
-    void withSparesTheAnswerGoesOn() throws Exception {
+    void withSparesTheGenerationContinues() throws Exception {
         serve(TestPool.start(scratch));
         addSpares();
 
         for (int stage = 0; stage < 3; stage++) {
-            Outcome outcome = generateAndStrike(stage, worker -> pool().node(worker).kill());
+            Outcome outcome = generateWithFault(stage, worker -> pool().node(worker).kill());
             report("killed stage " + stage + " with spares", outcome);
-            assertWhole(outcome);
+            assertComplete(outcome);
         }
     }
 
     @Test
     @CampaignOnly
-    void aStoppedWorkerIsNoticed() throws Exception {
+    void aStoppedWorkerIsDetected() throws Exception {
         serve(TestPool.withDefaultTimeouts(scratch, Pool.LOOPBACK));
         addSpares();
         for (int stage = 2; stage >= 0; stage--) {
             List<String> stopped = new ArrayList<>();
             Outcome outcome =
-                    generateAndStrike(
+                    generateWithFault(
                             stage,
                             worker -> {
                                 stopped.add(worker);
@@ -124,12 +124,12 @@ class WorkerLossIT {
                             });
             pool().node(stopped.getFirst()).signal("CONT");
             report("stopped stage " + stage + " with spares", outcome);
-            assertWhole(outcome);
+            assertComplete(outcome);
             TimeLimit.check("longest pause", outcome.pause(), STOPPED_PAUSE_BOUND);
-            pool().awaitOnePartEach(6);
+            pool().awaitOneShardEach(6);
             await().until(() -> pool().idle());
         }
-        assertWhole(generate(_ -> "", _ -> {}));
+        assertComplete(generate(_ -> "", _ -> {}));
     }
 
     private void restart(String worker) throws Exception {
@@ -141,46 +141,47 @@ class WorkerLossIT {
         for (int i = 4; i <= 6; i++) {
             pool().startWorker("worker-" + i);
         }
-        pool().awaitOnePartEach(6);
+        pool().awaitOneShardEach(6);
     }
 
-    private void assertWhole(Outcome outcome) {
+    private void assertComplete(Outcome outcome) {
         assertThat(outcome.failure()).isNull();
-        assertThat(outcome.text()).isEqualTo(unbroken);
+        assertThat(outcome.text()).isEqualTo(baselineText);
     }
 
-    /** Strikes the worker that serves a stage of the very answer. */
-    private Outcome generateAndStrike(int stage, Blow blow) throws Exception {
+    /** Injects the fault into the worker that serves the given stage of this generation's route. */
+    private Outcome generateWithFault(int stage, Fault fault) throws Exception {
         return generate(
-                stream -> stream.answering().orElseThrow().route().get(stage).workerId(), blow);
+                stream -> stream.answering().orElseThrow().route().get(stage).workerId(), fault);
     }
 
-    private interface Choice {
+    private interface VictimSelector {
         String victim(TokenStream stream);
     }
 
-    private Outcome generate(Choice choice, Blow blow) throws Exception {
-        long struck = System.nanoTime();
+    private Outcome generate(VictimSelector selector, Fault fault) throws Exception {
+        long faultNanos = System.nanoTime();
         StringBuilder text = new StringBuilder();
         List<Integer> positions = new ArrayList<>();
         InferenceException failure = null;
         int pieces = 0;
-        long heard = 0;
-        long longest = 0;
+        long lastPieceNanos = 0;
+        long longestPauseNanos = 0;
         try (TokenStream stream = pool().client().stream(Questions.steady(pool().model()))) {
             while (stream.hasNext()) {
                 TextPiece piece = stream.next();
                 long now = System.nanoTime();
-                longest = Math.max(longest, heard == 0 ? 0 : now - heard);
-                heard = now;
+                longestPauseNanos =
+                        Math.max(longestPauseNanos, lastPieceNanos == 0 ? 0 : now - lastPieceNanos);
+                lastPieceNanos = now;
                 text.append(piece.text());
                 for (int i = 0; i < piece.tokens(); i++) {
                     positions.add(piece.position() + i);
                 }
-                if (++pieces == PIECES_BEFORE) {
-                    blow.fall(choice.victim(stream));
-                    struck = System.nanoTime();
-                    heard = struck;
+                if (++pieces == PIECES_BEFORE_FAULT) {
+                    fault.inject(selector.victim(stream));
+                    faultNanos = System.nanoTime();
+                    lastPieceNanos = faultNanos;
                 }
             }
         } catch (InferenceException e) {
@@ -193,8 +194,8 @@ class WorkerLossIT {
                 text.toString(),
                 positions.size(),
                 failure,
-                Duration.ofNanos(System.nanoTime() - struck),
-                Duration.ofNanos(longest));
+                Duration.ofNanos(System.nanoTime() - faultNanos),
+                Duration.ofNanos(longestPauseNanos));
     }
 
     private static List<Integer> consecutive(List<Integer> positions) {
@@ -205,10 +206,10 @@ class WorkerLossIT {
         return all;
     }
 
-    private static void report(String what, Outcome outcome) {
+    private static void report(String label, Outcome outcome) {
         System.out.printf(
                 "%s: %s after %d ms, longest pause %d ms, %d tokens%n",
-                what,
+                label,
                 outcome.failure() == null ? "finished" : outcome.failure().getMessage(),
                 outcome.took().toMillis(),
                 outcome.pause().toMillis(),

@@ -16,7 +16,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
 class LinearizabilityTest {
-    private static final long STEPS = 10_000_000;
+    private static final long MAX_STEPS = 10_000_000;
     private static final long NEVER = Operation.NEVER;
 
     private static Operation op(RegisterAction action, long called, long returned) {
@@ -24,11 +24,11 @@ class LinearizabilityTest {
     }
 
     private static Verdict check(Operation... operations) {
-        return Linearizability.check("0", List.of(operations), STEPS);
+        return Linearizability.check("0", List.of(operations), MAX_STEPS);
     }
 
     @Test
-    void nothingAndAReadOfTheBeginningAreFine() {
+    void anEmptyHistoryAndAReadOfTheInitialValueAreLinearizable() {
         assertThat(check()).isEqualTo(Verdict.YES);
         assertThat(check(op(new Read("0"), 1, 2))).isEqualTo(Verdict.YES);
         assertThat(check(op(new Read("1"), 1, 2))).isEqualTo(Verdict.NO);
@@ -45,7 +45,7 @@ class LinearizabilityTest {
     }
 
     @Test
-    void readsBesideAWriteMaySeeEitherButNotGoBack() {
+    void readsConcurrentWithAWriteMaySeeEitherValueButNotGoBack() {
         Operation write = op(new Write("1"), 1, 10);
         Operation early = op(new Read("1"), 2, 3);
         assertThat(check(write, early, op(new Read("1"), 4, 5))).isEqualTo(Verdict.YES);
@@ -63,7 +63,7 @@ class LinearizabilityTest {
     }
 
     @Test
-    void whatHasNoAnswerMayTakeEffectLateOnceOrNever() {
+    void anUnacknowledgedOperationTakesEffectAtMostOnce() {
         Operation lost = op(new Write("1"), 1, NEVER);
         Operation other = op(new Write("2"), 2, 3);
         Operation seesOther = op(new Read("2"), 4, 5);
@@ -90,46 +90,49 @@ class LinearizabilityTest {
     }
 
     @Test
-    void itGivesUpRatherThanTellSomethingWrong() {
+    void isUndecidedWhenTheStepLimitIsReached() {
         assertThat(
                         Linearizability.check(
                                 "0", List.of(op(new Write("1"), 1, 2), op(new Read("0"), 3, 4)), 1))
                 .isEqualTo(Verdict.UNDECIDED);
     }
 
-    /** Many clients of one true register: each operation has its moment between call and answer. */
-    private static List<Operation> made(long seed, int clients, int each) {
+    /**
+     * Generates a history of concurrent clients of a correct register: each operation takes effect
+     * between its call and its response.
+     */
+    private static List<Operation> randomHistory(long seed, int clients, int operationsPerClient) {
         Random random = new Random(seed);
-        record Moment(long at, int client, long called, long returned) {}
-        List<Moment> moments = new ArrayList<>();
+        record LinearizationPoint(long at, int client, long called, long returned) {}
+        List<LinearizationPoint> points = new ArrayList<>();
         for (int client = 0; client < clients; client++) {
             long now = random.nextInt(50);
-            for (int i = 0; i < each; i++) {
+            for (int i = 0; i < operationsPerClient; i++) {
                 long at = now + random.nextInt(40);
                 long returned = at + random.nextInt(40);
-                moments.add(new Moment(at, client, now, returned));
+                points.add(new LinearizationPoint(at, client, now, returned));
                 now = returned + 1 + random.nextInt(20);
             }
         }
-        Collections.shuffle(moments, random);
-        moments.sort((a, b) -> Long.compare(a.at(), b.at()));
+        Collections.shuffle(points, random);
+        points.sort((a, b) -> Long.compare(a.at(), b.at()));
         List<Operation> operations = new ArrayList<>();
         String value = "0";
         int written = 0;
-        for (Moment moment : moments) {
-            boolean answered = random.nextInt(20) != 0;
+        for (LinearizationPoint point : points) {
+            boolean acknowledged = random.nextInt(20) != 0;
             RegisterAction action = new Read(value);
             int kind = random.nextInt(3);
             if (kind > 0) {
                 String next = Integer.toString(++written);
                 action = kind == 1 ? new Write(next) : new Swap(value, next);
-                boolean happens = answered || random.nextBoolean();
+                boolean happens = acknowledged || random.nextBoolean();
                 value = happens ? next : value;
             }
-            if (answered || kind > 0) {
-                long returned = answered ? moment.returned() : NEVER;
+            if (acknowledged || kind > 0) {
+                long returned = acknowledged ? point.returned() : NEVER;
                 operations.add(
-                        new Operation("c" + moment.client(), action, moment.called(), returned));
+                        new Operation("c" + point.client(), action, point.called(), returned));
             }
         }
         return operations;
@@ -141,28 +144,28 @@ class LinearizabilityTest {
 
     @ParameterizedTest
     @MethodSource("seeds")
-    void thousandsOfOperationsOnATrueRegisterAreFineAndOneStaleReadIsFound(long seed) {
-        List<Operation> history = made(seed, 9, 400);
-        assertThat(Linearizability.check("0", history, STEPS)).isEqualTo(Verdict.YES);
+    void acceptsALongCorrectHistoryAndFindsOneStaleRead(long seed) {
+        List<Operation> history = randomHistory(seed, 9, 400);
+        assertThat(Linearizability.check("0", history, MAX_STEPS)).isEqualTo(Verdict.YES);
 
         List<Operation> stale = withAStaleRead(history);
-        assertThat(Linearizability.check("0", stale, STEPS)).isEqualTo(Verdict.NO);
+        assertThat(Linearizability.check("0", stale, MAX_STEPS)).isEqualTo(Verdict.NO);
 
-        List<Operation> core = HistoryShrinker.shrink("0", stale, STEPS);
+        List<Operation> core = HistoryShrinker.shrink("0", stale, MAX_STEPS);
         assertThat(core).hasSizeLessThanOrEqualTo(12);
         assertThat(core).anyMatch(one -> one.client().equals("stale"));
-        assertThat(Linearizability.check("0", core, STEPS)).isEqualTo(Verdict.NO);
+        assertThat(Linearizability.check("0", core, MAX_STEPS)).isEqualTo(Verdict.NO);
         assertThat(HistoryShrinker.format(core)).contains("stale reads ");
     }
 
-    /** Reads what was there before a write that was acknowledged before the call. */
+    /** Adds a read of a value that an acknowledged swap had replaced before the read was called. */
     private static List<Operation> withAStaleRead(List<Operation> history) {
-        List<Operation> answered =
+        List<Operation> acknowledged =
                 history.stream()
                         .filter(Operation::acknowledged)
                         .filter(one -> one.action() instanceof Swap)
                         .toList();
-        Operation swap = answered.get(answered.size() / 2);
+        Operation swap = acknowledged.get(acknowledged.size() / 2);
         String before = ((Swap) swap.action()).expected();
         List<Operation> stale = new ArrayList<>(history);
         stale.add(

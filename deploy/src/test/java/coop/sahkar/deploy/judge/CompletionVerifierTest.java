@@ -33,22 +33,22 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 class CompletionVerifierTest {
-    private static final InferenceRequest ASKED = InferenceRequest.ask("m", "Who?");
+    private static final InferenceRequest REQUEST = InferenceRequest.ask("m", "Who?");
 
-    private final Pool pool = new Pool();
+    private final ScriptedCoordinator coordinator = new ScriptedCoordinator();
     private Server server;
     private ManagedChannel channel;
 
     @BeforeEach
     void start() throws IOException {
-        InetAddress here = InetAddress.getLoopbackAddress();
+        InetAddress loopback = InetAddress.getLoopbackAddress();
         server =
-                NettyServerBuilder.forAddress(new InetSocketAddress(here, 0))
-                        .addService(pool)
+                NettyServerBuilder.forAddress(new InetSocketAddress(loopback, 0))
+                        .addService(coordinator)
                         .build()
                         .start();
         channel =
-                NettyChannelBuilder.forAddress(new InetSocketAddress(here, server.getPort()))
+                NettyChannelBuilder.forAddress(new InetSocketAddress(loopback, server.getPort()))
                         .usePlaintext()
                         .build();
     }
@@ -60,77 +60,81 @@ class CompletionVerifierTest {
     }
 
     @Test
-    void nobodyIsAskedAboutTheSameText() {
+    void identicalTextNeedsNoRequest() {
         assertThat(judge("I am.", "I am.", FinishReason.STOP)).isEqualTo(new Verdict.Same());
-        assertThat(pool.asked).isEmpty();
+        assertThat(coordinator.requests).isEmpty();
     }
 
     @Test
-    void theGrammarAllowsNothingButTheAnswer() {
-        pool.tells(token("I", -0.1, "You", -3), token(" \"was\\\n", -0.75, " am", -0.5));
+    void theGrammarAllowsOnlyTheCompletion() {
+        coordinator.enqueue(token("I", -0.1, "You", -3), token(" \"was\\\n", -0.75, " am", -0.5));
 
         assertThat(judge("I am", "I \"was\\\n", FinishReason.LENGTH))
                 .isEqualTo(new Verdict.Diverged(2, 0.25));
-        GenerateRequest asked = pool.asked.getFirst();
-        assertThat(asked.getSampling().getGrammar()).isEqualTo("root ::= \"I \\x22was\\x5C\\x0A\"");
-        assertThat(asked.getChat().getMessages(0).getContent()).isEqualTo("Who?");
-        assertThat(asked.getWithoutDrafts()).isTrue();
+        GenerateRequest request = coordinator.requests.getFirst();
+        assertThat(request.getSampling().getGrammar())
+                .isEqualTo("root ::= \"I \\x22was\\x5C\\x0A\"");
+        assertThat(request.getChat().getMessages(0).getContent()).isEqualTo("Who?");
+        assertThat(request.getWithoutDrafts()).isTrue();
     }
 
     @Test
-    void anAnswerThatEndedMustHaveBeenLikelyToEnd() {
-        pool.tells(token("I", -0.1, "You", -3), token(" am", -0.01, "", -5));
+    void anUnlikelyStopIsWrong() {
+        coordinator.enqueue(token("I", -0.1, "You", -3), token(" am", -0.01, "", -5));
 
         assertThat(judge("I am", "I", FinishReason.STOP)).isInstanceOf(Verdict.Wrong.class);
     }
 
     @Test
-    void anAnswerMayEndWhereThePoolEndsItToo() {
-        pool.tells(token("I", -0.6, "You", -0.5));
+    void aCompletionMayStopWhereThePoolStopsToo() {
+        coordinator.enqueue(token("I", -0.6, "You", -0.5));
 
         assertThat(judge("You", "I", FinishReason.STOP).isPlausible()).isTrue();
     }
 
     @Test
-    void aLastTokenThatGoesOnBeyondTheAnswerIsAskedForAgain() {
-        pool.tells(token("I", -0.1, "You", -3), token(".\n", -0.5, ".", -0.75));
-        pool.tells(token("I", -0.1, "You", -3), token(".", -0.75, ".\n", -0.5));
+    void retriesWhenTheLastTokenExtendsBeyondTheCompletion() {
+        coordinator.enqueue(token("I", -0.1, "You", -3), token(".\n", -0.5, ".", -0.75));
+        coordinator.enqueue(token("I", -0.1, "You", -3), token(".", -0.75, ".\n", -0.5));
 
         assertThat(judge("I am", "I.", FinishReason.STOP)).isEqualTo(new Verdict.Diverged(2, 0.25));
-        assertThat(pool.asked).hasSize(2);
+        assertThat(coordinator.requests).hasSize(2);
     }
 
     @Test
-    void aPoolThatSaysSomethingElseIsNoWitness() {
-        pool.tells(token("I", -0.1, "You", -3));
+    void verificationFailsWhenThePoolReturnsDifferentText() {
+        coordinator.enqueue(token("I", -0.1, "You", -3));
 
         assertThatThrownBy(() -> judge("I am", "I was", FinishReason.LENGTH))
                 .isInstanceOf(VerificationException.class);
     }
 
-    private Verdict judge(String known, String answer, FinishReason end) {
+    private Verdict judge(String baseline, String text, FinishReason finishReason) {
         Completion completion =
                 new Completion(
-                        answer,
-                        end,
+                        text,
+                        finishReason,
                         new Completion.Usage(3, 2),
                         new Completion.Timings(Duration.ZERO, Duration.ZERO),
                         new Answering("r", "m", 3, List.of()),
                         List.of(),
                         List.of(),
                         List.of());
-        return new CompletionVerifier(channel).judge(ASKED, known, completion);
+        return new CompletionVerifier(channel).judge(REQUEST, baseline, completion);
     }
 
-    private static TokenChances token(String chosen, double chance, String other, double less) {
-        TokenChance first = chance(1, chosen, chance);
-        TokenChance second = chance(2, other, less);
+    private static TokenChances token(
+            String chosen, double chosenLogprob, String other, double otherLogprob) {
+        TokenChance first = logprob(1, chosen, chosenLogprob);
+        TokenChance second = logprob(2, other, otherLogprob);
         TokenChances.Builder all = TokenChances.newBuilder().addChances(first);
-        return (chance > less ? all.addChances(first).addChances(second) : all.addChances(second))
+        return (chosenLogprob > otherLogprob
+                        ? all.addChances(first).addChances(second)
+                        : all.addChances(second))
                 .build();
     }
 
-    private static TokenChance chance(int id, String piece, double logProbability) {
+    private static TokenChance logprob(int id, String piece, double logProbability) {
         return TokenChance.newBuilder()
                 .setToken(id)
                 .setPiece(ByteString.copyFromUtf8(piece))
@@ -138,19 +142,23 @@ class CompletionVerifierTest {
                 .build();
     }
 
-    /** A coordinator that tells the tokens it was given, request after request. */
-    private static final class Pool extends GenerationGrpc.GenerationImplBase {
-        final List<GenerateRequest> asked = new ArrayList<>();
-        private final Deque<List<TokenChances>> answers = new ArrayDeque<>();
+    /**
+     * A fake coordinator that returns the queued tokens, one list per request, and repeats the last
+     * list.
+     */
+    private static final class ScriptedCoordinator extends GenerationGrpc.GenerationImplBase {
+        final List<GenerateRequest> requests = new ArrayList<>();
+        private final Deque<List<TokenChances>> responses = new ArrayDeque<>();
 
-        void tells(TokenChances... tokens) {
-            answers.add(List.of(tokens));
+        void enqueue(TokenChances... tokens) {
+            responses.add(List.of(tokens));
         }
 
         @Override
         public void generate(GenerateRequest request, StreamObserver<GenerationEvent> out) {
-            asked.add(request);
-            for (TokenChances token : answers.size() > 1 ? answers.remove() : answers.element()) {
+            requests.add(request);
+            for (TokenChances token :
+                    responses.size() > 1 ? responses.remove() : responses.element()) {
                 out.onNext(
                         GenerationEvent.newBuilder()
                                 .setDelta(Delta.newBuilder().addChances(token))

@@ -25,7 +25,7 @@ import org.junit.jupiter.api.io.TempDir;
 abstract class BareMachine {
     static final Path SCRIPTS = Path.of("src/main/launcher").toAbsolutePath();
 
-    /** All that the scripts use, on any system; what this one does not have is left out. */
+    /** Every tool that the scripts use on any system; those not installed here are skipped. */
     static final List<String> TOOLS =
             List.of(
                     ("cat cp curl cut dirname env find flock grep gzip head ldd ls mkdir mktemp mount mv openssl"
@@ -42,9 +42,9 @@ abstract class BareMachine {
 
     record Run(int exitCode, String out, String err) {}
 
-    /** A script that runs. */
+    /** A running script. */
     record Running(Process process, Path out, Path err) {
-        Run end() throws IOException, InterruptedException {
+        Run awaitExit() throws IOException, InterruptedException {
             int code = exitCodeOf(process);
             return new Run(code, Files.readString(out).strip(), Files.readString(err));
         }
@@ -67,24 +67,25 @@ abstract class BareMachine {
     }
 
     @AfterEach
-    void end() throws IOException {
+    void cleanUp() throws IOException {
         site.close();
         for (String name : TOOLS) {
-            Files.deleteIfExists(tools.resolve(name)); // a link that JUnit would warn of
+            Files.deleteIfExists(tools.resolve(name)); // JUnit would warn about these symlinks
         }
     }
 
     Run run(String script, String... arguments) throws Exception {
         List<String> command = new ArrayList<>(List.of("sh", SCRIPTS.resolve(script).toString()));
         command.addAll(List.of(arguments));
-        return start(command, script).end();
+        return start(command, script).awaitExit();
     }
 
     Running start(List<String> command, String name) throws IOException {
         return start(command, name, Map.of());
     }
 
-    Running start(List<String> command, String name, Map<String, String> more) throws IOException {
+    Running start(List<String> command, String name, Map<String, String> extraEnvironment)
+            throws IOException {
         Path out = folder.resolve(name + ".out");
         Path err = folder.resolve(name + ".err");
         ProcessBuilder builder =
@@ -100,12 +101,12 @@ abstract class BareMachine {
                                 "SAHKAR_FETCH_JDK", site.address(),
                                 "SAHKAR_FETCH_MAVEN", site.address() + "/",
                                 "SAHKAR_FETCH_NODE", site.address() + "/dist/"));
-        builder.environment().putAll(more);
+        builder.environment().putAll(extraEnvironment);
         return new Running(builder.start(), out, err);
     }
 
-    /** Leaves one of the programs that can fetch, or none. */
-    void only(String client) throws IOException {
+    /** Removes curl and wget from the PATH, except for the named one. */
+    void keepOnlyDownloader(String client) throws IOException {
         for (String other : List.of("curl", "wget")) {
             if (!other.equals(client)) {
                 Files.deleteIfExists(tools.resolve(other));
@@ -116,8 +117,8 @@ abstract class BareMachine {
                 "fetching with " + client + ", which is not installed");
     }
 
-    /** Puts a script in the place of a tool. */
-    void imitate(String tool, String script) throws IOException {
+    /** Replaces a tool with a script. */
+    void stubTool(String tool, String script) throws IOException {
         Files.deleteIfExists(tools.resolve(tool));
         write(tools.resolve(tool), script);
     }
@@ -127,27 +128,27 @@ abstract class BareMachine {
         write(top.resolve("bin/java"), "echo 'openjdk version \"25.0.9\"' >&2");
         write(top.resolve("bin/javac"), "exit 1");
         Files.writeString(top.resolve("release"), "JAVA_VERSION=\"25.0.9\"\n");
-        byte[] noise = new byte[300_000]; // more than is written at once
+        byte[] noise = new byte[300_000]; // larger than a single write
         new Random(1).nextBytes(noise);
         Files.write(top.resolve("modules"), noise);
-        return packed(JDK);
+        return pack(JDK);
     }
 
     byte[] maven() throws Exception {
         String name = "apache-maven-any";
         write(folder.resolve(name).resolve("bin/mvn"), "echo \"$* with $JAVA_HOME\"");
-        return packed(name);
+        return pack(name);
     }
 
     /** Offers a Node.js whose two commands run the given scripts. */
     void offerNode(String node, String npm) throws Exception {
         write(folder.resolve("node-any/bin/node"), node);
         write(folder.resolve("node-any/bin/npm"), npm);
-        site.node = packed("node-any");
+        site.node = pack("node-any");
     }
 
-    /** Packs a folder, and takes it away. */
-    byte[] packed(String name) throws Exception {
+    /** Packs a folder into a tar.gz archive and moves the folder out of the way. */
+    byte[] pack(String name) throws Exception {
         Path archive = folder.resolve(name + ".tar.gz");
         Process tar =
                 new ProcessBuilder("tar", "-czf", archive.toString(), "-C", folder.toString(), name)
@@ -175,7 +176,7 @@ abstract class BareMachine {
 
     static Optional<Path> installed(String tool) {
         return Stream.of(System.getenv("PATH").split(":"))
-                .map(place -> Path.of(place, tool))
+                .map(directory -> Path.of(directory, tool))
                 .filter(Files::isExecutable)
                 .findFirst();
     }

@@ -18,9 +18,9 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /**
- * What a machine without a JDK, Maven or npm does: the scripts as they are, with small tools of the
- * same shape from a site of this machine. What the scripts may call lies in a folder of its own, so
- * that a test can leave something out. It needs curl, wget, flock and unshare, which the demo does
+ * Tests the launcher on a machine without a JDK, Maven or npm: the real scripts download small
+ * stand-ins from a local site. The tools that the scripts may call are linked into a separate
+ * folder, so that a test can remove one. Needs curl, wget, flock and unshare, which the demo does
  * not.
  */
 @SystemStage
@@ -28,7 +28,7 @@ class FetchTest extends BareMachine {
     FetchTest() throws IOException {}
 
     @Test
-    void aJdkIsFetchedOnceAndKept() throws Exception {
+    void aJdkIsFetchedOnceAndCached() throws Exception {
         Run first = run("fetch.sh", "jdk");
         Run second = run("fetch.sh", "jdk");
 
@@ -37,9 +37,9 @@ class FetchTest extends BareMachine {
         assertThat(first.err())
                 .startsWith("sahkar: there is no JDK 25 here: fetching Eclipse Temurin's " + JDK);
         assertThat(second).isEqualTo(new Run(0, first.out(), ""));
-        assertThat(site.begun).containsExactly(0);
+        assertThat(site.downloadOffsets).containsExactly(0);
         assertThat(Path.of(first.out(), "bin/javac")).isExecutable();
-        assertNothingIsLeftBut("jdk");
+        assertCacheContainsOnly("jdk");
     }
 
     @ParameterizedTest
@@ -50,13 +50,13 @@ class FetchTest extends BareMachine {
         "Darwin, x86_64, none, mac, x64",
         "Darwin, arm64, none, mac, aarch64"
     })
-    void eachSystemGetsItsOwn(
+    void eachPlatformGetsItsOwnJdk(
             String system, String machine, String libc, String os, String architecture)
             throws Exception {
-        imitate(
+        stubTool(
                 "uname",
                 "if [ $1 = -s ]; then echo %s; else echo %s; fi".formatted(system, machine));
-        imitate("ldd", "echo '%s libc' >&2; exit 1".formatted(libc));
+        stubTool("ldd", "echo '%s libc' >&2; exit 1".formatted(libc));
         String home = system.equals("Darwin") ? "/Contents/Home" : "";
         site.close();
         site = new ToolSite(jdk(home), maven());
@@ -64,27 +64,27 @@ class FetchTest extends BareMachine {
         Run run = run("fetch.sh", "jdk");
 
         assertThat(run.out()).as(run.err()).endsWith(JDK + home);
-        assertThat(site.asked.getFirst())
+        assertThat(site.requests.getFirst())
                 .contains("architecture=" + architecture + "&image_type=jdk&os=" + os + "&");
     }
 
     @ParameterizedTest
     @CsvSource({"curl, true", "curl, false", "wget, true"})
-    void aDownloadThatBreaksOffGoesOn(String client, boolean ranges) throws Exception {
-        only(client);
-        site.breaks.set(2);
-        site.ranges = ranges;
+    void anInterruptedDownloadIsResumed(String client, boolean ranges) throws Exception {
+        keepOnlyDownloader(client);
+        site.interruptionsLeft.set(2);
+        site.supportsRanges = ranges;
 
         Run run = run("fetch.sh", "jdk");
 
         assertThat(run.exitCode()).as(run.err()).isZero();
-        assertThat(site.begun.getFirst()).isZero();
-        assertThat(site.begun.stream().anyMatch(from -> from > 0)).isEqualTo(ranges);
-        assertNothingIsLeftBut("jdk");
+        assertThat(site.downloadOffsets.getFirst()).isZero();
+        assertThat(site.downloadOffsets.stream().anyMatch(from -> from > 0)).isEqualTo(ranges);
+        assertCacheContainsOnly("jdk");
     }
 
     @Test
-    void whoIsKilledLeavesWhatTheNextOneGoesOnFrom() throws Exception {
+    void theNextRunResumesAKilledDownload() throws Exception {
         assumeTrue(
                 installed("flock").isPresent(), "resuming a download in the next run needs flock");
         site.hold = new CountDownLatch(1);
@@ -101,8 +101,8 @@ class FetchTest extends BareMachine {
         Run run = run("fetch.sh", "jdk");
 
         assertThat(run.exitCode()).as(run.err()).isZero();
-        assertThat(site.begun).hasSize(2).last().matches(from -> from > 0);
-        assertNothingIsLeftBut("jdk");
+        assertThat(site.downloadOffsets).hasSize(2).last().matches(from -> from > 0);
+        assertCacheContainsOnly("jdk");
     }
 
     @Test
@@ -113,52 +113,50 @@ class FetchTest extends BareMachine {
         site.hold = new CountDownLatch(1);
         List<String> command = List.of("sh", SCRIPTS.resolve("fetch.sh").toString(), "jdk");
         Running first = start(command, "first");
-        await().until(() -> !site.begun.isEmpty());
+        await().until(() -> !site.downloadOffsets.isEmpty());
         Running second = start(command, "second");
         await().until(() -> Files.readString(second.err()).contains("another terminal"));
         site.hold.countDown();
 
-        assertThat(first.end().out()).isNotEmpty().isEqualTo(second.end().out());
-        assertThat(site.begun).containsExactly(0);
+        assertThat(first.awaitExit().out()).isNotEmpty().isEqualTo(second.awaitExit().out());
+        assertThat(site.downloadOffsets).containsExactly(0);
     }
 
     @Test
-    void otherBytesThanPromisedAreThrownAway() throws Exception {
-        site.lies = true;
+    void aDownloadWithTheWrongChecksumIsDiscarded() throws Exception {
+        site.wrongChecksums = true;
 
         Run run = run("fetch.sh", "jdk");
 
         assertThat(run.exitCode()).isEqualTo(2);
         assertThat(run.out()).isEmpty();
         assertThat(run.err()).contains("has another checksum than it should");
-        assertNothingIsLeftBut();
+        assertCacheContainsOnly();
     }
 
     @Test
-    void whatStandsInTheWayIsSaid() throws Exception {
-        site.offers = false;
+    void reportsWhyNoJdkCanBeFetched() throws Exception {
+        site.offersJdk = false;
         assertRefused(Map.of(), "offers none for ");
         assertRefused(
                 Map.of("SAHKAR_FETCH_JDK", site.address() + "/nowhere"),
                 "does not say where to get one");
-        int asked = site.asked.size();
+        int requestCount = site.requests.size();
         assertRefused(
                 Map.of("SAHKAR_FETCH_JDK", "off"),
                 "there is no JDK 25 here, and none is to be fetched");
         assertRefused(
                 Map.of("SAHKAR_FETCH_JDK", "yes"),
                 "'yes' is neither off nor the address of a mirror");
-        only("neither");
+        keepOnlyDownloader("neither");
         assertRefused(Map.of(), "neither curl nor wget");
-        assertThat(site.asked).hasSize(asked);
+        assertThat(site.requests).hasSize(requestCount);
     }
 
-    /**
-     * Both at once, as on a new machine; only where the test can hide the JDK it runs on itself.
-     */
+    /** Fetches both, as on a new machine. Runs only where the test can hide its own JDK. */
     @Test
     void mavenRunsWhereThereIsNeitherMavenNorJava() throws Exception {
-        String hidden =
+        String script =
                 """
                 if [ -d /usr/lib/jvm ]; then mount -t tmpfs none /usr/lib/jvm || exit 99; fi
                 . "$0/find-java.sh"
@@ -173,10 +171,10 @@ class FetchTest extends BareMachine {
                         "-m",
                         "sh",
                         "-c",
-                        hidden,
+                        script,
                         SCRIPTS.toString());
 
-        Run run = start(command, "mvnw").end();
+        Run run = start(command, "mvnw").awaitExit();
 
         assumeTrue(
                 run.exitCode() != 99 && !run.err().startsWith("unshare:"),
@@ -195,7 +193,7 @@ class FetchTest extends BareMachine {
     })
     void nodeIsFetchedOnceForThisSystem(String system, String machine, String build)
             throws Exception {
-        imitate(
+        stubTool(
                 "uname",
                 "if [ $1 = -s ]; then echo %s; else echo %s; fi".formatted(system, machine));
         offerNode("echo v22.1.0", "echo 10.0.0");
@@ -206,11 +204,11 @@ class FetchTest extends BareMachine {
         assertThat(first.out()).as(first.err()).isEqualTo(cache.resolve("node-v22.1.0").toString());
         assertThat(first.err()).startsWith("sahkar: there is no npm here: fetching Node.js 22.1.0");
         assertThat(second).isEqualTo(new Run(0, first.out(), ""));
-        assertThat(site.asked)
+        assertThat(site.requests)
                 .containsExactly(
                         "/dist/v22.1.0/SHASUMS256.txt",
                         "/dist/v22.1.0/node-v22.1.0-" + build + ".tar.gz");
-        assertNothingIsLeftBut("node-v22.1.0");
+        assertCacheContainsOnly("node-v22.1.0");
     }
 
     @ParameterizedTest
@@ -218,24 +216,24 @@ class FetchTest extends BareMachine {
     void anUnusableNodeIsNotKept(boolean wrongChecksum, String node, String message)
             throws Exception {
         offerNode(node, "exit 0");
-        site.lies = wrongChecksum;
+        site.wrongChecksums = wrongChecksum;
 
         Run run = run("fetch.sh", "node", "22.1.0");
 
         assertThat(run.exitCode()).isEqualTo(2);
         assertThat(run.err()).contains(message, "Install npm", "SAHKAR_FETCH_NODE");
-        assertNothingIsLeftBut();
+        assertCacheContainsOnly();
     }
 
-    private void assertRefused(Map<String, String> environment, String why) throws Exception {
+    private void assertRefused(Map<String, String> environment, String reason) throws Exception {
         List<String> command = List.of("sh", SCRIPTS.resolve("fetch.sh").toString(), "jdk");
-        Run run = start(command, "refused", environment).end();
+        Run run = start(command, "refused", environment).awaitExit();
         assertThat(run.exitCode()).isEqualTo(2);
         assertThat(run.out()).isEmpty();
-        assertThat(run.err()).contains(why).contains("Install a JDK 25");
+        assertThat(run.err()).contains(reason).contains("Install a JDK 25");
     }
 
-    private void assertNothingIsLeftBut(String... names) throws IOException {
+    private void assertCacheContainsOnly(String... names) throws IOException {
         try (Stream<Path> left = Files.list(cache)) {
             assertThat(left.map(path -> path.getFileName().toString()))
                     .filteredOn(file -> !file.equals(".fetching"))

@@ -26,7 +26,7 @@ class FindJavaTest extends BareMachine {
 
     @Test
     void findsAJdkBehindAShim() throws Exception {
-        imitate("java", "exec '" + home + "/bin/java' \"$@\"");
+        stubTool("java", "exec '" + home + "/bin/java' \"$@\"");
 
         assertThat(find(Map.of())).isEqualTo(home.toString());
     }
@@ -56,7 +56,7 @@ class FindJavaTest extends BareMachine {
     @Test
     void skipsAnOlderJdkBehindAShim() throws Exception {
         Files.writeString(home.resolve("release"), "JAVA_VERSION=\"17.0.2\"\n");
-        imitate("java", "exec '" + home + "/bin/java' \"$@\"");
+        stubTool("java", "exec '" + home + "/bin/java' \"$@\"");
 
         assertThat(find(Map.of())).isNotEqualTo(home.toString());
     }
@@ -70,7 +70,7 @@ class FindJavaTest extends BareMachine {
     private String find(Map<String, String> environment) throws Exception {
         String script = "set -eu; . \"$0/find-java.sh\"; find_java_home jdk";
         return start(List.of("sh", "-c", script, SCRIPTS.toString()), "find", environment)
-                .end()
+                .awaitExit()
                 .out();
     }
 }

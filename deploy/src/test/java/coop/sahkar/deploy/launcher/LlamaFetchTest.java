@@ -53,7 +53,7 @@ class LlamaFetchTest extends BareMachine {
         }
         write(clone.resolve("mvnw"), FAKE_MAVEN);
         write(clone.resolve("bin/sahkar"), "cd \"${0%/*}/../lib/llama\" && echo */libllama.so");
-        imitate("uname", "if [ $1 = -s ]; then echo Linux; else echo x86_64; fi");
+        stubTool("uname", "if [ $1 = -s ]; then echo Linux; else echo x86_64; fi");
 
         write(folder.resolve("package/bins/any/libllama.so"), "");
         Files.writeString(folder.resolve("package/LICENSE"), "MIT");
@@ -61,7 +61,7 @@ class LlamaFetchTest extends BareMachine {
                 folder.resolve("package/package.json"),
                 "{\"name\": \"%s\", \"version\": \"%s\"}"
                         .formatted(ToolSite.NPM_PACKAGE, ToolSite.NPM_VERSION));
-        llama = packed("package");
+        llama = pack("package");
         pin(llama);
     }
 
@@ -81,8 +81,8 @@ class LlamaFetchTest extends BareMachine {
 
     @Test
     void anNpmThatDoesNotRunIsNotUsed() throws Exception {
-        imitate("node", "echo 'No version is set for command node' >&2; exit 126");
-        imitate("npm", "exit 126");
+        stubTool("node", "echo 'No version is set for command node' >&2; exit 126");
+        stubTool("npm", "exit 126");
         offerRealNode();
         site.npmPackage = llama;
 
@@ -156,6 +156,6 @@ class LlamaFetchTest extends BareMachine {
                         site.address() + "/npm/",
                         "npm_config_update_notifier",
                         "false");
-        return start(command, "sahkar", npm).end();
+        return start(command, "sahkar", npm).awaitExit();
     }
 }

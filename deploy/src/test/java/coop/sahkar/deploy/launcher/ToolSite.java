@@ -35,25 +35,24 @@ final class ToolSite implements AutoCloseable {
     private final byte[] jdk;
     private final byte[] maven;
 
-    /** Paths and queries of all that was asked for. */
-    final List<String> asked = new CopyOnWriteArrayList<>();
+    /** The path and query of every request received. */
+    final List<String> requests = new CopyOnWriteArrayList<>();
 
-    /** Where each download of the JDK's archive began. */
-    final List<Integer> begun = new CopyOnWriteArrayList<>();
+    /** The start offset of each download of the JDK archive. */
+    final List<Integer> downloadOffsets = new CopyOnWriteArrayList<>();
 
-    /** How many more downloads of the JDK end half-way. */
-    final AtomicInteger breaks = new AtomicInteger();
+    /** How many more JDK downloads are cut off halfway. */
+    final AtomicInteger interruptionsLeft = new AtomicInteger();
 
-    /** Whether a download can begin elsewhere than at the start. */
-    volatile boolean ranges = true;
+    /** Whether range requests are honored. */
+    volatile boolean supportsRanges = true;
 
-    /** Whether it tells wrong checksums for the JDK and Node.js. */
-    volatile boolean lies;
+    /** Whether wrong checksums are published for the JDK and Node.js. */
+    volatile boolean wrongChecksums;
 
-    /** Whether it has a JDK to offer. */
-    volatile boolean offers = true;
+    volatile boolean offersJdk = true;
 
-    /** Until when a download waits after its first half. */
+    /** JDK downloads pause after their first half until this latch opens. */
     volatile CountDownLatch hold = new CountDownLatch(0);
 
     /** The archive of Node.js for every version and system; empty if there is none. */
@@ -67,7 +66,7 @@ final class ToolSite implements AutoCloseable {
         this.maven = maven;
         server = HttpServer.create(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), 0);
         server.setExecutor(Executors.newVirtualThreadPerTaskExecutor());
-        server.createContext("/", this::answer);
+        server.createContext("/", this::handle);
         server.start();
     }
 
@@ -75,12 +74,12 @@ final class ToolSite implements AutoCloseable {
         return "http://127.0.0.1:" + server.getAddress().getPort();
     }
 
-    private void answer(HttpExchange exchange) throws IOException {
+    private void handle(HttpExchange exchange) throws IOException {
         try (exchange) {
             String path = exchange.getRequestURI().getPath();
-            asked.add(exchange.getRequestURI().toString());
+            requests.add(exchange.getRequestURI().toString());
             if (path.equals(ASSETS)) {
-                send(exchange, 200, offers ? assets() : "[]");
+                send(exchange, 200, offersJdk ? assets() : "[]");
             } else if (path.equals(LINK)) {
                 exchange.getResponseHeaders().add("Location", CONTENT + "?signature=1");
                 exchange.sendResponseHeaders(302, -1);
@@ -108,7 +107,7 @@ final class ToolSite implements AutoCloseable {
             return;
         }
         String version = path.substring(NODE.length(), path.lastIndexOf('/'));
-        String checksum = lies ? "f".repeat(64) : digest("SHA-256", node);
+        String checksum = wrongChecksums ? "f".repeat(64) : digest("SHA-256", node);
         StringBuilder list = new StringBuilder();
         for (String build : List.of("darwin-arm64", "darwin-x64", "linux-arm64", "linux-x64")) {
             String name = "node-v" + version + "-" + build;
@@ -129,14 +128,14 @@ final class ToolSite implements AutoCloseable {
     private void sendJdk(HttpExchange exchange) throws IOException {
         String range = exchange.getRequestHeaders().getFirst("Range");
         int from = 0;
-        if (range != null && ranges) {
+        if (range != null && supportsRanges) {
             from = Integer.parseInt(range.replaceAll("\\D", ""));
             exchange.getResponseHeaders()
                     .add(
                             "Content-Range",
                             "bytes %d-%d/%d".formatted(from, jdk.length - 1, jdk.length));
         }
-        begun.add(from);
+        downloadOffsets.add(from);
         byte[] rest = Arrays.copyOfRange(jdk, from, jdk.length);
         exchange.sendResponseHeaders(from == 0 ? 200 : 206, rest.length);
         exchange.getResponseBody().write(rest, 0, rest.length / 2);
@@ -146,12 +145,15 @@ final class ToolSite implements AutoCloseable {
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
-        if (breaks.getAndDecrement() <= 0) {
+        if (interruptionsLeft.getAndDecrement() <= 0) {
             exchange.getResponseBody().write(rest, rest.length / 2, rest.length - rest.length / 2);
         }
     }
 
-    /** As Adoptium answers, with the fields that come before and after those that count. */
+    /**
+     * Returns a response in Adoptium's format, including the irrelevant fields around those that
+     * the script reads.
+     */
     private String assets() {
         return """
         [
@@ -188,7 +190,7 @@ final class ToolSite implements AutoCloseable {
                 .formatted(
                         "0".repeat(64),
                         address(),
-                        lies ? "f".repeat(64) : digest("SHA-256", jdk),
+                        wrongChecksums ? "f".repeat(64) : digest("SHA-256", jdk),
                         LINK,
                         jdk.length);
     }

@@ -3,7 +3,7 @@ package coop.sahkar.deploy.monitoring;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import coop.sahkar.deploy.cli.Inside;
+import coop.sahkar.deploy.cli.InProcessCli;
 import coop.sahkar.deploy.monitoring.PromQl.Selector;
 import coop.sahkar.proto.v1.ProblemCode;
 import java.nio.file.Files;
@@ -26,31 +26,31 @@ import tools.jackson.databind.json.JsonMapper;
 import tools.jackson.dataformat.yaml.YAMLMapper;
 
 /**
- * Alerts and the dashboard ask only for what coordinators and workers show; a metric that is
- * renamed would silence them.
+ * Checks that alerts and the dashboard query only metrics that coordinators and workers export;
+ * renaming a metric would silently break them.
  */
 class MonitoringTest {
     private static final Path FOLDER = Path.of("src/main/monitoring");
 
-    /** Prometheus makes these itself, of its scrape configuration and of the rules. */
-    private static final Map<String, Set<String>> PROMETHEUS =
+    /** Metrics that Prometheus generates itself, from its scrape configuration and the rules. */
+    private static final Map<String, Set<String>> BUILT_IN_METRICS =
             Map.of("up", Set.of(), "ALERTS", Set.of("alertname", "alertstate", "severity"));
 
-    private static final Set<String> OF_EVERY_TARGET = Set.of("job", "instance");
+    private static final Set<String> TARGET_LABELS = Set.of("job", "instance");
 
-    /** Labels in texts, as rules write them and as Grafana does. */
-    private static final Pattern IN_TEXT = Pattern.compile("(?:\\$labels\\.|\\{\\{)(\\w+)");
+    /** A label reference in an alert annotation or a Grafana legend. */
+    private static final Pattern TEMPLATE_LABEL = Pattern.compile("(?:\\$labels\\.|\\{\\{)(\\w+)");
 
     private static final Pattern COMMAND = Pattern.compile("'sahkar ([^']+)'");
 
-    private static Map<String, Set<String>> shown = Map.of();
+    private static Map<String, Set<String>> exported = Map.of();
 
-    private final Map<String, Inside.Run> helps = new TreeMap<>();
+    private final Map<String, InProcessCli.Run> helpByCommand = new TreeMap<>();
 
     @BeforeAll
-    static void look(@TempDir Path scratch) throws Exception {
-        shown = new TreeMap<>(ShownMetrics.of(scratch).labels());
-        shown.putAll(PROMETHEUS);
+    static void scrapeMetrics(@TempDir Path scratch) throws Exception {
+        exported = new TreeMap<>(ExportedMetrics.of(scratch).labels());
+        exported.putAll(BUILT_IN_METRICS);
     }
 
     private static JsonNode yaml(String file) {
@@ -64,54 +64,58 @@ class MonitoringTest {
         return alerts;
     }
 
-    /** What is wrong with an expression and the texts that name labels of what it finds. */
-    private static List<String> faults(String expression, String texts) {
-        List<String> faults = new ArrayList<>();
-        PromQl read = PromQl.read(expression);
-        Set<String> known = new TreeSet<>(OF_EVERY_TARGET);
-        for (Selector selector : read.selectors()) {
-            Set<String> labels = new TreeSet<>(OF_EVERY_TARGET);
-            labels.addAll(shown.getOrDefault(selector.metric(), Set.of()));
+    /**
+     * Returns the unknown metrics and labels in an expression and in the text templates that refer
+     * to its labels.
+     */
+    private static List<String> findProblems(String expression, String texts) {
+        List<String> problems = new ArrayList<>();
+        PromQl query = PromQl.parse(expression);
+        Set<String> known = new TreeSet<>(TARGET_LABELS);
+        for (Selector selector : query.selectors()) {
+            Set<String> labels = new TreeSet<>(TARGET_LABELS);
+            labels.addAll(exported.getOrDefault(selector.metric(), Set.of()));
             known.addAll(labels);
-            if (!shown.containsKey(selector.metric())) {
-                faults.add("no node exports " + selector.metric());
+            if (!exported.containsKey(selector.metric())) {
+                problems.add("no node exports " + selector.metric());
             } else if (!labels.containsAll(selector.labels().keySet())) {
-                faults.add(selector + " has only the labels " + labels);
+                problems.add(selector + " has only the labels " + labels);
             }
         }
-        Set<String> named = new TreeSet<>(read.grouping());
-        IN_TEXT.matcher(texts).results().forEach(label -> named.add(label.group(1)));
+        Set<String> named = new TreeSet<>(query.grouping());
+        TEMPLATE_LABEL.matcher(texts).results().forEach(label -> named.add(label.group(1)));
         named.removeAll(known);
-        named.forEach(label -> faults.add("no metric in " + expression + " has a label " + label));
-        return faults;
+        named.forEach(
+                label -> problems.add("no metric in " + expression + " has a label " + label));
+        return problems;
     }
 
     @Test
-    void alertsAskForWhatIsShown() {
+    void alertsQueryOnlyExportedMetrics() {
         for (JsonNode alert : alerts()) {
-            assertThat(faults(text(alert, "expr"), alert.get("annotations").toString()))
+            assertThat(findProblems(text(alert, "expr"), alert.get("annotations").toString()))
                     .as(text(alert, "alert"))
                     .isEmpty();
         }
     }
 
     @Test
-    void theDashboardAsksForWhatIsShown() {
+    void theDashboardQueriesOnlyExportedMetrics() {
         JsonNode dashboard = new JsonMapper().readTree(FOLDER.resolve("sahkar-dashboard.json"));
-        int asked = 0;
+        int queries = 0;
         for (JsonNode panel : dashboard.get("panels")) {
             for (JsonNode target : panel.path("targets")) {
-                asked++;
-                assertThat(faults(text(target, "expr"), text(target, "legendFormat")))
+                queries++;
+                assertThat(findProblems(text(target, "expr"), text(target, "legendFormat")))
                         .as(text(panel, "title"))
                         .isEmpty();
             }
         }
-        assertThat(asked).isGreaterThan(20);
+        assertThat(queries).isGreaterThan(20);
     }
 
     @Test
-    void outcomesAreThoseThatThereAre() throws Exception {
+    void queriesUseOnlyExistingOutcomes() throws Exception {
         Set<String> outcomes = new TreeSet<>(Set.of("finished", "abandoned"));
         Arrays.stream(ProblemCode.values())
                 .map(code -> code.name().replace("PROBLEM_CODE_", "").toLowerCase(Locale.ROOT))
@@ -139,14 +143,18 @@ class MonitoringTest {
                             .results()
                             .toList();
             assertThat(commands).as(name).isNotEmpty();
-            commands.forEach(command -> exists(command.group(1).split(" ")));
+            commands.forEach(command -> assertCommandExists(command.group(1).split(" ")));
         }
     }
 
-    /** Its own help knows every word of a command, HOST:PORT and the like apart. */
-    private void exists(String... words) {
-        Inside.Run help =
-                helps.computeIfAbsent(words[0], word -> Inside.run(Map.of(), word, "--help"));
+    /**
+     * Asserts that the command's help mentions each of its words, except placeholders such as
+     * HOST:PORT.
+     */
+    private void assertCommandExists(String... words) {
+        InProcessCli.Run help =
+                helpByCommand.computeIfAbsent(
+                        words[0], word -> InProcessCli.run(Map.of(), word, "--help"));
         assertThat(help.exitCode()).as(String.join(" ", words)).isZero();
         assertThat(help.out())
                 .contains(Arrays.stream(words).filter(w -> w.matches("[a-z]+")).toList());
@@ -160,20 +168,21 @@ class MonitoringTest {
         Set<String> jobs = new TreeSet<>();
         configuration.get("scrape_configs").forEach(job -> jobs.add(text(job, "job_name")));
         for (JsonNode alert : alerts()) {
-            PromQl.read(text(alert, "expr")).selectors().stream()
+            PromQl.parse(text(alert, "expr")).selectors().stream()
                     .filter(selector -> selector.labels().containsKey("job"))
                     .forEach(selector -> assertThat(jobs).contains(selector.labels().get("job")));
         }
     }
 
     @Test
-    void whatIsWrongIsFound() {
-        assertThat(faults("sum by (le) (rate(sahkar_gone_total[5m]))", "")).hasSize(2);
-        assertThat(faults("up{job=\"a\"} == 0 or sahkar_model_holders{blocks=\"1\"}", ""))
+    void invalidQueriesAreDetected() {
+        assertThat(findProblems("sum by (le) (rate(sahkar_gone_total[5m]))", "")).hasSize(2);
+        assertThat(findProblems("up{job=\"a\"} == 0 or sahkar_model_holders{blocks=\"1\"}", ""))
                 .hasSize(1);
-        assertThat(faults("sahkar_model_holders > 0", "{{ $labels.model }} {{colour}}")).hasSize(1);
-        assertThatThrownBy(() -> PromQl.read("sum(rate(up[5m])")).hasMessageContaining("closes");
-        assertThatThrownBy(() -> PromQl.read("sum(rat(up[5m]))")).hasMessageContaining("rat");
+        assertThat(findProblems("sahkar_model_holders > 0", "{{ $labels.model }} {{colour}}"))
+                .hasSize(1);
+        assertThatThrownBy(() -> PromQl.parse("sum(rate(up[5m])")).hasMessageContaining("closes");
+        assertThatThrownBy(() -> PromQl.parse("sum(rat(up[5m]))")).hasMessageContaining("rat");
     }
 
     private static String text(JsonNode node, String field) {

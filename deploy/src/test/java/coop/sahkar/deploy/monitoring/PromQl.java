@@ -12,8 +12,8 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * What an expression of PromQL asks for. Knows just enough of the language to tell names of metrics
- * from functions and labels.
+ * Extracts the metrics and labels that a PromQL expression uses. Parses just enough of the language
+ * to distinguish metric names from functions and labels.
  */
 final class PromQl {
     private static final Pattern TOKEN =
@@ -21,12 +21,12 @@ final class PromQl {
                     "\"(?:[^\"\\\\]|\\\\.)*\"|\\$\\w+|[.\\d][\\w.]*|[A-Za-z_:][\\w:]*|[=!]~|[<>=!]=|\\S");
 
     private static final Pattern NAME = Pattern.compile("[A-Za-z_:][\\w:]*");
-    private static final String LABELS_FOLLOW =
+    private static final String LABEL_LIST_KEYWORDS =
             "by without on ignoring group_left group_right".replace(' ', '|');
     private static final String OPERATORS = "and|or|unless|offset|bool|atan2|inf|nan";
-    private static final Map<String, String> PAIRS = Map.of(")", "(", "]", "[", "}", "{");
+    private static final Map<String, String> BRACKETS = Map.of(")", "(", "]", "[", "}", "{");
 
-    /** Prometheus' own, of version 2. */
+    /** The built-in functions and aggregations of Prometheus 2. */
     private static final Set<String> FUNCTIONS =
             Set.of(
                     """
@@ -43,38 +43,38 @@ final class PromQl {
                             .split("\\s+"));
 
     /**
-     * A metric that is asked for.
+     * A metric selector.
      *
-     * @param labels what its labels are compared with, by label
+     * @param labels the value of each label matcher, by label name
      */
     record Selector(String metric, Map<String, String> labels) {}
 
     private final List<String> tokens;
     private final List<Selector> selectors = new ArrayList<>();
     private final Set<String> grouping = new TreeSet<>();
-    private int at;
+    private int position;
 
     private PromQl(List<String> tokens) {
         this.tokens = tokens;
     }
 
     /**
-     * Reads an expression.
+     * Parses an expression.
      *
-     * @throws IllegalArgumentException in a sentence, if it cannot be one
+     * @throws IllegalArgumentException if brackets are unbalanced or a function is unknown
      */
-    static PromQl read(String expression) {
+    static PromQl parse(String expression) {
         List<String> tokens = new ArrayList<>();
         Matcher token = TOKEN.matcher(expression);
         while (token.find()) {
             tokens.add(token.group());
         }
-        balanced(tokens, expression);
-        PromQl read = new PromQl(tokens);
-        while (read.at < tokens.size()) {
-            read.next();
+        checkBalanced(tokens, expression);
+        PromQl query = new PromQl(tokens);
+        while (query.position < tokens.size()) {
+            query.next();
         }
-        return read;
+        return query;
     }
 
     List<Selector> selectors() {
@@ -86,13 +86,13 @@ final class PromQl {
         return grouping;
     }
 
-    private static void balanced(List<String> tokens, String expression) {
+    private static void checkBalanced(List<String> tokens, String expression) {
         Deque<String> open = new ArrayDeque<>();
         for (String token : tokens) {
-            if (PAIRS.containsValue(token)) {
+            if (BRACKETS.containsValue(token)) {
                 open.push(token);
-            } else if (PAIRS.containsKey(token)
-                    && (open.isEmpty() || !open.pop().equals(PAIRS.get(token)))) {
+            } else if (BRACKETS.containsKey(token)
+                    && (open.isEmpty() || !open.pop().equals(BRACKETS.get(token)))) {
                 throw new IllegalArgumentException("nothing opens '" + token + "': " + expression);
             }
         }
@@ -103,13 +103,13 @@ final class PromQl {
     }
 
     private void next() {
-        String token = tokens.get(at++);
+        String token = tokens.get(position++);
         if (!NAME.matcher(token).matches() || token.matches(OPERATORS)) {
             return;
         }
-        if (token.matches(LABELS_FOLLOW)) {
+        if (token.matches(LABEL_LIST_KEYWORDS)) {
             while (!peek().equals(")")) {
-                String label = tokens.get(at++);
+                String label = tokens.get(position++);
                 if (NAME.matcher(label).matches()) {
                     grouping.add(label);
                 }
@@ -126,14 +126,14 @@ final class PromQl {
     private Map<String, String> matchers() {
         Map<String, String> labels = new LinkedHashMap<>();
         if (peek().equals("{")) {
-            at++;
+            position++;
             while (!peek().equals("}")) {
-                String label = tokens.get(at);
-                String value = tokens.get(at + 2);
+                String label = tokens.get(position);
+                String value = tokens.get(position + 2);
                 labels.put(label, value.substring(1, value.length() - 1));
-                at += 3;
+                position += 3;
                 if (peek().equals(",")) {
-                    at++;
+                    position++;
                 }
             }
         }
@@ -141,6 +141,6 @@ final class PromQl {
     }
 
     private String peek() {
-        return at < tokens.size() ? tokens.get(at) : "";
+        return position < tokens.size() ? tokens.get(position) : "";
     }
 }

@@ -24,12 +24,12 @@ import java.util.regex.Pattern;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 
-/** Who may know whom. */
+/** Enforces the dependency rules between modules and packages. */
 class ArchitectureTest {
-    private static final String OURS = "coop.sahkar..";
+    private static final String PROJECT_PACKAGES = "coop.sahkar..";
     private static final String GENERATED = "coop.sahkar.proto.v1..";
 
-    /** Packages that turn messages of the wire into values and back. */
+    /** Packages that convert between protobuf messages and domain values. */
     private static final String[] EDGES = {
         "coop.sahkar.proto..",
         "coop.sahkar.client..",
@@ -50,14 +50,14 @@ class ArchitectureTest {
         "coop.sahkar.deploy.."
     };
 
-    /** Packages that are functions of their arguments. */
+    /** Packages of pure, deterministic code. */
     private static final String[] CORES = {
         "coop.sahkar.governance..",
         "coop.sahkar.coordinator.state..",
         "coop.sahkar.coordinator.placement.."
     };
 
-    /** The same of single classes, in packages that also hold threads or sockets. */
+    /** Pure classes in packages that also contain threads or sockets. */
     private static final List<String> CORE_CLASSES =
             List.of(
                     "coop.sahkar.client.http.RetryDelays",
@@ -161,34 +161,35 @@ class ArchitectureTest {
                     "coop.sahkar.worker.peers.GrpcPinger",
                     "coop.sahkar.worker.store.RemoteModel");
 
-    private static JavaClasses ours = new ClassFileImporter().importPackages();
+    private static JavaClasses projectClasses = new ClassFileImporter().importPackages();
 
     @BeforeAll
-    static void read() {
-        ours =
+    static void importClasses() {
+        projectClasses =
                 new ClassFileImporter()
                         .withImportOption(ImportOption.Predefined.DO_NOT_INCLUDE_TESTS)
                         .importPackages("coop.sahkar");
     }
 
     @Test
-    void modulesKnowOnlyWhatTheyMay() {
-        mayKnow("coop.sahkar.proto..");
-        mayKnow("coop.sahkar.governance..", "coop.sahkar.proto..");
-        mayKnow("coop.sahkar.worker..", "coop.sahkar.proto..");
-        mayKnow("coop.sahkar.client..", "coop.sahkar.proto..");
-        mayKnow("coop.sahkar.coordinator..", "coop.sahkar.governance..", "coop.sahkar.proto..");
+    void modulesHaveOnlyAllowedDependencies() {
+        assertDependsOnlyOn("coop.sahkar.proto..");
+        assertDependsOnlyOn("coop.sahkar.governance..", "coop.sahkar.proto..");
+        assertDependsOnlyOn("coop.sahkar.worker..", "coop.sahkar.proto..");
+        assertDependsOnlyOn("coop.sahkar.client..", "coop.sahkar.proto..");
+        assertDependsOnlyOn(
+                "coop.sahkar.coordinator..", "coop.sahkar.governance..", "coop.sahkar.proto..");
     }
 
     @Test
-    void ratisIsKnownInOnePackage() {
+    void ratisIsUsedInOnePackage() {
         noClasses()
                 .that()
                 .resideOutsideOfPackage("coop.sahkar.coordinator.raft..")
                 .should()
                 .dependOnClassesThat()
                 .resideInAPackage("org.apache.ratis..")
-                .check(ours);
+                .check(projectClasses);
     }
 
     @Test
@@ -199,26 +200,26 @@ class ArchitectureTest {
                 .should()
                 .dependOnClassesThat()
                 .belongToAnyOf(Linker.class, SymbolLookup.class, FunctionDescriptor.class)
-                .check(ours);
+                .check(projectClasses);
     }
 
     @Test
-    void messagesOfTheWireStayAtTheEdges() {
+    void protobufMessagesStayAtTheEdges() {
         noClasses()
                 .that()
                 .resideOutsideOfPackages(EDGES)
                 .should()
                 .dependOnClassesThat()
                 .resideInAPackage(GENERATED)
-                .check(ours);
+                .check(projectClasses);
     }
 
     @Test
-    void coresTouchNoWorld() {
+    void coresUseNoIoThreadsClocksOrRandomness() {
         noClasses()
                 .that(resideInAnyPackage(CORES).or(describe("are cores", ArchitectureTest::isCore)))
                 .and()
-                .doNotHaveSimpleName("PlacementLoop") // the thread round the planner
+                .doNotHaveSimpleName("PlacementLoop") // the thread that drives the planner
                 .should()
                 .dependOnClassesThat()
                 .resideInAnyPackage(
@@ -238,7 +239,7 @@ class ArchitectureTest {
                 .callMethod(System.class, "nanoTime")
                 .orShould()
                 .callMethod(Math.class, "random")
-                .check(ours);
+                .check(projectClasses);
     }
 
     @Test
@@ -251,7 +252,7 @@ class ArchitectureTest {
                 .should()
                 .accessTargetWhere(accessTo(SYSTEM_TIME))
                 .because("tests must be able to advance the clock: take a Time as an argument")
-                .check(ours);
+                .check(projectClasses);
     }
 
     @Test
@@ -265,8 +266,8 @@ class ArchitectureTest {
                                 type -> !MAY_CHOOSE_THE_SYSTEM_CLOCK.contains(outermost(type))))
                 .should()
                 .accessTargetWhere(accessTo(SYSTEM_CLOCK_FACTORY))
-                .check(ours);
-        assertThat(MAY_CHOOSE_THE_SYSTEM_CLOCK).allMatch(ours::contain);
+                .check(projectClasses);
+        assertThat(MAY_CHOOSE_THE_SYSTEM_CLOCK).allMatch(projectClasses::contain);
     }
 
     /** Matches calls and method references. */
@@ -283,26 +284,27 @@ class ArchitectureTest {
     }
 
     @Test
-    void coresAreWhereTheyAreSaidToBe() {
-        assertThat(CORE_CLASSES).allMatch(ours::contain);
+    void listedCoreClassesExist() {
+        assertThat(CORE_CLASSES).allMatch(projectClasses::contain);
     }
 
-    /** Classes inside a core are of it. */
+    /** Nested classes of a core class count as core too. */
     private static boolean isCore(JavaClass type) {
         return CORE_CLASSES.contains(outermost(type));
     }
 
-    private static void mayKnow(String module, String... others) {
+    private static void assertDependsOnlyOn(String module, String... others) {
         String[] allowed = new String[others.length + 1];
         System.arraycopy(others, 0, allowed, 0, others.length);
         allowed[others.length] = module;
-        DescribedPredicate<JavaClass> fine =
-                JavaClass.Predicates.resideOutsideOfPackage(OURS).or(resideInAnyPackage(allowed));
+        DescribedPredicate<JavaClass> permitted =
+                JavaClass.Predicates.resideOutsideOfPackage(PROJECT_PACKAGES)
+                        .or(resideInAnyPackage(allowed));
         classes()
                 .that()
                 .resideInAPackage(module)
                 .should()
-                .onlyDependOnClassesThat(fine)
-                .check(ours);
+                .onlyDependOnClassesThat(permitted)
+                .check(projectClasses);
     }
 }

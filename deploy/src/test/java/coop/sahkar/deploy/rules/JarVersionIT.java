@@ -12,12 +12,12 @@ import java.util.jar.JarFile;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
-/** Every module tells its version: status pages and reports of workers show it. */
+/** Every module's jar declares its version, which status pages and worker reports show. */
 class JarVersionIT {
-    private static final Path LIBRARIES = SourceTree.top().resolve("deploy/target/sahkar/lib");
+    private static final Path LIBRARIES = SourceTree.root().resolve("deploy/target/sahkar/lib");
 
     @Test
-    void everyJarOfOursCarriesTheVersionInItsName() throws IOException {
+    void everyProjectJarHasItsManifestVersionInItsName() throws IOException {
         Map<String, String> versions = new TreeMap<>();
         try (Stream<Path> jars = Files.list(LIBRARIES)) {
             for (Path jar : jars.toList()) {

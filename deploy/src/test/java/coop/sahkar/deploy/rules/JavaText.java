@@ -4,11 +4,9 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.regex.Pattern;
 
-/**
- * Looks at Java text that the formatter has laid out: finds methods by their braces, hides strings.
- */
+/** Scans formatted Java source: finds methods by their braces and strips string literals. */
 final class JavaText {
-    /** A method found. */
+    /** A method with its first line and its length in lines. */
     record Method(String name, int line, int lines) {}
 
     private static final String STRINGS =
@@ -23,50 +21,52 @@ final class JavaText {
     private JavaText() {}
 
     /**
-     * Methods and constructors: a brace that opens right below a type and has parentheses before
-     * it.
+     * Finds methods and constructors: blocks directly inside a type whose header has parentheses.
      */
     static List<Method> methods(String source) {
         String code = blank(source);
         List<Method> methods = new ArrayList<>();
         List<Boolean> typeAtDepth = new ArrayList<>();
         List<Integer> openedAt = new ArrayList<>();
-        List<String> heads = new ArrayList<>();
-        int headStart = 0;
+        List<String> headers = new ArrayList<>();
+        int headerStart = 0;
         int line = 1;
         for (int i = 0; i < code.length(); i++) {
             char c = code.charAt(i);
             if (c == '\n') {
                 line++;
             } else if (c == ';') {
-                headStart = i + 1;
+                headerStart = i + 1;
             } else if (c == '{') {
-                String head = code.substring(headStart, i);
-                heads.add(head);
-                typeAtDepth.add(TYPE.matcher(head).find());
+                String header = code.substring(headerStart, i);
+                headers.add(header);
+                typeAtDepth.add(TYPE.matcher(header).find());
                 openedAt.add(line);
-                headStart = i + 1;
-            } else if (c == '}' && !heads.isEmpty()) {
-                String head = heads.removeLast();
+                headerStart = i + 1;
+            } else if (c == '}' && !headers.isEmpty()) {
+                String header = headers.removeLast();
                 boolean isType = typeAtDepth.removeLast();
                 int opened = openedAt.removeLast();
                 boolean inType = !typeAtDepth.isEmpty() && typeAtDepth.getLast();
-                var named = CALLABLE.matcher(head);
-                if (!isType && inType && !head.contains("=") && named.find()) {
+                var named = CALLABLE.matcher(header);
+                if (!isType && inType && !header.contains("=") && named.find()) {
                     methods.add(new Method(named.group(1), opened, line - opened + 1));
                 }
-                headStart = i + 1;
+                headerStart = i + 1;
             }
         }
         return methods;
     }
 
-    /** The same lines without what stands in quotes: a sentence may stay in one piece. */
+    /**
+     * Removes string literals but keeps line breaks, so that long messages do not count toward the
+     * line length.
+     */
     static String withoutStrings(String source) {
         return STRING.matcher(source).replaceAll(found -> found.group().replaceAll("[^\\n]", ""));
     }
 
-    /** The same text with blanks for comments, strings and characters. */
+    /** Replaces comments, string literals and character literals with spaces. */
     private static String blank(String source) {
         return NOT_CODE.matcher(source)
                 .replaceAll(found -> found.group().replaceAll("[^\\n]", " "));

@@ -11,16 +11,16 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
-/** The distribution names everybody whose work it carries, and nobody else. */
+/** NOTICE lists exactly the third-party libraries that the distribution bundles. */
 class NoticeIT {
-    private static final Path LIBRARIES = SourceTree.top().resolve("deploy/target/sahkar/lib");
+    private static final Path LIBRARIES = SourceTree.root().resolve("deploy/target/sahkar/lib");
 
     @Test
     void everyLibraryIsInTheNotice() throws IOException {
-        assertThat(carried()).isEqualTo(noticed());
+        assertThat(bundledLibraries()).isEqualTo(listedLibraries());
     }
 
-    private static Set<String> carried() throws IOException {
+    private static Set<String> bundledLibraries() throws IOException {
         try (Stream<Path> jars = Files.list(LIBRARIES)) {
             return jars.map(jar -> jar.getFileName().toString())
                     .filter(name -> !name.startsWith("sahkar-"))
@@ -30,8 +30,8 @@ class NoticeIT {
         }
     }
 
-    private static Set<String> noticed() {
-        return SourceTree.read(SourceTree.top().resolve("NOTICE"))
+    private static Set<String> listedLibraries() {
+        return SourceTree.read(SourceTree.root().resolve("NOTICE"))
                 .lines()
                 .dropWhile(line -> !line.startsWith("  library "))
                 .skip(1)

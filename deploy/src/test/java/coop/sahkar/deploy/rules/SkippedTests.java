@@ -17,12 +17,12 @@ import org.w3c.dom.Element;
 import org.w3c.dom.NodeList;
 import org.xml.sax.SAXException;
 
-/** Ends a build with what it has not tested, and why: Maven itself only counts skipped tests. */
+/** Prints at the end of a build which tests were skipped and why; Maven itself only counts them. */
 public final class SkippedTests {
     private static final PathMatcher REPORT =
             FileSystems.getDefault().getPathMatcher("glob:**/target/*-reports/TEST-*.xml");
 
-    /** Of a report below the top folder. */
+    /** The depth of a report file below the repository root. */
     private static final int DEPTH = 4;
 
     /** What JUnit and AssertJ put before a reason. */
@@ -31,12 +31,15 @@ public final class SkippedTests {
 
     private SkippedTests() {}
 
-    /** Takes the top folder, and when the build began. */
+    /** Takes the repository root and the build's start time as arguments. */
     public static void main(String[] arguments) throws Exception {
         lines(Path.of(arguments[0]), Instant.parse(arguments[1])).forEach(System.out::println);
     }
 
-    /** One for each class that has skipped tests since then, with the first reason. */
+    /**
+     * Returns one line for each class with tests skipped since the given time, with the first
+     * reason.
+     */
     static List<String> lines(Path top, Instant since)
             throws IOException, ParserConfigurationException, SAXException {
         Map<String, List<String>> reasons = new TreeMap<>();
@@ -63,18 +66,21 @@ public final class SkippedTests {
                 Files.find(
                         top,
                         DEPTH,
-                        (file, about) ->
+                        (file, attributes) ->
                                 REPORT.matches(file)
-                                        && !about.lastModifiedTime().toInstant().isBefore(since))) {
+                                        && !attributes
+                                                .lastModifiedTime()
+                                                .toInstant()
+                                                .isBefore(since))) {
             return found.sorted().toList();
         }
     }
 
     private static String reason(Element skipped) {
-        String said =
+        String message =
                 skipped.hasAttribute("message")
                         ? skipped.getAttribute("message")
                         : skipped.getTextContent();
-        return said.replaceFirst(PREAMBLE, "").lines().findFirst().orElse("").strip();
+        return message.replaceFirst(PREAMBLE, "").lines().findFirst().orElse("").strip();
     }
 }

@@ -11,7 +11,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 class SkippedTestsTest {
-    private static final Instant BEGUN = Instant.parse("2026-01-01T00:00:00Z");
+    private static final Instant BUILD_START = Instant.parse("2026-01-01T00:00:00Z");
     private static final String DISABLED =
             "<skipped message='It does not match ==> only in the campaign'/>";
     private static final String ABORTED =
@@ -24,12 +24,12 @@ class SkippedTestsTest {
 
     @Test
     void namesWhatThisBuildSkippedAndWhy() throws Exception {
-        report("deploy/target/failsafe-reports/TEST-a.ModelIT.xml", ABORTED + ABORTED, BEGUN);
-        report("worker/target/surefire-reports/TEST-a.LongTest.xml", DISABLED, BEGUN);
-        report("worker/target/surefire-reports/TEST-a.GreenTest.xml", "", BEGUN);
+        report("deploy/target/failsafe-reports/TEST-a.ModelIT.xml", ABORTED + ABORTED, BUILD_START);
+        report("worker/target/surefire-reports/TEST-a.LongTest.xml", DISABLED, BUILD_START);
+        report("worker/target/surefire-reports/TEST-a.GreenTest.xml", "", BUILD_START);
         report("proto/target/surefire-reports/TEST-a.OldTest.xml", DISABLED, Instant.EPOCH);
 
-        assertThat(SkippedTests.lines(top, BEGUN))
+        assertThat(SkippedTests.lines(top, BUILD_START))
                 .containsExactly(
                         "SKIPPED: 1 of LongTest: only in the campaign",
                         "SKIPPED: 2 of ModelIT: no model");

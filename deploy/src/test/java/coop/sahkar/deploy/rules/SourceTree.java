@@ -7,14 +7,15 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.stream.Stream;
 
-/** The repository's own files, whatever folder the tests run in. */
+/** The repository's source files, independent of the working directory. */
 final class SourceTree {
-    private static final List<String> NOT_OURS = List.of("target", ".git", ".idea", ".vscode");
+    private static final List<String> IGNORED_FOLDERS =
+            List.of("target", ".git", ".idea", ".vscode");
 
     private SourceTree() {}
 
-    /** The folder that holds the reactor. */
-    static Path top() {
+    /** Returns the root folder of the Maven reactor. */
+    static Path root() {
         Path folder = Path.of("").toAbsolutePath();
         while (!Files.exists(folder.resolve("mvnw"))) {
             folder = folder.getParent();
@@ -25,16 +26,16 @@ final class SourceTree {
         return folder;
     }
 
-    /** Every file that is not made by the build. */
+    /** Returns all files except build output and tool metadata. */
     static List<Path> files() {
-        try (Stream<Path> all = Files.walk(top())) {
-            return all.filter(Files::isRegularFile).filter(SourceTree::ours).toList();
+        try (Stream<Path> all = Files.walk(root())) {
+            return all.filter(Files::isRegularFile).filter(SourceTree::isSource).toList();
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
     }
 
-    static List<Path> java() {
+    static List<Path> javaFiles() {
         return files().stream().filter(path -> path.toString().endsWith(".java")).toList();
     }
 
@@ -47,12 +48,12 @@ final class SourceTree {
     }
 
     static String relative(Path path) {
-        return top().relativize(path).toString();
+        return root().relativize(path).toString();
     }
 
-    private static boolean ours(Path path) {
-        for (Path part : top().relativize(path)) {
-            if (NOT_OURS.contains(part.toString())) {
+    private static boolean isSource(Path path) {
+        for (Path part : root().relativize(path)) {
+            if (IGNORED_FOLDERS.contains(part.toString())) {
                 return false;
             }
         }

@@ -13,22 +13,22 @@ import java.util.function.Predicate;
 import java.util.regex.Pattern;
 import org.junit.jupiter.api.Test;
 
-/** Style that a compiler does not check. The numbers stand in CONTRIBUTING.md. */
+/** Style rules that the compiler does not check. The limits are documented in CONTRIBUTING.md. */
 class TidyTest {
     private static final int MAX_METHOD_LINES = 60;
 
-    /** Text in quotes does not count: the formatter cannot split a sentence. */
+    /** String literals do not count: the formatter cannot split them. */
     private static final int MAX_COLUMNS = 110;
 
     private static final long MAX_FILE_BYTES = 5_000_000;
-    private static final Pattern LEFT_OPEN =
+    private static final Pattern UNFINISHED_MARKER =
             Pattern.compile("\\b(TO" + "DO|FIX" + "ME|X" + "XX)\\b");
     private static final Pattern OWN_TIMEOUT = Pattern.compile("\\.atMost\\(");
 
     @Test
     void linesAreShort() {
         List<String> tooLong = new ArrayList<>();
-        for (Path path : SourceTree.java()) {
+        for (Path path : SourceTree.javaFiles()) {
             int number = 0;
             for (String line : JavaText.withoutStrings(SourceTree.read(path)).lines().toList()) {
                 number++;
@@ -46,42 +46,42 @@ class TidyTest {
     }
 
     @Test
-    void nothingIsLeftOpen() {
-        assertThat(lines(line -> LEFT_OPEN.matcher(line).find())).isEmpty();
+    void thereAreNoUnfinishedWorkMarkers() {
+        assertThat(lines(line -> UNFINISHED_MARKER.matcher(line).find())).isEmpty();
     }
 
-    /** A timeout of its own would make a test race the machine. */
+    /** A custom timeout would make a test depend on the machine's speed. */
     @Test
     void waitsUseTheGlobalTimeout() {
         assertThat(lines(line -> OWN_TIMEOUT.matcher(line).find())).isEmpty();
     }
 
     /**
-     * Refusals stand in the replicated state, and {@code client} and {@code proto} run in other
-     * people's programs; %d is written otherwise where people speak Arabic.
+     * Refusal messages are part of the replicated state, and {@code client} and {@code proto} run
+     * in third-party programs; %d prints different digits in an Arabic locale.
      */
     @Test
-    void sentencesThatGoFarAreTheSameInEveryLanguage() {
-        List<String> local = new ArrayList<>();
-        for (Path path : SourceTree.java()) {
+    void replicatedAndLibraryMessagesAreLocaleIndependent() {
+        List<String> localeDependent = new ArrayList<>();
+        for (Path path : SourceTree.javaFiles()) {
             String file = SourceTree.relative(path);
-            boolean goesFar =
+            boolean mustBeLocaleIndependent =
                     file.startsWith("client/src/main/")
                             || file.startsWith("proto/src/main/")
                             || file.contains("main/java/coop/sahkar/coordinator/state/")
                             || file.contains("main/java/coop/sahkar/governance/");
-            if (goesFar && SourceTree.read(path).contains("%" + "d")) {
-                local.add(file);
+            if (mustBeLocaleIndependent && SourceTree.read(path).contains("%" + "d")) {
+                localeDependent.add(file);
             }
         }
-        assertThat(local).isEmpty();
+        assertThat(localeDependent).isEmpty();
     }
 
     @Test
     void methodsAreShort() {
         List<String> tooLong = new ArrayList<>();
         int seen = 0;
-        for (Path path : SourceTree.java()) {
+        for (Path path : SourceTree.javaFiles()) {
             for (JavaText.Method method : JavaText.methods(SourceTree.read(path))) {
                 seen++;
                 if (method.lines() > MAX_METHOD_LINES) {
@@ -100,16 +100,16 @@ class TidyTest {
     }
 
     @Test
-    void everyPackageSaysWhatItIs() {
-        Set<String> silent = new TreeSet<>();
-        for (Path path : SourceTree.java()) {
+    void everyPackageHasAPackageInfo() {
+        Set<String> undocumented = new TreeSet<>();
+        for (Path path : SourceTree.javaFiles()) {
             Path folder = path.resolveSibling(".").normalize();
             if (path.toString().contains("src/main/java")
                     && !Files.exists(folder.resolve("package-info.java"))) {
-                silent.add(SourceTree.relative(folder));
+                undocumented.add(SourceTree.relative(folder));
             }
         }
-        assertThat(silent).isEmpty();
+        assertThat(undocumented).isEmpty();
     }
 
     @Test
@@ -146,7 +146,7 @@ class TidyTest {
 
     private static List<String> lines(Predicate<String> bad) {
         List<String> found = new ArrayList<>();
-        for (Path path : SourceTree.java()) {
+        for (Path path : SourceTree.javaFiles()) {
             int number = 0;
             for (String line : SourceTree.read(path).lines().toList()) {
                 number++;

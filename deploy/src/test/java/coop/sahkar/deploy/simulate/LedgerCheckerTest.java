@@ -16,29 +16,29 @@ import java.util.List;
 import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
 
-/** That each check of the ledger's can fail. */
+/** Verifies that each ledger check can fail. */
 class LedgerCheckerTest {
-    private final LedgerChecker books = new LedgerChecker();
+    private final LedgerChecker checker = new LedgerChecker();
     private PoolState state = PoolState.EMPTY;
 
     @Test
-    void whatIsCountedAndPostedOnceIsFine() {
-        books.onUsage("c", 1, use(10));
+    void usagePostedOnceIsAccepted() {
+        checker.onUsage("c", 1, usage(10));
         post(1, 10);
-        assertThatCode(() -> books.checkFullyPosted("c", 1)).doesNotThrowAnyException();
+        assertThatCode(() -> checker.checkFullyPosted("c", 1)).doesNotThrowAnyException();
     }
 
     @Test
-    void workThatIsPostedTwiceIsNoticed() {
-        books.onUsage("c", 1, use(10));
+    void usagePostedTwiceIsDetected() {
+        checker.onUsage("c", 1, usage(10));
         post(1, 10);
         assertThatThrownBy(() -> post(2, 10)).hasMessageContaining("only");
     }
 
     @Test
-    void workThatIsNeverPostedIsNoticed() {
-        books.onUsage("c", 1, use(10));
-        assertThatThrownBy(() -> books.checkFullyPosted("c", 1))
+    void usageNeverPostedIsDetected() {
+        checker.onUsage("c", 1, usage(10));
+        assertThatThrownBy(() -> checker.checkFullyPosted("c", 1))
                 .hasMessageContaining("is in the ledger");
     }
 
@@ -50,11 +50,11 @@ class LedgerCheckerTest {
         PostUsage command = new PostUsage(batch);
         LoggedCommand logged = new LoggedCommand(new CommandId(0, sequence), command);
         Outcome outcome = Transition.apply(state, logged);
-        books.onApplied(state, command, outcome);
+        checker.onApplied(state, command, outcome);
         state = outcome.state();
     }
 
-    private static UsageEvent use(long tokens) {
+    private static UsageEvent usage(long tokens) {
         return new UsageEvent("a", "m@d", 4, 1, List.of(), 0, tokens);
     }
 }

@@ -37,20 +37,20 @@ class SimulationTest {
 
     private static final int SEEDS = CAMPAIGN ? 200 : 3;
     private static final int ROUGH_SEEDS = CAMPAIGN ? 400 : 8;
-    private static final int KEPT_SEEDS = CAMPAIGN ? 200 : 12;
+    private static final int NO_PUBLISHER_SEEDS = CAMPAIGN ? 200 : 12;
 
     private static final long SEED = 98;
 
-    /** In one of so many worlds the only holder of a part leaves. */
-    private static final int LEAVERS_SEEDS = 32;
+    /** In at least one of this many seeds, the only holder of a shard leaves. */
+    private static final int DRAIN_SEEDS = 32;
 
-    /** A world in which no worker stays away until too many placements wait for it. */
+    /** A seed in which no worker stays away so long that too many placements wait for it. */
     private static final long STEADY_SEED = 105;
 
-    /** Among so many worlds is one in which a part is lost that others have on their disks. */
-    private static final int MOST_KEPT_SEEDS = 60;
+    /** In at least one of this many seeds, a shard is lost that other workers have on disk. */
+    private static final int MAX_NO_PUBLISHER_SEEDS = 60;
 
-    /** A world in which one worker alone does not hold a model. */
+    /** A seed in which no single worker holds a whole model. */
     private static final long SEVERAL_STAGES_SEED = 99;
 
     static LongStream seeds() {
@@ -62,24 +62,24 @@ class SimulationTest {
     }
 
     static LongStream keptSeeds() {
-        return LongStream.rangeClosed(1, KEPT_SEEDS);
+        return LongStream.rangeClosed(1, NO_PUBLISHER_SEEDS);
     }
 
     @ParameterizedTest(name = "seed {0}")
     @MethodSource("seeds")
-    void manyWorldsKeepEveryPromise(long seed) {
+    void invariantsHoldInSmallScenarios(long seed) {
         assertInvariantsHold(Scenario.small(seed));
     }
 
     @ParameterizedTest(name = "seed {0}")
     @MethodSource("roughSeeds")
-    void answersThatAreHitAgainAndAgainLoseNoToken(long seed) {
+    void generationsLoseNoTokenUnderRepeatedFaults(long seed) {
         assertInvariantsHold(Scenario.rough(seed));
     }
 
     @ParameterizedTest(name = "seed {0}")
     @MethodSource("keptSeeds")
-    void whatLiesCompleteAmongWorkersIsServed(long seed) {
+    void aModelStoredOnWorkersIsServedWithoutItsPublisher(long seed) {
         assertInvariantsHold(Scenario.withoutPublishers(seed));
     }
 
@@ -89,7 +89,7 @@ class SimulationTest {
     }
 
     @Test
-    void aWorldOfManyWorkersKeepsEveryPromise() {
+    void invariantsHoldWithManyWorkers() {
         SimulationReport report = Simulation.run(Scenario.sized(1, 150, 5, 0.1), _ -> {});
         assertThat(report.finished()).isGreaterThan(100);
         assertThat(report.repaired()).isPositive();
@@ -105,8 +105,8 @@ class SimulationTest {
     }
 
     @Test
-    void aPlannerThatTakesTheLastHolderIsCaught() {
-        assertThatThrownBy(() -> spoiled(SimulationTest::withoutTheFirst))
+    void aPlannerThatRemovesTheLastReplicaIsCaught() {
+        assertThatThrownBy(() -> runWithFaultyPlanner(SimulationTest::withoutHeadShards))
                 .isInstanceOf(SimulationFailure.class)
                 .hasMessageContaining("before its replacement is made")
                 .hasMessageContaining("seed " + SEED)
@@ -115,27 +115,28 @@ class SimulationTest {
 
     @Test
     @CampaignOnly
-    void aPlannerThatSendsLeaversAwayAtOnceIsCaught() {
+    void aPlannerThatUnassignsLeavingWorkersImmediatelyIsCaught() {
         Supplier<PlacementStrategy> hasty =
                 () ->
-                        new Spoiled(PlacementStrategy.production(), UnaryOperator.identity()) {
+                        new FaultyPlanner(
+                                PlacementStrategy.production(), UnaryOperator.identity()) {
                             @Override
-                            public List<Command> decide(PlacementSnapshot sight) {
-                                return super.decide(sight).stream()
-                                        .map(command -> withoutLeavers(command, sight))
+                            public List<Command> decide(PlacementSnapshot snapshot) {
+                                return super.decide(snapshot).stream()
+                                        .map(command -> withoutLeavingWorkers(command, snapshot))
                                         .toList();
                             }
                         };
         assertThat(
-                        LongStream.range(SEED, SEED + LEAVERS_SEEDS)
-                                .mapToObj(seed -> fault(seed, hasty))
-                                .anyMatch(said ->
-                                        said.contains("lets a leaver go before others serve")))
+                        LongStream.range(SEED, SEED + DRAIN_SEEDS)
+                                .mapToObj(seed -> failureMessage(seed, hasty))
+                                .anyMatch(message ->
+                                        message.contains("lets a leaver go before others serve")))
                 .isTrue();
     }
 
-    /** What a run says that fails; empty if it does not. */
-    private static String fault(long seed, Supplier<PlacementStrategy> planning) {
+    /** Returns the failure message of a run; empty if it passes. */
+    private static String failureMessage(long seed, Supplier<PlacementStrategy> planning) {
         try {
             Simulation.run(
                     Scenario.small(seed), _ -> {}, planning, MessageInterceptor.PASS_THROUGH);
@@ -145,22 +146,22 @@ class SimulationTest {
         }
     }
 
-    private static Command withoutLeavers(Command command, PlacementSnapshot sight) {
+    private static Command withoutLeavingWorkers(Command command, PlacementSnapshot snapshot) {
         if (!(command instanceof AdoptPlacement(Placement p))) {
             return command;
         }
         SortedMap<String, List<AssignedShard>> staying = new TreeMap<>(p.assignments());
         staying.keySet()
                 .removeIf(worker -> {
-                    WorkerPresence presence = sight.presence().get(worker);
+                    WorkerPresence presence = snapshot.presence().get(worker);
                     return presence != null && presence.state() == State.LEAVING;
                 });
         return new AdoptPlacement(new Placement(p.generation(), p.parent(), staying));
     }
 
     @Test
-    void aPlannerThatLendsMemoryTwiceIsCaught() {
-        assertThatThrownBy(() -> spoiled(SimulationTest::withEverythingTwice))
+    void aPlannerThatOvercommitsMemoryIsCaught() {
+        assertThatThrownBy(() -> runWithFaultyPlanner(SimulationTest::withAllShardsOnEveryWorker))
                 .isInstanceOf(SimulationFailure.class)
                 .hasMessageContaining("more than it lends");
     }
@@ -169,9 +170,10 @@ class SimulationTest {
     void aPlannerThatDoesNothingIsCaught() {
         Supplier<PlacementStrategy> idle =
                 () ->
-                        new Spoiled(PlacementStrategy.production(), UnaryOperator.identity()) {
+                        new FaultyPlanner(
+                                PlacementStrategy.production(), UnaryOperator.identity()) {
                             @Override
-                            public List<Command> decide(PlacementSnapshot sight) {
+                            public List<Command> decide(PlacementSnapshot snapshot) {
                                 return List.of();
                             }
                         };
@@ -187,17 +189,20 @@ class SimulationTest {
 
     @Test
     @CampaignOnly
-    void aPlannerThatDoesNotSeeWhatLiesOnDisksIsCaught() {
+    void aPlannerThatIgnoresStoredShardsIsCaught() {
         Supplier<PlacementStrategy> blind =
                 () ->
-                        new Spoiled(PlacementStrategy.production(), UnaryOperator.identity()) {
+                        new FaultyPlanner(
+                                PlacementStrategy.production(), UnaryOperator.identity()) {
                             @Override
-                            public List<Command> decide(PlacementSnapshot sight) {
-                                return super.decide(withoutDisks(sight));
+                            public List<Command> decide(PlacementSnapshot snapshot) {
+                                return super.decide(withoutDisks(snapshot));
                             }
                         };
-        // A world in which that matters is not far.
-        assertThat(LongStream.rangeClosed(1, MOST_KEPT_SEEDS).anyMatch(seed -> caught(seed, blind)))
+        // One of the first seeds exposes the fault.
+        assertThat(
+                        LongStream.rangeClosed(1, MAX_NO_PUBLISHER_SEEDS)
+                                .anyMatch(seed -> caught(seed, blind)))
                 .isTrue();
     }
 
@@ -216,9 +221,9 @@ class SimulationTest {
         }
     }
 
-    private static PlacementSnapshot withoutDisks(PlacementSnapshot sight) {
+    private static PlacementSnapshot withoutDisks(PlacementSnapshot snapshot) {
         SortedMap<String, WorkerPresence> presence = new TreeMap<>();
-        sight.presence()
+        snapshot.presence()
                 .forEach((id, seen) ->
                         presence.put(
                                 id,
@@ -235,24 +240,24 @@ class SimulationTest {
                                         List.of(),
                                         0)));
         return new PlacementSnapshot(
-                sight.state(),
+                snapshot.state(),
                 presence,
-                sight.modelsWithoutSource(),
-                sight.isLeader(),
-                sight.nowMillis());
+                snapshot.modelsWithoutSource(),
+                snapshot.isLeader(),
+                snapshot.nowMillis());
     }
 
     @Test
-    void aPlannerThatNeverRestsIsCaught() {
+    void aPlannerThatNeverConvergesIsCaught() {
         Supplier<PlacementStrategy> restless =
                 () -> {
                     PlacementStrategy planning = PlacementStrategy.production();
-                    return new Spoiled(planning, UnaryOperator.identity()) {
+                    return new FaultyPlanner(planning, UnaryOperator.identity()) {
                         @Override
-                        public List<Command> decide(PlacementSnapshot sight) {
-                            List<Command> proposals = super.decide(sight);
-                            boolean adds = proposals.isEmpty() && sight.isLeader();
-                            return adds ? List.of(sameAgain(sight)) : proposals;
+                        public List<Command> decide(PlacementSnapshot snapshot) {
+                            List<Command> proposals = super.decide(snapshot);
+                            boolean adds = proposals.isEmpty() && snapshot.isLeader();
+                            return adds ? List.of(unchangedPlacement(snapshot)) : proposals;
                         }
                     };
                 };
@@ -267,56 +272,57 @@ class SimulationTest {
     }
 
     @Test
-    void aTokenThatIsAnotherOnItsWayIsCaught() {
-        MessageInterceptor liar =
+    void aTokenCorruptedInTransitIsCaught() {
+        MessageInterceptor corrupting =
                 message ->
                         message instanceof StageMessage.Tokens(List<Token> tokens)
                                 ? new StageMessage.Tokens(
-                                        tokens.stream().map(SimulationTest::another).toList())
+                                        tokens.stream().map(SimulationTest::corrupt).toList())
                                 : message;
-        assertThatThrownBy(() -> carried(liar))
+        assertThatThrownBy(() -> runWithInterceptor(corrupting))
                 .isInstanceOf(SimulationFailure.class)
                 .hasMessageContaining("where the model gives")
                 .hasMessageContaining("what led to it");
     }
 
-    private static Token another(Token token) {
+    private static Token corrupt(Token token) {
         return new Token(token.session(), token.epoch(), token.position(), 1 + token.token() % 50);
     }
 
     @Test
-    void anAnswerThatNeverComesAlthoughAllIsWellIsCaught() {
-        MessageInterceptor deaf =
+    void aGenerationThatHangsInAHealthyPoolIsCaught() {
+        MessageInterceptor dropping =
                 message -> message instanceof StageMessage.Tokens ? null : message;
-        assertThatThrownBy(() -> carried(deaf))
+        assertThatThrownBy(() -> runWithInterceptor(dropping))
                 .isInstanceOf(SimulationFailure.class)
                 .hasMessageContaining("the world has healed, and session");
     }
 
-    private static void carried(MessageInterceptor carrier) {
+    private static void runWithInterceptor(MessageInterceptor interceptor) {
         Simulation.run(
                 Scenario.rough(SEVERAL_STAGES_SEED),
                 _ -> {},
                 PlacementStrategy::production,
-                carrier);
+                interceptor);
     }
 
-    private static AdoptPlacement sameAgain(PlacementSnapshot sight) {
-        Placement now = sight.state().placement();
+    private static AdoptPlacement unchangedPlacement(PlacementSnapshot snapshot) {
+        Placement now = snapshot.state().placement();
         return new AdoptPlacement(
                 new Placement(now.generation() + 1, now.generation(), now.assignments()));
     }
 
-    private static void spoiled(UnaryOperator<SortedMap<String, List<AssignedShard>>> how) {
+    private static void runWithFaultyPlanner(
+            UnaryOperator<SortedMap<String, List<AssignedShard>>> mutation) {
         Simulation.run(
                 Scenario.small(SEED),
                 _ -> {},
-                () -> new Spoiled(PlacementStrategy.production(), how),
+                () -> new FaultyPlanner(PlacementStrategy.production(), mutation),
                 MessageInterceptor.PASS_THROUGH);
     }
 
-    /** From the second placement on, nobody holds the first model's first block. */
-    private static SortedMap<String, List<AssignedShard>> withoutTheFirst(
+    /** Removes every head shard, so that no worker holds the first layer. */
+    private static SortedMap<String, List<AssignedShard>> withoutHeadShards(
             SortedMap<String, List<AssignedShard>> plan) {
         SortedMap<String, List<AssignedShard>> without = new TreeMap<>();
         plan.forEach((worker, shards) ->
@@ -324,7 +330,7 @@ class SimulationTest {
         return without;
     }
 
-    private static SortedMap<String, List<AssignedShard>> withEverythingTwice(
+    private static SortedMap<String, List<AssignedShard>> withAllShardsOnEveryWorker(
             SortedMap<String, List<AssignedShard>> plan) {
         List<AssignedShard> all = plan.values().stream().flatMap(List::stream).distinct().toList();
         SortedMap<String, List<AssignedShard>> twice = new TreeMap<>();
@@ -332,29 +338,30 @@ class SimulationTest {
         return twice;
     }
 
-    /** The production planner with its plans changed once a first placement stands. */
-    private static class Spoiled implements PlacementStrategy {
-        private static final int SPOILED_FROM = 5;
+    /** The production planner, with its plans mutated once the initial placement is established. */
+    private static class FaultyPlanner implements PlacementStrategy {
+        private static final int FIRST_FAULTY_GENERATION = 5;
 
         private final PlacementStrategy planning;
-        private final UnaryOperator<SortedMap<String, List<AssignedShard>>> how;
+        private final UnaryOperator<SortedMap<String, List<AssignedShard>>> mutation;
 
-        Spoiled(
+        FaultyPlanner(
                 PlacementStrategy planning,
-                UnaryOperator<SortedMap<String, List<AssignedShard>>> how) {
+                UnaryOperator<SortedMap<String, List<AssignedShard>>> mutation) {
             this.planning = planning;
-            this.how = how;
+            this.mutation = mutation;
         }
 
         @Override
-        public List<Command> decide(PlacementSnapshot sight) {
-            return planning.decide(sight).stream().map(this::spoil).toList();
+        public List<Command> decide(PlacementSnapshot snapshot) {
+            return planning.decide(snapshot).stream().map(this::mutate).toList();
         }
 
-        private Command spoil(Command command) {
-            if (command instanceof AdoptPlacement(Placement p) && p.generation() >= SPOILED_FROM) {
+        private Command mutate(Command command) {
+            if (command instanceof AdoptPlacement(Placement p)
+                    && p.generation() >= FIRST_FAULTY_GENERATION) {
                 return new AdoptPlacement(
-                        new Placement(p.generation(), p.parent(), how.apply(p.assignments())));
+                        new Placement(p.generation(), p.parent(), mutation.apply(p.assignments())));
             }
             return command;
         }
@@ -370,7 +377,7 @@ class SimulationTest {
         }
     }
 
-    /** Prints the trace's hash of one run. */
+    /** Prints the trace hash of one run. */
     static final class OneRun {
         private OneRun() {}
 
@@ -383,7 +390,7 @@ class SimulationTest {
         return hashOfOneRun(SEED);
     }
 
-    /** A small world does: whatever depends on the JVM shows early. */
+    /** A small scenario is enough: any dependence on the JVM shows early. */
     private static long hashOfOneRun(long seed) {
         return Simulation.run(Scenario.sized(seed, 8, 2, CAMPAIGN ? 0.03 : 0.01), _ -> {})
                 .traceHash();

@@ -8,7 +8,7 @@ class TableTest {
     private final Table table = new Table("WORKER", "AT", "STATE");
 
     @Test
-    void columnsStandBelowEachOther() {
+    void columnsAreAligned() {
         table.row("w1", "10.0.0.1:7400", "serving");
         String text =
                 """
@@ -20,7 +20,7 @@ class TableTest {
     }
 
     @Test
-    void aNarrowTerminalGetsACellALine() {
+    void aNarrowTerminalGetsOneCellPerLine() {
         table.row("w1", "10.0.0.1:7400", "serving");
         table.row("w2", "10.0.0.2:7400", "");
         assertThat(table.toString(29))

@@ -6,14 +6,17 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** How turns follow from what accounts gave and used lately. */
+/** How an account's scheduling weight follows from its recent earnings and spending. */
 class FairShareTest {
     private static final LedgerPolicy POLICY = LedgerPolicy.DEFAULT;
     private static final long HALF_LIFE = POLICY.halfLifeMillis();
     private static final long NOW = 1_000_000_000_000L;
     private static final long CREDIT = LedgerPolicy.MICROS_PER_CREDIT;
 
-    /** Credits given and used lately, and the turns that follow. */
+    /**
+     * Each row has the credits recently earned, the credits recently spent, and the resulting
+     * weight.
+     */
     @ParameterizedTest
     @CsvSource({
         "0,         0,    16",
@@ -24,24 +27,25 @@ class FairShareTest {
         "1,         100,  17",
         "1000000,   0,   127",
     })
-    void whoGivesGetsTurnsAndWhoUsesGivesThemUp(long given, long used, int weight) {
-        assertThat(account(given, used).weight(NOW, POLICY)).isEqualTo(weight);
+    void earningRaisesTheWeightAndSpendingLowersIt(long earned, long spent, int weight) {
+        assertThat(account(earned, spent).weight(NOW, POLICY)).isEqualTo(weight);
     }
 
     @Test
-    void nobodyFallsBelowTheFloorOrRisesAboveTheMost() {
-        CreditAccount giver = new CreditAccount(0, 0, CreditAccount.MAX_RECENT_MICROS, 0, NOW);
-        CreditAccount user = new CreditAccount(0, 0, 0, CreditAccount.MAX_RECENT_MICROS, NOW);
-        assertThat(giver.weight(NOW, POLICY)).isBetween(120, POLICY.maxWeight());
-        assertThat(user.weight(NOW, POLICY)).isEqualTo(POLICY.minWeight());
+    void theWeightStaysBetweenMinAndMax() {
+        CreditAccount contributor =
+                new CreditAccount(0, 0, CreditAccount.MAX_RECENT_MICROS, 0, NOW);
+        CreditAccount consumer = new CreditAccount(0, 0, 0, CreditAccount.MAX_RECENT_MICROS, NOW);
+        assertThat(contributor.weight(NOW, POLICY)).isBetween(120, POLICY.maxWeight());
+        assertThat(consumer.weight(NOW, POLICY)).isEqualTo(POLICY.minWeight());
     }
 
     @Test
-    void whatWasGivenFadesByHalvesAndInTheEndCountsNothing() {
-        CreditAccount giver = account(100, 0);
-        int last = giver.weight(NOW, POLICY);
+    void earningsDecayExponentiallyToZero() {
+        CreditAccount contributor = account(100, 0);
+        int last = contributor.weight(NOW, POLICY);
         for (int half = 1; half < 40; half++) {
-            int weight = giver.weight(NOW + half * HALF_LIFE, POLICY);
+            int weight = contributor.weight(NOW + half * HALF_LIFE, POLICY);
             assertThat(weight).isLessThanOrEqualTo(last);
             last = weight;
         }
@@ -55,27 +59,30 @@ class FairShareTest {
     }
 
     @Test
-    void itDoesNotMatterHowOftenOneLooks() {
-        long often = 123_456_789;
+    void decayIsIndependentOfTheUpdateInterval() {
+        long stepwise = 123_456_789;
         for (int i = 0; i < 100; i++) {
-            often =
+            stepwise =
                     ExponentialDecay.decay(
-                            often, NOW + i * 7919L * 1000, NOW + (i + 1) * 7919L * 1000, HALF_LIFE);
+                            stepwise,
+                            NOW + i * 7919L * 1000,
+                            NOW + (i + 1) * 7919L * 1000,
+                            HALF_LIFE);
         }
-        assertThat(often)
+        assertThat(stepwise)
                 .isEqualTo(
                         ExponentialDecay.decay(
                                 123_456_789, NOW, NOW + 100 * 7919L * 1000, HALF_LIFE));
     }
 
     @Test
-    void creditsThatWereNotWorkedForBuyNoTurns() {
+    void aBalanceWithoutRecentEarningsAddsNoWeight() {
         CreditAccount rich = new CreditAccount(1_000_000 * CREDIT, 0, 0, 0, NOW);
         assertThat(rich.weight(NOW, POLICY)).isEqualTo(POLICY.minWeight());
     }
 
     @Test
-    void oneWrongClockFadesAHalfAtMost() {
+    void oneWrongTimestampAdvancesAtMostOneHalfLife() {
         Ledger ledger = Ledger.EMPTY;
         long[] times = {NOW, NOW + 1000 * HALF_LIFE, NOW + 1000};
         for (int i = 0; i < times.length; i++) {
@@ -93,7 +100,7 @@ class FairShareTest {
         return ((Ledger.Result.Posted) result).next();
     }
 
-    private static CreditAccount account(long given, long used) {
-        return new CreditAccount(0, 0, given * CREDIT, used * CREDIT, NOW);
+    private static CreditAccount account(long earned, long spent) {
+        return new CreditAccount(0, 0, earned * CREDIT, spent * CREDIT, NOW);
     }
 }

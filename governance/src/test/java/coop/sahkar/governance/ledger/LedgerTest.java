@@ -13,13 +13,13 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** What the books say after batches that come, come twice, come late, and contradict themselves. */
+/** The state of the ledger after valid, duplicate, stale and inconsistent usage batches. */
 class LedgerTest {
     private static final LedgerPolicy POLICY = LedgerPolicy.DEFAULT;
     private static final long START_MILLIS = 1_000_000_000_000L;
 
     @Test
-    void whoComputesEarnsWhatWhoAsksSpends() {
+    void workersEarnWhatClientsSpend() {
         UsageBatch batch =
                 batch(
                         "c1",
@@ -48,7 +48,7 @@ class LedgerTest {
     }
 
     @Test
-    void whatNobodyProvesGoesToTheCommons() {
+    void unprovenWorkIsCreditedToTheCommons() {
         SortedMap<String, Work> payers = new TreeMap<>(Map.of("alice", new Work(0, 5)));
         UsageBatch batch =
                 new UsageBatch("c1", 1, 1, START_MILLIS, payers, new TreeMap<>(), new Work(0, 5));
@@ -58,7 +58,7 @@ class LedgerTest {
     }
 
     @Test
-    void whatAWorkerEarnedLatelyIsWithheldAndGivenBack() {
+    void recentEarningsAreWithheldAndRefunded() {
         Ledger before =
                 posted(
                         posted(Ledger.EMPTY, simple("c1", 7, 1, 100_000)),
@@ -81,16 +81,16 @@ class LedgerTest {
                 .matches(p -> p.touches("worker/w") && p.touches(AccountName.COMMONS));
         assertThat(withheld.withhold("w", POLICY)).as("once").isEqualTo(withheld);
 
-        Ledger back = withheld.refund("w", POLICY);
-        assertThat(back.account("worker/w").balanceMicros()).isEqualTo(1_000_000);
-        assertThat(back.weight("worker/w", POLICY)).isEqualTo(weight);
-        assertThat(back.account(AccountName.COMMONS).balanceMicros()).isZero();
-        assertThat(back.refund("w", POLICY)).as("once").isEqualTo(back);
-        assertThat(back.withhold("w", POLICY).account("worker/w").balanceMicros()).isZero();
+        Ledger refunded = withheld.refund("w", POLICY);
+        assertThat(refunded.account("worker/w").balanceMicros()).isEqualTo(1_000_000);
+        assertThat(refunded.weight("worker/w", POLICY)).isEqualTo(weight);
+        assertThat(refunded.account(AccountName.COMMONS).balanceMicros()).isZero();
+        assertThat(refunded.refund("w", POLICY)).as("once").isEqualTo(refunded);
+        assertThat(refunded.withhold("w", POLICY).account("worker/w").balanceMicros()).isZero();
     }
 
     @Test
-    void whatWasEarnedLongAgoStays() {
+    void oldEarningsAreNotWithheld() {
         long later = START_MILLIS + POLICY.halfLifeMillis();
         Ledger ledger = posted(Ledger.EMPTY, simple("c1", 7, 1, 1000));
         UsageBatch other =
@@ -102,31 +102,33 @@ class LedgerTest {
                         new TreeMap<>(Map.of("alice", new Work(0, 1))),
                         new TreeMap<>(Map.of("v", new Work(0, 1))),
                         Work.NONE);
-        Ledger faded = posted(ledger, other).withhold("w", POLICY);
-        assertThat(faded.account("worker/w").balanceMicros()).isBetween(4_900L, 5_100L);
+        Ledger decayed = posted(ledger, other).withhold("w", POLICY);
+        assertThat(decayed.account("worker/w").balanceMicros()).isBetween(4_900L, 5_100L);
         assertThat(ledger.withhold("nobody", POLICY)).isEqualTo(ledger);
         assertThat(ledger.withoutEarnings().withhold("w", POLICY).account("worker/w"))
                 .isEqualTo(ledger.account("worker/w"));
     }
 
     @Test
-    void aBatchThatComesAgainCountsOnce() {
+    void aDuplicateBatchCountsOnce() {
         UsageBatch batch = simple("c1", 7, 1, 10);
         Ledger once = posted(Ledger.EMPTY, batch);
-        assertThat(once.post(batch, this::own, POLICY)).isEqualTo(new Result.Duplicate());
+        assertThat(once.post(batch, this::defaultOwner, POLICY)).isEqualTo(new Result.Duplicate());
         UsageBatch second = simple("c1", 7, 2, 10);
         Ledger twice = posted(once, second);
-        assertThat(twice.post(second, this::own, POLICY)).isEqualTo(new Result.Duplicate());
-        assertThat(twice.post(batch, this::own, POLICY)).isEqualTo(new Result.StaleSequence(2));
+        assertThat(twice.post(second, this::defaultOwner, POLICY))
+                .isEqualTo(new Result.Duplicate());
+        assertThat(twice.post(batch, this::defaultOwner, POLICY))
+                .isEqualTo(new Result.StaleSequence(2));
     }
 
     @Test
-    void whatAnEarlierStartLeftBehindTakesNobodysPlaceUnnoticed() {
+    void aSequenceReusedAfterARestartIsStaleNotDuplicate() {
         Ledger ledger = posted(Ledger.EMPTY, simple("c1", 7, 1, 10));
-        UsageBatch ofNextStart = simple("c1", 8, 1, 99);
-        assertThat(ledger.post(ofNextStart, this::own, POLICY))
+        UsageBatch afterRestart = simple("c1", 8, 1, 99);
+        assertThat(ledger.post(afterRestart, this::defaultOwner, POLICY))
                 .isEqualTo(new Result.StaleSequence(1));
-        Ledger after = posted(ledger, ofNextStart.withSequence(2));
+        Ledger after = posted(ledger, afterRestart.withSequence(2));
         assertThat(after.account("alice").spentMicros()).isEqualTo(109 * 10);
     }
 
@@ -137,30 +139,31 @@ class LedgerTest {
     }
 
     @Test
-    void whatContradictsItselfIsRefused() {
+    void invalidBatchesAreRejected() {
         Map<String, Work> alice = Map.of("alice", new Work(0, 1));
         Map<String, Work> w1 = Map.of("w1", new Work(0, 1));
-        wrong(batch("c1", 1, 1, alice, Map.of("w1", new Work(0, 2))), "does not balance");
-        wrong(batch("c1", 1, 1, alice, Map.of("w1", new Work(1, 0))), "does not balance");
-        wrong(batch("c1", 1, 0, alice, w1), "a number");
-        wrong(batch("a b", 1, 1, alice, w1), "a coordinator");
-        wrong(batch("c1", 1, 1, Map.of("no one", new Work(0, 1)), w1), "cannot be");
-        wrong(batch("c1", 1, 1, alice, Map.of("", new Work(0, 1))), null);
+        assertRejected(batch("c1", 1, 1, alice, Map.of("w1", new Work(0, 2))), "does not balance");
+        assertRejected(batch("c1", 1, 1, alice, Map.of("w1", new Work(1, 0))), "does not balance");
+        assertRejected(batch("c1", 1, 0, alice, w1), "a number");
+        assertRejected(batch("a b", 1, 1, alice, w1), "a coordinator");
+        assertRejected(batch("c1", 1, 1, Map.of("no one", new Work(0, 1)), w1), "cannot be");
+        assertRejected(batch("c1", 1, 1, alice, Map.of("", new Work(0, 1))), null);
         SortedMap<String, Work> many = new TreeMap<>();
         IntStream.range(0, UsageBatch.MAX_ENTRIES).forEach(i -> many.put("w" + i, new Work(0, 1)));
         Map<String, Work> payer = Map.of("alice", new Work(0, UsageBatch.MAX_ENTRIES));
-        wrong(batch("c1", 1, 1, payer, many), "at most");
+        assertRejected(batch("c1", 1, 1, payer, many), "at most");
     }
 
     @Test
-    void sumsThatLeaveTheirRangeAreRefusedWhole() {
-        LedgerPolicy dear = new LedgerPolicy(1 << 20, 1 << 20, 1000, 60_000, 1, 2, 1);
-        Work most = new Work(Work.MAX_TOKEN_BLOCKS, Work.MAX_TOKEN_BLOCKS);
+    void overflowingBatchesAreRejectedAtomically() {
+        LedgerPolicy expensive = new LedgerPolicy(1 << 20, 1 << 20, 1000, 60_000, 1, 2, 1);
+        Work maxWork = new Work(Work.MAX_TOKEN_BLOCKS, Work.MAX_TOKEN_BLOCKS);
         Ledger ledger = Ledger.EMPTY;
         int posted = 0;
         for (int i = 1; i < 20; i++) {
-            UsageBatch batch = batch("c1", 1, i, Map.of("alice", most), Map.of("w", most));
-            if (ledger.post(batch, this::own, dear) instanceof Result.Posted(Ledger next)) {
+            UsageBatch batch = batch("c1", 1, i, Map.of("alice", maxWork), Map.of("w", maxWork));
+            if (ledger.post(batch, this::defaultOwner, expensive)
+                    instanceof Result.Posted(Ledger next)) {
                 posted++;
                 ledger = next;
             }
@@ -203,7 +206,7 @@ class LedgerTest {
 
     @ParameterizedTest
     @ValueSource(longs = {1, 2, 3, 4, 5, 6, 7, 8})
-    void whateverComesTheBooksBalance(long seed) {
+    void theLedgerBalancesUnderRandomOperations(long seed) {
         Random random = new Random(seed);
         Ledger ledger = Ledger.EMPTY;
         int posted = 0;
@@ -212,7 +215,7 @@ class LedgerTest {
             switch (ledger.post(batch, id -> "owner" + id.length() % 3, POLICY)) {
                 case Result.Posted(Ledger next) -> {
                     posted++;
-                    assertThat(next.post(batch, this::own, POLICY))
+                    assertThat(next.post(batch, this::defaultOwner, POLICY))
                             .isEqualTo(new Result.Duplicate());
                     ledger = next;
                 }
@@ -259,24 +262,24 @@ class LedgerTest {
                 unproven);
     }
 
-    private void wrong(UsageBatch batch, @Nullable String sentence) {
-        Result result = Ledger.EMPTY.post(batch, this::own, POLICY);
-        if (sentence == null) {
+    private void assertRejected(UsageBatch batch, @Nullable String reason) {
+        Result result = Ledger.EMPTY.post(batch, this::defaultOwner, POLICY);
+        if (reason == null) {
             assertThat(result).isInstanceOf(Result.Posted.class);
         } else {
             assertThat(result)
                     .isInstanceOfSatisfying(
-                            Result.Invalid.class, w -> assertThat(w.reason()).contains(sentence));
+                            Result.Invalid.class, w -> assertThat(w.reason()).contains(reason));
         }
     }
 
     private Ledger posted(Ledger before, UsageBatch batch) {
-        Result result = before.post(batch, this::own, POLICY);
+        Result result = before.post(batch, this::defaultOwner, POLICY);
         assertThat(result).isInstanceOf(Result.Posted.class);
         return ((Result.Posted) result).next();
     }
 
-    private String own(String worker) {
+    private String defaultOwner(String worker) {
         return AccountName.ofWorker(worker, "");
     }
 

@@ -36,14 +36,14 @@ class ProposalTest {
     }
 
     @Test
-    void whatNeedsTwoThirdsGetsThem() {
-        VotingRules most = new VotingRules(true, 10, 0, 66);
-        assertThat(outcome(most, 9, 5, 4)).isEqualTo(Outcome.REJECTED);
-        assertThat(outcome(most, 9, 6, 3)).isEqualTo(Outcome.ADOPTED);
+    void aTwoThirdsThresholdIsEnforced() {
+        VotingRules twoThirds = new VotingRules(true, 10, 0, 66);
+        assertThat(outcome(twoThirds, 9, 5, 4)).isEqualTo(Outcome.REJECTED);
+        assertThat(outcome(twoThirds, 9, 6, 3)).isEqualTo(Outcome.ADOPTED);
     }
 
     @Test
-    void whoIsNoMemberAnyMoreDoesNotCount() {
+    void votesOfFormerMembersDoNotCount() {
         Proposal proposal = votes(HALF, 2, 1).withVote("left", true).withVote("gone", false);
         assertThat(proposal.tally(members(4), CLOSES))
                 .contains(new Result(Outcome.ADOPTED, 2, 1, 4, CLOSES, 0));
@@ -56,9 +56,9 @@ class ProposalTest {
                 .contains(new Result(Outcome.REJECTED, 0, 1, 1, 5_000, 0));
     }
 
-    /** Whoever votes after an early end could not have turned it. */
+    /** Votes cast after an early decision could not have changed it. */
     @Test
-    void anEarlyEndIsTheSameAsALateOne() {
+    void anEarlyDecisionMatchesTheFinalTally() {
         Random random = new Random(1);
         int early = 0;
         for (int i = 0; i < 20_000; i++) {
@@ -82,21 +82,21 @@ class ProposalTest {
     }
 
     @Test
-    void onlyTheNewestDecisionsAreKeptAndAllThatIsOpen() {
-        ProposalRegistry assembly = ProposalRegistry.EMPTY;
+    void keepsAllOpenProposalsAndOnlyTheNewestDecidedOnes() {
+        ProposalRegistry registry = ProposalRegistry.EMPTY;
         for (int i = 0; i < ProposalRegistry.MAX_DECIDED + 5; i++) {
             Proposal open = proposal("p%04d".formatted(i), HALF, i);
-            assembly = assembly.with(i == 1 ? open : open.withResult(result()));
+            registry = registry.with(i == 1 ? open : open.withResult(result()));
         }
-        assertThat(assembly.proposals())
+        assertThat(registry.proposals())
                 .hasSize(ProposalRegistry.MAX_DECIDED + 1)
                 .containsKeys("p0001", "p0204")
                 .doesNotContainKeys("p0000", "p0004");
-        assertThat(assembly.openProposals()).extracting(Proposal::id).containsExactly("p0001");
+        assertThat(registry.openProposals()).extracting(Proposal::id).containsExactly("p0001");
     }
 
     @Test
-    void rulesThatCannotWorkAreRefused() {
+    void invalidRulesAreRejected() {
         assertThatThrownBy(() -> new VotingRules(true, 0, 20, 50))
                 .hasMessageContaining("open_minutes is 0");
         assertThatThrownBy(() -> new VotingRules(true, 1, 20, 49))

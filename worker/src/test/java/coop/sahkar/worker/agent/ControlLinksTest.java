@@ -55,16 +55,16 @@ class ControlLinksTest {
 
     private final FakeCoordinator coordinator = new FakeCoordinator("c1");
     private final FakeCoordinator second = new FakeCoordinator("c2");
-    private final FakeCoordinator elsewhere = new FakeCoordinator("c1");
+    private final FakeCoordinator relocated = new FakeCoordinator("c1");
     private final ManualTime time =
             new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR).resume();
-    private final Heard heard = new Heard();
+    private final RecordingEvents events = new RecordingEvents();
     private final AtomicLong generation = new AtomicLong();
     private final ControlLinks links =
             new ControlLinks(
                     SELF.hello(),
                     () -> WorkerReport.newBuilder().setGeneration(generation.get()),
-                    heard,
+                    events,
                     QUICK,
                     new Random(1),
                     Transport.OPEN,
@@ -84,17 +84,17 @@ class ControlLinksTest {
         second.stop();
         coordinator.reserved.close();
         second.reserved.close();
-        elsewhere.reserved.close();
+        relocated.reserved.close();
     }
 
-    private static final class Heard implements ControlEvents {
+    private static final class RecordingEvents implements ControlEvents {
         @Override
         public void onRevocations(String coordinator, Revocations revocations) {}
 
         final List<String> welcomed = new CopyOnWriteArrayList<>();
         final List<Assignment> assigned = new CopyOnWriteArrayList<>();
         final List<String> tokens = new CopyOnWriteArrayList<>();
-        final List<Optional<String>> dialled = new CopyOnWriteArrayList<>();
+        final List<Optional<String>> reachability = new CopyOnWriteArrayList<>();
         final List<String> detached = new CopyOnWriteArrayList<>();
         final List<List<String>> gateways = new CopyOnWriteArrayList<>();
 
@@ -105,7 +105,7 @@ class ControlLinksTest {
 
         @Override
         public void onReachability(String coordinator, Optional<String> fault) {
-            dialled.add(fault);
+            reachability.add(fault);
         }
 
         @Override
@@ -127,12 +127,12 @@ class ControlLinksTest {
         }
 
         @Override
-        public void onDetached(String coordinator, String why, DetachCause cause) {
-            detached.add(why);
+        public void onDetached(String coordinator, String reason, DetachCause cause) {
+            detached.add(reason);
         }
     }
 
-    /** A coordinator that answers as it is told. */
+    /** A coordinator whose responses the test configures. */
     private static final class FakeCoordinator extends WorkerControlGrpc.WorkerControlImplBase {
         final String id;
         final List<WorkerMessage> received = new CopyOnWriteArrayList<>();
@@ -142,7 +142,7 @@ class ControlLinksTest {
         volatile String refusal = "";
         volatile boolean silent;
         volatile ProblemCode refusalCode = ProblemCode.PROBLEM_CODE_OVERLOADED;
-        volatile List<String> names = List.of();
+        volatile List<String> advertised = List.of();
         private @Nullable Server server;
         final ReservedPort reserved = new ReservedPort();
         private final int port = reserved.port();
@@ -173,8 +173,8 @@ class ControlLinksTest {
             streams.getLast().onNext(message.build());
         }
 
-        long count(WorkerMessage.MessageCase what) {
-            return received.stream().filter(m -> m.getMessageCase() == what).count();
+        long count(WorkerMessage.MessageCase type) {
+            return received.stream().filter(m -> m.getMessageCase() == type).count();
         }
 
         @Override
@@ -184,7 +184,7 @@ class ControlLinksTest {
                 public void onNext(WorkerMessage message) {
                     received.add(message);
                     if (message.hasHello() && !silent) {
-                        out.onNext(answer());
+                        out.onNext(helloReply());
                         streams.add(out);
                         if (!refusal.isEmpty()) {
                             out.onCompleted();
@@ -204,7 +204,7 @@ class ControlLinksTest {
             };
         }
 
-        private CoordinatorMessage answer() {
+        private CoordinatorMessage helloReply() {
             if (!refusal.isEmpty()) {
                 return CoordinatorMessage.newBuilder()
                         .setRefused(Problem.newBuilder().setCode(refusalCode).setMessage(refusal))
@@ -220,13 +220,13 @@ class ControlLinksTest {
                                     .setCoordinatorId(id)
                                     .setReportIntervalMillis(reportMillis)
                                     .setRelayToken(ByteString.copyFromUtf8("proof"))
-                                    .addAllCoordinators(names))
+                                    .addAllCoordinators(advertised))
                     .build();
         }
     }
 
     @Test
-    void saysHelloThenReportsAndHearsAssignments() {
+    void sendsHelloThenReportsAndReceivesAssignments() {
         coordinator.reportMillis = 50;
         links.start(List.of(coordinator.address()));
         await().until(() -> coordinator.count(WorkerMessage.MessageCase.REPORT) >= 3);
@@ -240,14 +240,14 @@ class ControlLinksTest {
         assertThat(sequences).containsExactly(1L, 2L, 3L);
         Assignment assignment = Assignment.newBuilder().setGeneration(5).build();
         coordinator.send(CoordinatorMessage.newBuilder().setAssignment(assignment));
-        await().untilAsserted(() -> assertThat(heard.assigned).containsExactly(assignment));
+        await().untilAsserted(() -> assertThat(events.assigned).containsExactly(assignment));
     }
 
     @Test
-    void hearsWhetherItIsReachedAndWhatProvesItToTheRelay() {
+    void receivesReachabilityAndTheRelayToken() {
         links.start(List.of(coordinator.address()));
-        await().until(() -> !heard.welcomed.isEmpty());
-        assertThat(heard.tokens).containsExactly("proof");
+        await().until(() -> !events.welcomed.isEmpty());
+        assertThat(events.tokens).containsExactly("proof");
         coordinator.send(
                 CoordinatorMessage.newBuilder()
                         .setReachability(Reachability.newBuilder().setReason("nobody answers")));
@@ -255,12 +255,12 @@ class ControlLinksTest {
                 CoordinatorMessage.newBuilder()
                         .setReachability(Reachability.newBuilder().setReachable(true)));
         await().untilAsserted(() ->
-                assertThat(heard.dialled)
+                assertThat(events.reachability)
                         .containsExactly(Optional.of("nobody answers"), Optional.empty()));
     }
 
     @Test
-    void reportsAtOnceWhenSomethingChanges() {
+    void reportsImmediatelyWhenSomethingChanges() {
         time.pause(); // no periodic report
 
         links.start(List.of(coordinator.address()));
@@ -272,112 +272,112 @@ class ControlLinksTest {
     }
 
     @Test
-    void comesBackWhenTheCoordinatorWasAwayForAWhile() throws Exception {
+    void reconnectsAfterACoordinatorOutage() throws Exception {
         links.start(List.of(coordinator.address()));
-        await().until(() -> heard.welcomed.size() == 1);
+        await().until(() -> events.welcomed.size() == 1);
         coordinator.stop();
-        await().until(() -> heard.detached.size() >= 3);
+        await().until(() -> events.detached.size() >= 3);
         coordinator.start();
-        await().until(() -> heard.welcomed.size() == 2);
+        await().until(() -> events.welcomed.size() == 2);
         await().until(() -> coordinator.count(WorkerMessage.MessageCase.HELLO) == 2);
     }
 
     @Test
-    void attachesToTheOthersThatACoordinatorNames() {
-        coordinator.names = List.of(coordinator.address(), second.address());
+    void attachesToAdvertisedCoordinators() {
+        coordinator.advertised = List.of(coordinator.address(), second.address());
         links.start(List.of(coordinator.address()));
         await().untilAsserted(
-                        () -> assertThat(heard.welcomed).containsExactlyInAnyOrder("c1", "c2"));
+                        () -> assertThat(events.welcomed).containsExactlyInAnyOrder("c1", "c2"));
         assertThat(links.known()).containsExactly(coordinator.address(), second.address());
     }
 
     @Test
-    void keepsOneLinkToACoordinatorOfTwoNames() {
+    void keepsOneLinkToACoordinatorWithTwoAddresses() {
         time.pause(); // no periodic report
 
-        coordinator.names = List.of("localhost:" + coordinator.port);
+        coordinator.advertised = List.of("localhost:" + coordinator.port);
         links.start(List.of(coordinator.address()));
-        // The newer one: a coordinator that a worker attaches to anew hangs up on the older.
+        // The newer link is kept: a coordinator closes the older one when a worker attaches again.
         await().untilAsserted(() ->
                 assertThat(links.known()).containsExactly("localhost:" + coordinator.port));
         await().until(() -> coordinator.count(WorkerMessage.MessageCase.REPORT) == 2);
         links.reportNow();
         await().until(() -> coordinator.count(WorkerMessage.MessageCase.REPORT) == 3);
-        assertThat(heard.welcomed).containsExactly("c1", "c1");
-        assertThat(heard.detached).isEmpty();
+        assertThat(events.welcomed).containsExactly("c1", "c1");
+        assertThat(events.detached).isEmpty();
     }
 
     @Test
-    void findsACoordinatorAgainThatWasElsewhereForAWhile() throws Exception {
+    void followsACoordinatorThatMovesBetweenAddresses() throws Exception {
 
-        links.start(List.of(coordinator.address(), elsewhere.address()));
-        await().until(() -> heard.welcomed.size() == 1);
+        links.start(List.of(coordinator.address(), relocated.address()));
+        await().until(() -> events.welcomed.size() == 1);
         for (int moves = 1; moves <= 2; moves++) {
             coordinator.stop();
-            elsewhere.start();
-            int there = 2 * moves;
-            await().until(() -> heard.welcomed.size() == there);
-            elsewhere.stop();
+            relocated.start();
+            int expectedWelcomes = 2 * moves;
+            await().until(() -> events.welcomed.size() == expectedWelcomes);
+            relocated.stop();
             coordinator.start();
-            await().until(() -> heard.welcomed.size() == there + 1);
+            await().until(() -> events.welcomed.size() == expectedWelcomes + 1);
             assertThat(links.known()).contains(coordinator.address());
         }
     }
 
     @Test
-    void tellsWhereCoordinatorsAreSoThatThatCanBeKept() {
-        coordinator.names = List.of(coordinator.address(), second.address());
+    void notifiesTheListenerOfCoordinatorAddresses() {
+        coordinator.advertised = List.of(coordinator.address(), second.address());
         links.start(List.of(coordinator.address()));
-        await().until(() -> !heard.gateways.isEmpty());
-        assertThat(heard.gateways.getLast())
+        await().until(() -> !events.gateways.isEmpty());
+        assertThat(events.gateways.getLast())
                 .containsExactly(coordinator.address(), second.address());
     }
 
     @Test
-    void keepsAskingACoordinatorThatRefusedIt() {
+    void keepsRetryingAfterARefusal() {
         coordinator.refusal = "this worker is banned until Tuesday";
         links.start(List.of(coordinator.address()));
-        await().until(() -> heard.detached.size() >= 2);
-        assertThat(heard.detached.getFirst()).contains("banned until Tuesday");
+        await().until(() -> events.detached.size() >= 2);
+        assertThat(events.detached.getFirst()).contains("banned until Tuesday");
         coordinator.refusal = "";
-        await().until(() -> heard.welcomed.size() == 1);
+        await().until(() -> events.welcomed.size() == 1);
     }
 
     @Test
-    void comesBackSoonToACoordinatorThatHadNoLeader() {
+    void retriesQuicklyWhenTheCoordinatorHasNoLeader() {
         ReconnectPolicy slow =
                 new ReconnectPolicy(new Backoff(5, 20), new Backoff(600_000, 600_000));
-        try (ControlLinks patient =
+        try (ControlLinks slowLinks =
                 new ControlLinks(
                         SELF.hello(),
                         WorkerReport::newBuilder,
-                        heard,
+                        events,
                         slow,
                         new Random(1),
                         Transport.OPEN,
                         time)) {
             coordinator.refusalCode = ProblemCode.PROBLEM_CODE_NOT_LEADER;
             coordinator.refusal = "the worker cannot be registered now";
-            patient.start(List.of(coordinator.address()));
-            await().until(() -> heard.detached.size() >= 2);
+            slowLinks.start(List.of(coordinator.address()));
+            await().until(() -> events.detached.size() >= 2);
             coordinator.refusal = "";
-            await().until(() -> heard.welcomed.size() == 1);
+            await().until(() -> events.welcomed.size() == 1);
         }
     }
 
     @Test
-    void takesNoWelcomeOfAProtocolItDoesNotSpeak() {
+    void rejectsAWelcomeWithAnUnsupportedProtocol() {
         coordinator.speaks = 99;
         links.start(List.of(coordinator.address()));
-        await().until(() -> !heard.detached.isEmpty());
-        assertThat(heard.detached.getFirst()).contains("upgrade");
-        assertThat(heard.welcomed).isEmpty();
+        await().until(() -> !events.detached.isEmpty());
+        assertThat(events.detached.getFirst()).contains("upgrade");
+        assertThat(events.welcomed).isEmpty();
     }
 
     @Test
-    void saysGoodbye() {
+    void announcesThatItIsLeaving() {
         links.start(List.of(coordinator.address()));
-        await().until(() -> heard.welcomed.size() == 1);
+        await().until(() -> events.welcomed.size() == 1);
         links.leave("the donor needs the machine");
         await().until(() -> coordinator.count(WorkerMessage.MessageCase.LEAVING) == 1);
         assertThat(coordinator.received.getLast().getLeaving().getReason())
@@ -385,11 +385,11 @@ class ControlLinksTest {
     }
 
     @Test
-    void goesOnWithoutAnyCoordinator() throws Exception {
+    void keepsRetryingWhenNoCoordinatorIsReachable() throws Exception {
         coordinator.stop();
         links.start(List.of(coordinator.address()));
-        await().until(() -> heard.detached.size() >= 2);
-        assertThat(heard.detached.getFirst()).contains("not reached");
+        await().until(() -> events.detached.size() >= 2);
+        assertThat(events.detached.getFirst()).contains("not reached");
     }
 
     @Test
@@ -400,8 +400,8 @@ class ControlLinksTest {
         time.awaitScheduled(1);
 
         time.advance(Duration.ofMillis(time.stretch(10_000) - 1));
-        assertThat(heard.detached).isEmpty();
+        assertThat(events.detached).isEmpty();
         time.advance(Duration.ofMillis(1));
-        assertThat(heard.detached).containsExactly("it has not answered in time");
+        assertThat(events.detached).containsExactly("it has not answered in time");
     }
 }

@@ -43,11 +43,13 @@ import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
 import org.jspecify.annotations.Nullable;
 
-/** A coordinator that does as it is told: keeps one model, assigns, and signs tickets. */
+/**
+ * A fake coordinator controlled by the test: stores one model, assigns shards and signs tickets.
+ */
 final class FakePool implements AutoCloseable {
     private static final String KEY_ID = "k1";
 
-    final Map<String, WorkerMessage> last = new ConcurrentHashMap<>();
+    final Map<String, WorkerMessage> lastMessages = new ConcurrentHashMap<>();
     private final Map<String, WorkerHello> hellos = new ConcurrentHashMap<>();
     private final Map<String, StreamObserver<CoordinatorMessage>> streams =
             new ConcurrentHashMap<>();
@@ -83,7 +85,7 @@ final class FakePool implements AutoCloseable {
         return streams.containsKey(workerId);
     }
 
-    /** Tells a worker to hold these blocks, and nothing else. */
+    /** Assigns exactly these spans to a worker. */
     void assign(String workerId, String modelId, int kvCells, Span... spans) {
         Assignment.Builder assignment =
                 Assignment.newBuilder().setGeneration(++generation).addTicketKeys(key());
@@ -99,9 +101,9 @@ final class FakePool implements AutoCloseable {
                 .onNext(CoordinatorMessage.newBuilder().setAssignment(assignment).build());
     }
 
-    /** Whether a worker's last report says that all it holds is being served. */
+    /** Whether the worker's last report lists this many shards, all of them serving. */
     boolean serving(String workerId, int shards) {
-        WorkerMessage message = last.get(workerId);
+        WorkerMessage message = lastMessages.get(workerId);
         return message != null
                 && message.hasReport()
                 && message.getReport().getShardsCount() == shards
@@ -109,7 +111,7 @@ final class FakePool implements AutoCloseable {
                         .allMatch(s -> s.getState() == ShardState.SHARD_STATE_SERVING);
     }
 
-    /** A ticket for a route through these workers, whose spans follow each other. */
+    /** Signs a ticket for a route through these workers, whose spans must be consecutive. */
     SignedTicket ticket(
             String modelId, int blockCount, List<String> workers, List<Span> spans, Time time) {
         List<RouteStage> stages = new ArrayList<>();
@@ -146,7 +148,7 @@ final class FakePool implements AutoCloseable {
                         out.onNext(welcome());
                         streams.put(workerId, out);
                     }
-                    last.put(workerId, message);
+                    lastMessages.put(workerId, message);
                 }
 
                 @Override
@@ -177,32 +179,32 @@ final class FakePool implements AutoCloseable {
 
     private final class Models extends ModelsGrpc.ModelsImplBase {
         @Override
-        public void publish(PublishRequest request, StreamObserver<PublishReply> answer) {
+        public void publish(PublishRequest request, StreamObserver<PublishReply> response) {
             published = request;
             Manifest manifest = request.getManifest();
             String digest = HexFormat.of().formatHex(manifest.getDigest().toByteArray());
-            answer.onNext(
+            response.onNext(
                     PublishReply.newBuilder()
                             .setModelId(manifest.getName() + "@" + digest)
                             .build());
-            answer.onCompleted();
+            response.onCompleted();
         }
 
         @Override
-        public void list(ListModelsRequest request, StreamObserver<ListModelsReply> answer) {
-            answer.onNext(ListModelsReply.getDefaultInstance());
-            answer.onCompleted();
+        public void list(ListModelsRequest request, StreamObserver<ListModelsReply> response) {
+            response.onNext(ListModelsReply.getDefaultInstance());
+            response.onCompleted();
         }
 
         @Override
-        public void getManifest(GetManifestRequest request, StreamObserver<Manifest> answer) {
+        public void getManifest(GetManifestRequest request, StreamObserver<Manifest> response) {
             PublishRequest known = published;
             if (known == null) {
-                answer.onError(Status.NOT_FOUND.asException());
+                response.onError(Status.NOT_FOUND.asException());
                 return;
             }
-            answer.onNext(known.getManifest());
-            answer.onCompleted();
+            response.onNext(known.getManifest());
+            response.onCompleted();
         }
     }
 

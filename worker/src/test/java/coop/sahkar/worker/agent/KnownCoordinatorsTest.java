@@ -13,7 +13,7 @@ class KnownCoordinatorsTest {
     @TempDir private Path data = Path.of("");
 
     @Test
-    void areThereAgainAtTheNextStart() {
+    void surviveARestart() {
         KnownCoordinators.load(data).save(List.of("10.0.0.1:7311"));
         KnownCoordinators.load(data).save(List.of("10.0.0.1:7311", "10.0.0.2:7311"));
         assertThat(KnownCoordinators.load(data).all())
@@ -21,7 +21,7 @@ class KnownCoordinatorsTest {
     }
 
     @Test
-    void helpToFindThePoolThatWasNamedAndNoOther() {
+    void areMergedOnlyWithAddressesOfTheSamePool() {
         KnownCoordinators.load(data).save(List.of("10.0.0.1:7311", "10.0.0.2:7311"));
         KnownCoordinators known = KnownCoordinators.load(data);
         assertThat(known.mergeWith(List.of("10.0.0.2:7311")))
@@ -31,7 +31,7 @@ class KnownCoordinatorsTest {
     }
 
     @Test
-    void areNoneWhereNothingWasKeptOrItCannotBeRead() throws IOException {
+    void areEmptyIfTheFileIsMissingOrUnreadable() throws IOException {
         assertThat(KnownCoordinators.load(data).all()).isEmpty();
         Files.createDirectory(data.resolve("coordinators"));
         assertThat(KnownCoordinators.load(data).all()).isEmpty();

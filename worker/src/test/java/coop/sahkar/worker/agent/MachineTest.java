@@ -31,7 +31,7 @@ class MachineTest {
     }
 
     @Test
-    void lendsLessThanIsThere() {
+    void lendsOnlyPartOfTheAvailableMemoryByDefault() {
         assertThat(new Machine(1000, 900, 4).defaultLentBytes()).isEqualTo(600);
         assertThat(new Machine(1000, 100, 4).defaultLentBytes()).isEqualTo(70);
     }

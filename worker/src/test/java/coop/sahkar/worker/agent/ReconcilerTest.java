@@ -21,23 +21,26 @@ class ReconcilerTest {
         return new ShardKey("m@" + "0".repeat(64), new Span(first, end));
     }
 
-    private static DesiredShard wish(ShardKey key, int cells) {
+    private static DesiredShard desiredShard(ShardKey key, int cells) {
         return new DesiredShard(key, cells, List.of("sahkar://h:1"));
     }
 
-    private static ObservedShard at(ShardKey key, ShardPhase phase, long megabytes) {
+    private static ObservedShard observedShard(ShardKey key, ShardPhase phase, long megabytes) {
         return new ObservedShard(key, 512, phase, megabytes * 1_000_000, NOW);
     }
 
     private static DesiredState want(ShardKey... keys) {
-        return new DesiredState(1, Arrays.stream(keys).map(key -> wish(key, 512)).toList());
+        return new DesiredState(1, Arrays.stream(keys).map(key -> desiredShard(key, 512)).toList());
     }
 
     private static List<Action> next(DesiredState desired, ObservedShard... observed) {
         return Reconciler.next(desired, List.of(observed), LENT, NOW);
     }
 
-    /** One shard, in every phase, wanted, unwanted, and wanted with another KV cache. */
+    /**
+     * Tests one shard in every phase: assigned, unassigned, and assigned with another KV cache
+     * size.
+     */
     @ParameterizedTest
     @CsvSource({
         "FETCHING, , Drop, Drop",
@@ -54,10 +57,10 @@ class ReconcilerTest {
             @Nullable String wanted,
             @Nullable String unwanted,
             @Nullable String otherCells) {
-        ObservedShard shard = at(A, phase, 10);
+        ObservedShard shard = observedShard(A, phase, 10);
         assertThat(names(next(want(A), shard))).isEqualTo(text(wanted));
         assertThat(names(next(DesiredState.EMPTY, shard))).isEqualTo(text(unwanted));
-        DesiredState other = new DesiredState(2, List.of(wish(A, 1024)));
+        DesiredState other = new DesiredState(2, List.of(desiredShard(A, 1024)));
         assertThat(names(next(other, shard))).isEqualTo(text(otherCells));
     }
 
@@ -70,24 +73,34 @@ class ReconcilerTest {
     }
 
     @Test
-    void fetchesWhatIsNotThere() {
+    void fetchesMissingShards() {
         assertThat(next(want(A, B)))
-                .containsExactly(new Action.Fetch(wish(A, 512)), new Action.Fetch(wish(B, 512)));
-        assertThat(next(want(A, B), at(A, ShardPhase.SERVING, 10)))
-                .containsExactly(new Action.Fetch(wish(B, 512)));
+                .containsExactly(
+                        new Action.Fetch(desiredShard(A, 512)),
+                        new Action.Fetch(desiredShard(B, 512)));
+        assertThat(next(want(A, B), observedShard(A, ShardPhase.SERVING, 10)))
+                .containsExactly(new Action.Fetch(desiredShard(B, 512)));
     }
 
     @Test
-    void triesAgainOnlyAfterThePause() {
-        ObservedShard resting = new ObservedShard(A, 512, ShardPhase.FAILED, 0, NOW + 1);
-        assertThat(next(want(A), resting)).isEmpty();
+    void retriesOnlyAfterTheBackoff() {
+        ObservedShard backingOff = new ObservedShard(A, 512, ShardPhase.FAILED, 0, NOW + 1);
+        assertThat(next(want(A), backingOff)).isEmpty();
     }
 
     @Test
     void loadsTwoAtOnceOnlyIfBothFit() {
-        assertThat(next(want(A, B), at(A, ShardPhase.FETCHED, 50), at(B, ShardPhase.FETCHED, 50)))
+        assertThat(
+                        next(
+                                want(A, B),
+                                observedShard(A, ShardPhase.FETCHED, 50),
+                                observedShard(B, ShardPhase.FETCHED, 50)))
                 .containsExactly(new Action.Load(A), new Action.Load(B));
-        assertThat(next(want(A, B), at(A, ShardPhase.FETCHED, 51), at(B, ShardPhase.FETCHED, 50)))
+        assertThat(
+                        next(
+                                want(A, B),
+                                observedShard(A, ShardPhase.FETCHED, 51),
+                                observedShard(B, ShardPhase.FETCHED, 50)))
                 .satisfiesExactly(
                         one -> assertThat(one).isEqualTo(new Action.Load(A)),
                         two -> assertThat(two).isInstanceOf(Action.Fail.class));
@@ -95,16 +108,27 @@ class ReconcilerTest {
 
     @Test
     void waitsForMemoryThatIsAboutToBeFree() {
-        assertThat(next(want(B), at(A, ShardPhase.DRAINING, 80), at(B, ShardPhase.FETCHED, 50)))
+        assertThat(
+                        next(
+                                want(B),
+                                observedShard(A, ShardPhase.DRAINING, 80),
+                                observedShard(B, ShardPhase.FETCHED, 50)))
                 .isEmpty();
-        assertThat(next(want(B), at(A, ShardPhase.SERVING, 80), at(B, ShardPhase.FETCHED, 50)))
+        assertThat(
+                        next(
+                                want(B),
+                                observedShard(A, ShardPhase.SERVING, 80),
+                                observedShard(B, ShardPhase.FETCHED, 50)))
                 .containsExactly(new Action.Drain(A));
     }
 
     @Test
-    void saysHowMuchMemoryIsLacking() {
+    void reportsHowMuchMemoryIsMissing() {
         List<Action> actions =
-                next(want(A, B), at(A, ShardPhase.SERVING, 80), at(B, ShardPhase.FETCHED, 50));
+                next(
+                        want(A, B),
+                        observedShard(A, ShardPhase.SERVING, 80),
+                        observedShard(B, ShardPhase.FETCHED, 50));
         assertThat(actions).singleElement().isInstanceOf(Action.Fail.class);
         assertThat(((Action.Fail) actions.getFirst()).reason())
                 .contains("layers 2 to 3 of m")
@@ -115,9 +139,9 @@ class ReconcilerTest {
 
     @Test
     void refusesAnOlderGeneration() {
-        DesiredState newer = new DesiredState(7, List.of(wish(A, 512)));
-        DesiredState older = new DesiredState(6, List.of(wish(B, 512)));
-        DesiredState same = new DesiredState(7, List.of(wish(B, 512)));
+        DesiredState newer = new DesiredState(7, List.of(desiredShard(A, 512)));
+        DesiredState older = new DesiredState(6, List.of(desiredShard(B, 512)));
+        DesiredState same = new DesiredState(7, List.of(desiredShard(B, 512)));
         assertThat(newer.newest(older)).isSameAs(newer);
         assertThat(older.newest(newer)).isSameAs(newer);
         assertThat(newer.newest(same)).isSameAs(same);

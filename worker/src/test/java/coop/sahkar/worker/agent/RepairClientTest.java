@@ -74,16 +74,16 @@ class RepairClientTest {
                         _ -> keys.getPublic(),
                         PoolClock.from(TestDefaults.TIME));
         directory.register("m@0", new StageShape(SPAN, 2, 8, 258, 64, 4, 16), new Discarding());
-        CompletableFuture<RerouteResult> answer = new CompletableFuture<>();
-        try (RepairClient calls =
+        CompletableFuture<RerouteResult> result = new CompletableFuture<>();
+        try (RepairClient client =
                 new RepairClient(
                         () -> List.of(coordinators),
                         directory,
                         Transport.OPEN,
                         TestDefaults.TIME)) {
-            Problem why = Problem.of(Problem.Kind.WORKER_LOST, "The tail was lost.");
-            calls.requestRoute(ticket(1, extendedSampling), Set.of(), why, answer::complete);
-            return answer.get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS);
+            Problem cause = Problem.of(Problem.Kind.WORKER_LOST, "The tail was lost.");
+            client.requestRoute(ticket(1, extendedSampling), Set.of(), cause, result::complete);
+            return result.get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS);
         }
     }
 

@@ -57,8 +57,8 @@ class ShardHostTest {
     private final ManualTime time = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR);
     private final AtomicInteger changes = new AtomicInteger();
     private final HostedHeads heads = new HostedHeads();
-    private final IdleLoader loader = new IdleLoader();
-    private final SessionDirectory directoryOfSessions =
+    private final StubStageLoader loader = new StubStageLoader();
+    private final SessionDirectory sessionDirectory =
             new SessionDirectory(RingOptions.defaults("w"), _ -> null, PoolClock.from(time));
     private volatile boolean noManifest;
 
@@ -125,14 +125,14 @@ class ShardHostTest {
                         FetchPolicy.DEFAULT,
                         Transport.OPEN,
                         time);
-        ShardHost made =
+        ShardHost created =
                 new ShardHost(
                         options,
                         new HostPorts(
                                 loader,
                                 (_, _) -> {},
                                 LogStorage.inMemory(LogStorage.MEMORY_BYTES),
-                                directoryOfSessions,
+                                sessionDirectory,
                                 heads,
                                 RouteProvider.NONE,
                                 changes::incrementAndGet),
@@ -143,8 +143,8 @@ class ShardHostTest {
                                 sources -> new TunneledSources(sources, List.of())),
                         time,
                         new Random(1));
-        made.start();
-        return made;
+        created.start();
+        return created;
     }
 
     private ModelManifest manifest(String modelId) throws StoreException {
@@ -172,8 +172,8 @@ class ShardHostTest {
                 Arrays.stream(keys).map(key -> new DesiredShard(key, CELLS, sources())).toList());
     }
 
-    /** Heads are to have the model itself for a draft model. */
-    private DesiredState drafted(DesiredState desired) {
+    /** Assigns the model itself as the draft model of each shard. */
+    private DesiredState withDraftModel(DesiredState desired) {
         DesiredDraft draft = new DesiredDraft(manifest.id(), sources());
         return new DesiredState(
                 desired.generation(),
@@ -215,7 +215,7 @@ class ShardHostTest {
     }
 
     @Test
-    void tellsTwoHeadsOfOneModelApart() {
+    void distinguishesTwoHeadsOfOneModel() {
         host.assign(want(1, key(0, 2), key(0, 3)));
         awaitPhases(ShardPhase.SERVING, ShardPhase.SERVING);
         assertThat(head(2)).isPresent().isNotEqualTo(head(3));
@@ -237,7 +237,7 @@ class ShardHostTest {
     }
 
     @Test
-    void saysWhyAShardFailedAndTriesAgainAfterAPause() {
+    void reportsWhyAShardFailedAndRetriesAfterABackoff() {
         loader.refusal = "llama.cpp has a headache";
         host.assign(want(1, key(2, 3)));
         awaitPhases(ShardPhase.FAILED);
@@ -252,7 +252,7 @@ class ShardHostTest {
     }
 
     @Test
-    void failsWhenNobodyHasTheManifest() {
+    void failsWhenTheManifestIsUnavailable() {
         noManifest = true;
         host.assign(want(1, key(2, 3)));
         awaitPhases(ShardPhase.FAILED);
@@ -273,7 +273,7 @@ class ShardHostTest {
     }
 
     @Test
-    void endsInOrderWhenItGivesEverythingUp() {
+    void unloadsAllShardsWhenLeaving() {
         host.assign(want(1, key(0, 2), key(2, 4)));
         awaitPhases(ShardPhase.SERVING, ShardPhase.SERVING);
         host.leave();
@@ -284,7 +284,7 @@ class ShardHostTest {
     }
 
     @Test
-    void closesWhatItHoldsWhenItIsClosed() {
+    void closingTheHostClosesItsShards() {
         host.assign(want(1, key(0, 2)));
         awaitPhases(ShardPhase.SERVING);
         host.close();
@@ -293,8 +293,8 @@ class ShardHostTest {
     }
 
     @Test
-    void runsADraftModelBesideAHeadAsLongAsOneIsWanted() {
-        host.assign(drafted(want(1, key(0, 2))));
+    void runsADraftModelWithAHeadWhileItIsAssigned() {
+        host.assign(withDraftModel(want(1, key(0, 2))));
         await().untilAsserted(() ->
                 assertThat(host.shards().getFirst().draftModel()).isEqualTo(manifest.id()));
         assertThat(host.shards().getFirst().draftProblem()).isEmpty();
@@ -305,29 +305,29 @@ class ShardHostTest {
     }
 
     @Test
-    void aDraftModelMakesRoomForAShard() throws Exception {
+    void aDraftModelIsEvictedForAShard() throws Exception {
         host.close();
         ModelSizes sizes = ModelSizes.of(manifest);
         long head = sizes.memoryBytes(new Span(0, 2), CELLS);
         long whole = sizes.memoryBytes(new Span(0, manifest.blockCount()), CELLS);
         host = host(head + whole);
-        host.assign(drafted(want(1, key(0, 2))));
+        host.assign(withDraftModel(want(1, key(0, 2))));
         await().until(() -> loader.open.get() == 2);
-        host.assign(drafted(want(2, key(0, 2), key(2, 4))));
+        host.assign(withDraftModel(want(2, key(0, 2), key(2, 4))));
         awaitPhases(ShardPhase.SERVING, ShardPhase.SERVING);
         await().untilAsserted(() ->
                 assertThat(host.shards().getFirst().draftProblem()).contains("lend more"));
         await().until(() -> loader.open.get() == 2);
-        host.assign(drafted(want(3, key(0, 2))));
+        host.assign(withDraftModel(want(3, key(0, 2))));
         await().until(() -> !host.shards().getFirst().draftModel().isEmpty());
     }
 
     @Test
-    void aDraftModelThatCannotBeHadIsTriedAgain() {
+    void aDraftModelThatFailsToLoadIsRetried() {
         host.assign(want(1, key(0, 2)));
         awaitPhases(ShardPhase.SERVING);
         loader.refusal = "no such thing";
-        host.assign(drafted(want(2, key(0, 2))));
+        host.assign(withDraftModel(want(2, key(0, 2))));
         await().untilAsserted(() ->
                 assertThat(host.shards().getFirst().draftProblem()).contains("no such thing"));
         assertThat(host.shards().getFirst().phase()).isEqualTo(ShardPhase.SERVING);

@@ -18,7 +18,7 @@ class WorkerIdentityTest {
     }
 
     @Test
-    void keepsTheIdItMadeAtItsFirstStart() throws Exception {
+    void keepsTheIdGeneratedAtFirstStart() throws Exception {
         String first;
         try (WorkerIdentity identity = open(null, 1)) {
             first = identity.workerId();
@@ -30,7 +30,7 @@ class WorkerIdentityTest {
     }
 
     @Test
-    void takesTheNameItsDonorGives() throws Exception {
+    void usesTheConfiguredName() throws Exception {
         open("kitchen", 1).close();
         try (WorkerIdentity identity = open(null, 1)) {
             assertThat(identity.workerId()).isEqualTo("kitchen");
@@ -41,7 +41,7 @@ class WorkerIdentityTest {
     }
 
     @Test
-    void letsNoSecondWorkerUseTheDirectory() throws Exception {
+    void locksTheDataDirectory() throws Exception {
         try (WorkerIdentity identity = open(null, 1)) {
             assertThatThrownBy(() -> open(null, 1))
                     .isInstanceOf(WorkerException.class)
@@ -52,7 +52,7 @@ class WorkerIdentityTest {
     }
 
     @Test
-    void saysWhenTheKeptIdIsDamaged() throws Exception {
+    void reportsACorruptIdFile() throws Exception {
         open(null, 1).close();
         Files.writeString(directory.resolve("worker/worker-id"), "\u0000\n");
         assertThatThrownBy(() -> open(null, 1)).hasMessageContaining("worker-id");

@@ -42,7 +42,7 @@ import org.junit.jupiter.api.io.TempDir;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
 
-/** Whole workers in one process, with Sahkar Tiny cut among them. */
+/** Runs complete workers in one process, with Sahkar Tiny sharded across them. */
 class WorkerNodeTest {
     private static final int BLOCKS = 6;
     private static final int CELLS = 512;
@@ -153,7 +153,7 @@ class WorkerNodeTest {
     }
 
     @Test
-    void threeWorkersAnswerTogetherAsTheReferenceDoes() throws Exception {
+    void threeWorkersReproduceTheReferenceOutput() throws Exception {
         List<String> names = List.of("w1", "w2", "w3");
         for (int i = 0; i < names.size(); i++) {
             node(names.get(i));
@@ -229,7 +229,7 @@ class WorkerNodeTest {
     }
 
     @Test
-    void goesOnServingAfterARestartAndFetchesNothingAgain() throws Exception {
+    void servesAfterARestartWithoutFetchingAgain() throws Exception {
         node("w1");
         Span all = new Span(0, BLOCKS);
         pool.assign("w1", publication.modelId(), CELLS, all);
@@ -248,15 +248,15 @@ class WorkerNodeTest {
     }
 
     @Test
-    void saysGoodbyeAndStopsWithoutDelay() throws Exception {
+    void announcesLeavingAndStopsWithoutDelay() throws Exception {
         WorkerNode node = node("w1");
         node.close();
-        assertThat(Objects.requireNonNull(pool.last.get("w1")).hasLeaving()).isTrue();
+        assertThat(Objects.requireNonNull(pool.lastMessages.get("w1")).hasLeaving()).isTrue();
         node("w1");
     }
 
     @Test
-    void letsNoSecondWorkerUseItsData() throws Exception {
+    void locksItsDataDirectory() throws Exception {
         node("w1");
         assertThatThrownBy(() -> WorkerNode.start(options("w1").build(), WorkerListener.NONE, time))
                 .isInstanceOf(WorkerException.class)
@@ -264,7 +264,7 @@ class WorkerNodeTest {
     }
 
     @Test
-    void saysWhenItsPortIsTaken() throws Exception {
+    void reportsThatItsPortIsInUse() throws Exception {
         String endpoint = node("w1").self().endpoint();
         int port = Integer.parseInt(endpoint.substring(endpoint.lastIndexOf(':') + 1));
         WorkerOptions taken = options("w2").address("127.0.0.1", port, "127.0.0.1").build();

@@ -27,11 +27,11 @@ import org.junit.jupiter.params.provider.ValueSource;
 import tools.jackson.core.type.TypeReference;
 import tools.jackson.databind.json.JsonMapper;
 
-/** What Jinja2 makes of a template, this package makes of it too. */
+/** Checks that templates render exactly as in Jinja2. */
 final class TemplateTest {
     private static final JsonMapper JSON = JsonMapper.builder().build();
-    private static final int MANY = 1 << 20;
-    private static final String BETWEEN_CASES = "\n----\n";
+    private static final int MAX_OUTPUT_LENGTH = 1 << 20;
+    private static final String CASE_SEPARATOR = "\n----\n";
 
     /** As in render.py. */
     private static final LocalDateTime NOW = LocalDateTime.of(2026, 7, 4, 9, 5, 7);
@@ -54,11 +54,11 @@ final class TemplateTest {
         return map;
     }
 
-    /** The text; null if the template fails. */
+    /** Returns the rendered text, or null if the template fails. */
     private static @Nullable String render(
             String template, Map<String, ?> variables, LocalDateTime now) {
         try {
-            return Template.parse(template).render(variables, now, MANY);
+            return Template.parse(template).render(variables, now, MAX_OUTPUT_LENGTH);
         } catch (TemplateException e) {
             assertThat(e.getMessage()).isNotBlank();
             return null;
@@ -72,11 +72,11 @@ final class TemplateTest {
         }
     }
 
-    /** Cases of our own, with the texts that Jinja2 made of them. */
+    /** The project's own test cases, compared with recorded Jinja2 output. */
     @TestFactory
     Stream<DynamicTest> likeJinja2() throws IOException {
         String all = resource("cases.txt");
-        String[] cases = all.substring(0, all.length() - 1).split(BETWEEN_CASES, -1);
+        String[] cases = all.substring(0, all.length() - 1).split(CASE_SEPARATOR, -1);
         List<@Nullable String> expected =
                 JSON.readValue(resource("expected.json"), new TypeReference<>() {});
         assertThat(cases).hasSameSizeAs(expected).hasSizeGreaterThan(100);
@@ -91,7 +91,7 @@ final class TemplateTest {
     }
 
     /**
-     * Templates of real models, whose texts are not ours to ship: a folder with {@code
+     * Templates of real models, which cannot be redistributed. Needs a folder with {@code
      * templates.json}, {@code conversations.json}, {@code expected.json} and the templates.
      */
     @TestFactory
@@ -103,20 +103,21 @@ final class TemplateTest {
     Stream<DynamicTest> realTemplates() throws IOException {
         Path folder = Path.of(System.getProperty("sahkar.test.chatTemplates"));
         Map<String, Map<String, Object>> conversations = read(folder, "conversations.json");
-        Map<String, Map<String, Object>> about = read(folder, "templates.json");
+        Map<String, Map<String, Object>> metadata = read(folder, "templates.json");
         Map<String, Map<String, Object>> expected = read(folder, "expected.json");
         List<DynamicTest> tests = new ArrayList<>();
         for (String name : expected.keySet()) {
             String source = Files.readString(folder.resolve(name + ".jinja"));
-            conversations.forEach((which, conversation) -> {
+            conversations.forEach((conversationName, conversation) -> {
                 Map<?, ?> wanted =
                         (Map<?, ?>)
                                 Objects.requireNonNull(
-                                        Objects.requireNonNull(expected.get(name)).get(which));
+                                        Objects.requireNonNull(expected.get(name))
+                                                .get(conversationName));
                 Map<String, @Nullable Object> variables = new HashMap<>(conversation);
                 variables.putIfAbsent("tools", null);
                 variables.put("documents", null);
-                Objects.requireNonNull(about.get(name))
+                Objects.requireNonNull(metadata.get(name))
                         .forEach((key, text) -> {
                             if (key.endsWith("_token") && text != null) {
                                 variables.put(key, text);
@@ -127,7 +128,8 @@ final class TemplateTest {
                 }
                 tests.add(
                         DynamicTest.dynamicTest(
-                                name + ", " + which, () -> compare(source, variables, wanted)));
+                                name + ", " + conversationName,
+                                () -> compare(source, variables, wanted)));
             });
         }
         assertThat(tests).isNotEmpty();
@@ -144,11 +146,12 @@ final class TemplateTest {
         if (wanted.get("text") instanceof String text) {
             assertThat(render(source, variables, now)).isEqualTo(text);
         } else if ("template".equals(wanted.get("by"))) {
-            assertThatThrownBy(() -> Template.parse(source).render(variables, now, MANY))
+            assertThatThrownBy(
+                            () -> Template.parse(source).render(variables, now, MAX_OUTPUT_LENGTH))
                     .isInstanceOf(TemplateException.class)
                     .hasMessage(String.valueOf(wanted.get("refuses")));
         } else {
-            render(source, variables, now); // Python fails here; not to crash is enough
+            render(source, variables, now); // Python fails here; not crashing is enough
         }
     }
 
@@ -172,15 +175,15 @@ final class TemplateTest {
                 "{{ 'a'.ljust(999999999) }}",
                 "{{ [1] * 999999999 }}",
             })
-    void endlessTemplatesEnd(String template) {
-        assertThatThrownBy(() -> Template.parse(template).render(Map.of(), NOW, MANY))
+    void runawayTemplatesAreAborted(String template) {
+        assertThatThrownBy(() -> Template.parse(template).render(Map.of(), NOW, MAX_OUTPUT_LENGTH))
                 .isInstanceOfSatisfying(
                         TemplateException.class,
                         e -> assertThat(e.kind()).isEqualTo(TemplateException.Kind.ENDLESS));
     }
 
     @Test
-    void whatIsNestedTooDeeplyIsRefusedAndLongRowsAreNot() {
+    void deepNestingIsRejectedButLongChainsAreNot() {
         for (String deep :
                 List.of(
                         "{{ " + "(".repeat(9_999) + "1" + ")".repeat(9_999) + " }}",
@@ -189,14 +192,14 @@ final class TemplateTest {
                         "{{ a" + ".b".repeat(9_999) + " }}")) {
             assertThat(render(deep, Map.of(), NOW)).isNull();
         }
-        String row = "{{ 'a'" + " + 'a'".repeat(9_999) + " }}";
-        assertThat(render(row, Map.of(), NOW)).hasSize(10_000);
+        String chain = "{{ 'a'" + " + 'a'".repeat(9_999) + " }}";
+        assertThat(render(chain, Map.of(), NOW)).hasSize(10_000);
         String longText = "{{ '" + "x\\n".repeat(99_999) + "' }}";
         assertThat(render(longText, Map.of(), NOW)).hasSize(199_998);
     }
 
     @Test
-    void aMistakeIsNamedWithItsLine() {
+    void syntaxErrorsIncludeTheLineNumber() {
         assertThatThrownBy(() -> Template.parse("a\nb\n{% iff x %}"))
                 .hasMessage("line 3: the tag 'iff' is unknown");
         assertThatThrownBy(() -> Template.parse("{{ 'x' }\n")).hasMessageStartingWith("line 1: ");

@@ -21,14 +21,14 @@ import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
-/** Draft models of arithmetic: what they guess can be reckoned without them. */
+/** Uses arithmetic draft models, whose draft tokens can be computed independently. */
 class DraftModelTest {
     private static final int BLOCKS = 2;
     private static final int CELLS = 400;
     private static final int ROWS = 8;
     private static final int[] TEXT = IntStream.range(0, 100).map(i -> 1 + i * i % 50).toArray();
 
-    private final Semaphore told = new Semaphore(0);
+    private final Semaphore notifications = new Semaphore(0);
     private DraftModel model = started(CELLS);
 
     private static Stage stage(int cells) {
@@ -46,14 +46,14 @@ class DraftModelTest {
     }
 
     private static DraftModel started(int cells) {
-        DraftModel made =
+        DraftModel created =
                 new DraftModel(
                         "test",
                         () -> new LoadedStage(stage(cells), new Numbers()),
                         ArithmeticStage.VOCABULARY_SIZE,
                         TestDefaults.TIME);
-        made.launch();
-        return made;
+        created.launch();
+        return created;
     }
 
     private record Numbers() implements Vocabulary {
@@ -79,7 +79,7 @@ class DraftModelTest {
     }
 
     @Test
-    void saysWhenItFailsAfterItWasLoaded() throws Exception {
+    void reportsAFailureAfterLoading() throws Exception {
         DraftModel failing =
                 new DraftModel(
                         "test",
@@ -90,7 +90,7 @@ class DraftModelTest {
             failing.launch();
             failing.ready().get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS);
             Drafter drafter = new Drafter();
-            failing.attach(new SessionId(1, 2), TEXT, 0, drafter, told::release);
+            failing.attach(new SessionId(1, 2), TEXT, 0, drafter, notifications::release);
             drafter.model().draftsAfter(TEXT, TEXT.length);
             drafter.model().requestDrafts(1, true);
             assertThat(failing.failure().get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS))
@@ -109,8 +109,8 @@ class DraftModelTest {
         }
     }
 
-    /** What the likeliest tokens behind a text are. */
-    private static int[] likeliest(int[] text, int count) throws StageException {
+    /** Returns the greedy continuation of a text. */
+    private static int[] greedyTokens(int[] text, int count) throws StageException {
         int[] all = Arrays.copyOf(text, text.length + count);
         try (Stage stage = stage(CELLS);
                 Arena arena = Arena.ofConfined()) {
@@ -130,76 +130,78 @@ class DraftModelTest {
         return Arrays.copyOfRange(all, text.length, all.length);
     }
 
-    /** Catches what the model gives a drafter. */
-    private DraftSource follow(SessionId session, int[] text, long restMillis) {
+    /** Attaches a drafter and returns the draft source that the model gives it. */
+    private DraftSource attach(SessionId session, int[] text, long retainMillis) {
         Drafter drafter = new Drafter();
-        model.attach(session, text, restMillis, drafter, told::release);
+        model.attach(session, text, retainMillis, drafter, notifications::release);
         return drafter.model();
     }
 
-    /** Waits for so many guesses; there may be more of them, which are left out. */
-    private int[] guesses(DraftSource source, int[] text, int count) throws InterruptedException {
-        DraftTokens made = source.draftsAfter(text, text.length);
-        while (made.count() < count) {
+    /** Waits for {@code count} draft tokens; any further ones are dropped. */
+    private int[] awaitDrafts(DraftSource source, int[] text, int count)
+            throws InterruptedException {
+        DraftTokens drafts = source.draftsAfter(text, text.length);
+        while (drafts.count() < count) {
             source.requestDrafts(count, true);
-            made = source.draftsAfter(text, text.length);
-            if (made.count() < count) {
-                assertThat(told.tryAcquire(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)).isTrue();
+            drafts = source.draftsAfter(text, text.length);
+            if (drafts.count() < count) {
+                assertThat(notifications.tryAcquire(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS))
+                        .isTrue();
             }
         }
-        return made.first(count);
+        return drafts.first(count);
     }
 
     @AfterEach
-    void end() {
+    void closeModel() {
         model.close();
     }
 
     @Test
-    void itGuessesWhatIsLikeliestAndGoesOnFromWhatWasSaid() throws Exception {
-        DraftSource source = follow(new SessionId(1, 1), TEXT, 0);
-        assertThat(guesses(source, TEXT, 5)).isEqualTo(likeliest(TEXT, 5));
+    void draftsGreedilyAndContinuesFromCommittedTokens() throws Exception {
+        DraftSource source = attach(new SessionId(1, 1), TEXT, 0);
+        assertThat(awaitDrafts(source, TEXT, 5)).isEqualTo(greedyTokens(TEXT, 5));
         int[] other = Arrays.copyOf(TEXT, TEXT.length + 2);
-        other[TEXT.length] = likeliest(TEXT, 1)[0];
+        other[TEXT.length] = greedyTokens(TEXT, 1)[0];
         other[TEXT.length + 1] = 7;
-        assertThat(guesses(source, other, 4)).isEqualTo(likeliest(other, 4));
+        assertThat(awaitDrafts(source, other, 4)).isEqualTo(greedyTokens(other, 4));
         assertThat(source.nanosPerDraft()).isPositive();
     }
 
     @Test
-    void manyAreFollowedAtOnceAndOneMoreGoesWithout() throws Exception {
+    void sessionsBeyondTheSequenceLimitGetNoDrafts() throws Exception {
         for (int i = 0; i < DraftModel.SEQUENCES; i++) {
             int[] text = Arrays.copyOfRange(TEXT, i, 60);
-            DraftSource source = follow(new SessionId(1, i), text, 0);
-            assertThat(guesses(source, text, 3)).isEqualTo(likeliest(text, 3));
+            DraftSource source = attach(new SessionId(1, i), text, 0);
+            assertThat(awaitDrafts(source, text, 3)).isEqualTo(greedyTokens(text, 3));
         }
-        DraftSource without = follow(new SessionId(2, 2), TEXT, 0);
-        assertThat(without).isSameAs(DraftSource.NONE);
+        DraftSource overLimit = attach(new SessionId(2, 2), TEXT, 0);
+        assertThat(overLimit).isSameAs(DraftSource.NONE);
     }
 
-    /** What chats have left there makes room. */
+    /** The cached prefixes of finished chats are evicted. */
     @Test
-    void aFullCacheIsFreedOfWhatIsOver() throws Exception {
+    void aFullCacheEvictsFinishedSessions() throws Exception {
         model.close();
         model = started(150);
         for (int i = 0; i < 6; i++) {
-            DraftSource source = follow(new SessionId(1, i), TEXT, 60_000);
-            assertThat(guesses(source, TEXT, 3)).isEqualTo(likeliest(TEXT, 3));
+            DraftSource source = attach(new SessionId(1, i), TEXT, 60_000);
+            assertThat(awaitDrafts(source, TEXT, 3)).isEqualTo(greedyTokens(TEXT, 3));
             source.close();
         }
     }
 
     @Test
-    void whoWaitsWhenItEndsIsNotLeftToWait() throws Exception {
-        DraftSource source = follow(new SessionId(1, 1), TEXT, 0);
-        assertThat(guesses(source, TEXT, 1)).hasSize(1);
+    void closingTheModelLeavesNoSessionWaiting() throws Exception {
+        DraftSource source = attach(new SessionId(1, 1), TEXT, 0);
+        assertThat(awaitDrafts(source, TEXT, 1)).hasSize(1);
         model.close();
         assertThat(source.nanosPerDraft()).isZero();
         assertThat(source.draftsAfter(TEXT, TEXT.length).count()).isZero();
     }
 
     @Test
-    void whatCannotBeLoadedSaysSo() {
+    void reportsALoadFailure() {
         DraftModel broken =
                 new DraftModel(
                         "broken",

@@ -9,82 +9,82 @@ import org.junit.jupiter.api.Test;
 class DraftSequenceTest {
     private static final int[] TEXT = {1, 2, 3, 4, 5, 6, 7, 8};
 
-    private static void compute(DraftSequence line, int most, int guess) {
-        int count = line.nextBatch(most).length;
-        line.onComputed(count);
-        line.appendDraft(guess, 90);
+    private static void compute(DraftSequence sequence, int maxRows, int draftToken) {
+        int count = sequence.nextBatch(maxRows).length;
+        sequence.onComputed(count);
+        sequence.appendDraft(draftToken, 90);
     }
 
     @Test
-    void itReadsTheTextAndGoesOnFromThere() {
-        DraftSequence line = new DraftSequence(Arrays.copyOf(TEXT, 3));
-        assertThat(line.hasWork()).isFalse();
-        line.setLookahead(2);
-        compute(line, 2, 9); // not the end of the text yet: that says nothing
-        assertThat(line.drafts().tokens()).isEmpty();
-        compute(line, 2, 4);
-        compute(line, 2, 9);
-        assertThat(line.drafts().tokens()).containsExactly(4, 9);
-        assertThat(line.drafts().confidences()).containsExactly(90, 90);
-        assertThat(line.hasWork()).isFalse();
+    void prefillsTheTextAndThenDrafts() {
+        DraftSequence sequence = new DraftSequence(Arrays.copyOf(TEXT, 3));
+        assertThat(sequence.hasWork()).isFalse();
+        sequence.setLookahead(2);
+        compute(sequence, 2, 9); // not at the end of the text yet, so this is no draft token
+        assertThat(sequence.drafts().tokens()).isEmpty();
+        compute(sequence, 2, 4);
+        compute(sequence, 2, 9);
+        assertThat(sequence.drafts().tokens()).containsExactly(4, 9);
+        assertThat(sequence.drafts().confidences()).containsExactly(90, 90);
+        assertThat(sequence.hasWork()).isFalse();
     }
 
     @Test
-    void whatCameTrueStaysAndTheRestIsForgotten() {
-        DraftSequence line = new DraftSequence(Arrays.copyOf(TEXT, 3));
-        line.setLookahead(3);
-        compute(line, 8, 4);
-        compute(line, 8, 5);
-        compute(line, 8, 9);
-        line.commit(TEXT, 4);
-        assertThat(line.drafts().tokens()).containsExactly(5, 9);
-        line.commit(TEXT, 6);
-        assertThat(line.drafts().tokens()).isEmpty();
-        assertThat(line.cached()).isEqualTo(5);
-        assertThat(line.nextBatch(8)).containsExactly(6);
+    void acceptedDraftsAreKeptAndRejectedOnesDropped() {
+        DraftSequence sequence = new DraftSequence(Arrays.copyOf(TEXT, 3));
+        sequence.setLookahead(3);
+        compute(sequence, 8, 4);
+        compute(sequence, 8, 5);
+        compute(sequence, 8, 9);
+        sequence.commit(TEXT, 4);
+        assertThat(sequence.drafts().tokens()).containsExactly(5, 9);
+        sequence.commit(TEXT, 6);
+        assertThat(sequence.drafts().tokens()).isEmpty();
+        assertThat(sequence.cached()).isEqualTo(5);
+        assertThat(sequence.nextBatch(8)).containsExactly(6);
     }
 
     @Test
-    void theNextTurnKeepsWhatBothHaveInCommon() {
-        DraftSequence line = new DraftSequence(TEXT);
-        line.setLookahead(1);
-        compute(line, 8, 10);
-        line.reset(new int[] {1, 2, 3, 4, 11, 12});
-        assertThat(line.nextBatch(8)).containsExactly(11, 12);
+    void theNextTurnReusesTheSharedPrefix() {
+        DraftSequence sequence = new DraftSequence(TEXT);
+        sequence.setLookahead(1);
+        compute(sequence, 8, 10);
+        sequence.reset(new int[] {1, 2, 3, 4, 11, 12});
+        assertThat(sequence.nextBatch(8)).containsExactly(11, 12);
     }
 
-    /** Whatever comes between, what the KV is said to hold is the text. */
+    /** In any interleaving, the positions reported as cached match the committed text. */
     @Test
-    void theKvNeverHoldsAnotherText() {
+    void theKvCacheAlwaysMatchesTheCommittedText() {
         for (int seed = 1; seed <= 300; seed++) {
             Random random = new Random(seed);
             int[] text = random.ints(200, 0, 3).toArray();
-            int known = 1 + random.nextInt(20);
-            DraftSequence line = new DraftSequence(Arrays.copyOf(text, known));
+            int committed = 1 + random.nextInt(20);
+            DraftSequence sequence = new DraftSequence(Arrays.copyOf(text, committed));
             int[] kv = new int[1000];
             int[] rows = {};
             int from = 0;
-            boolean underWay = false;
+            boolean inFlight = false;
             for (int step = 0; step < 300; step++) {
                 switch (random.nextInt(3)) {
                     case 0 -> {
-                        known = Math.min(text.length, known + 1 + random.nextInt(4));
-                        line.commit(text, known);
+                        committed = Math.min(text.length, committed + 1 + random.nextInt(4));
+                        sequence.commit(text, committed);
                     }
-                    case 1 -> line.setLookahead(random.nextInt(6));
+                    case 1 -> sequence.setLookahead(random.nextInt(6));
                     default -> {
-                        if (underWay) {
+                        if (inFlight) {
                             System.arraycopy(rows, 0, kv, from, rows.length);
-                            line.onComputed(rows.length);
-                            line.appendDraft(random.nextInt(3), 50);
-                        } else if (line.hasWork()) {
-                            rows = line.nextBatch(1 + random.nextInt(8));
-                            from = line.cached();
+                            sequence.onComputed(rows.length);
+                            sequence.appendDraft(random.nextInt(3), 50);
+                        } else if (sequence.hasWork()) {
+                            rows = sequence.nextBatch(1 + random.nextInt(8));
+                            from = sequence.cached();
                         }
-                        underWay = !underWay && line.hasWork() && rows.length > 0;
+                        inFlight = !inFlight && sequence.hasWork() && rows.length > 0;
                     }
                 }
-                int certain = Math.min(line.cached(), known);
+                int certain = Math.min(sequence.cached(), committed);
                 assertThat(Arrays.copyOf(kv, certain))
                         .as("seed %d, step %d", seed, step)
                         .isEqualTo(Arrays.copyOf(text, certain));

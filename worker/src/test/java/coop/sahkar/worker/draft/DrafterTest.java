@@ -10,13 +10,13 @@ import org.junit.jupiter.api.Test;
 
 class DrafterTest {
     private static final int[] NONE = {};
-    private static final int MOST = 15;
+    private static final int MAX_DRAFTS = 15;
 
     private final int[] line = IntStream.range(100, 140).toArray();
     private final int[] other = IntStream.range(200, 240).toArray();
     private long now = 1;
 
-    private static boolean goesOn(int token) {
+    private static boolean isEndOfGeneration(int token) {
         return token < 0;
     }
 
@@ -24,198 +24,240 @@ class DrafterTest {
         return Arrays.stream(parts).flatMapToInt(Arrays::stream).toArray();
     }
 
-    /** What it sends, once it has waited for it as long as it wants to. */
-    private int[] drafts(Drafter drafter, int[] text, int known, int most) {
-        int[] drafts = drafter.nextDrafts(text, known, most, DrafterTest::goesOn, now);
+    /**
+     * Returns the next draft tokens, advancing the clock for as long as the drafter chooses to
+     * wait.
+     */
+    private int[] drafts(Drafter drafter, int[] text, int committed, int maxDrafts) {
+        int[] drafts =
+                drafter.nextDrafts(text, committed, maxDrafts, DrafterTest::isEndOfGeneration, now);
         while (drafts == null) {
             now += TimeUnit.MICROSECONDS.toNanos(100);
-            drafts = drafter.nextDrafts(text, known, most, DrafterTest::goesOn, now);
+            drafts =
+                    drafter.nextDrafts(
+                            text, committed, maxDrafts, DrafterTest::isEndOfGeneration, now);
         }
         return drafts;
     }
 
-    /** The trips that a text takes behind its first tokens, where one with drafts costs more. */
-    private int trips(Drafter drafter, int[] text, int from, long networkMicros, long rowMicros) {
-        int known = from;
-        int trips = 0;
-        while (known < text.length) {
-            int most = Math.min(MOST, text.length - known - 1);
-            int[] drafts = drafts(drafter, text, known, most);
+    /**
+     * Counts the round trips needed to generate the text from position {@code from}; each draft
+     * token makes a round trip slower.
+     */
+    private int countRoundTrips(
+            Drafter drafter, int[] text, int from, long networkMicros, long rowMicros) {
+        int committed = from;
+        int roundTrips = 0;
+        while (committed < text.length) {
+            int maxDrafts = Math.min(MAX_DRAFTS, text.length - committed - 1);
+            int[] drafts = drafts(drafter, text, committed, maxDrafts);
             now +=
                     TimeUnit.MICROSECONDS.toNanos(
                             networkMicros + rowMicros * 3 + rowMicros * drafts.length);
-            int right = 0;
-            while (right < drafts.length && drafts[right] == text[known + right]) {
-                right++;
+            int accepted = 0;
+            while (accepted < drafts.length && drafts[accepted] == text[committed + accepted]) {
+                accepted++;
             }
-            for (int i = 0; i <= right; i++) {
-                boolean inTheRing =
-                        drafter.onToken(known + i, text[known + i], (int) rowMicros * 3, now);
-                assertThat(inTheRing).isEqualTo(i < right);
+            for (int i = 0; i <= accepted; i++) {
+                boolean nextInFlight =
+                        drafter.onToken(
+                                committed + i, text[committed + i], (int) rowMicros * 3, now);
+                assertThat(nextInFlight).isEqualTo(i < accepted);
             }
-            known += right + 1;
-            trips++;
+            committed += accepted + 1;
+            roundTrips++;
         }
-        return trips;
+        return roundTrips;
     }
 
     @Test
-    void whatFollowedTheSameTokensBeforeIsTheDraft() {
+    void draftsTheContinuationOfAnEarlierMatch() {
         Drafter drafter = new Drafter();
         int[] text = joined(line, other, Arrays.copyOf(line, 20));
-        assertThat(drafter.nextDrafts(text, text.length, 4, DrafterTest::goesOn, now))
+        assertThat(drafter.nextDrafts(text, text.length, 4, DrafterTest::isEndOfGeneration, now))
                 .isNotEmpty()
                 .isEqualTo(Arrays.copyOfRange(line, 20, 20 + drafter.sentTotal()));
     }
 
     @Test
-    void aLoopIsGuessedBeyondItsEnd() {
+    void aLoopIsDraftedBeyondItsEnd() {
         int[] loop = IntStream.range(0, 400).map(i -> 100 + i % 4).toArray();
-        assertThat(trips(new Drafter(), loop, 20, 100_000, 1000)).isLessThan(380 / 8);
+        assertThat(countRoundTrips(new Drafter(), loop, 20, 100_000, 1000)).isLessThan(380 / 8);
     }
 
-    /** Behind the end of an answer the tail has nothing to choose. */
+    /** The tail has nothing to sample after the end of a generation. */
     @Test
-    void whatEndsAnAnswerIsNoDraft() {
+    void anEndOfGenerationTokenIsNeverDrafted() {
         int[] text = joined(line, other, Arrays.copyOf(line, 20));
         assertThat(
                         new Drafter()
                                 .nextDrafts(
-                                        text, text.length, MOST, token -> token == line[21], now))
+                                        text,
+                                        text.length,
+                                        MAX_DRAFTS,
+                                        token -> token == line[21],
+                                        now))
                 .containsExactly(line[20]);
         assertThat(
                         new Drafter()
                                 .nextDrafts(
-                                        text, text.length, MOST, token -> token == line[20], now))
+                                        text,
+                                        text.length,
+                                        MAX_DRAFTS,
+                                        token -> token == line[20],
+                                        now))
                 .isEmpty();
     }
 
     @Test
-    void thereIsNoneWithoutRoomOrWhereNobodyWantsAny() {
+    void noDraftsWithoutCapacityOrWhenDisabled() {
         int[] text = joined(line, other, Arrays.copyOf(line, 20));
-        assertThat(new Drafter().nextDrafts(text, text.length, 0, DrafterTest::goesOn, now))
+        assertThat(
+                        new Drafter()
+                                .nextDrafts(
+                                        text, text.length, 0, DrafterTest::isEndOfGeneration, now))
                 .isEmpty();
         assertThat(
                         new Drafter(text, line, true)
-                                .nextDrafts(text, text.length, MOST, DrafterTest::goesOn, now))
+                                .nextDrafts(
+                                        text,
+                                        text.length,
+                                        MAX_DRAFTS,
+                                        DrafterTest::isEndOfGeneration,
+                                        now))
                 .isEmpty();
     }
 
     @Test
-    void aTextThatNeverRepeatsHasNone() {
+    void aTextThatNeverRepeatsHasNoDrafts() {
         Drafter drafter = new Drafter();
         int[] text = new Random(1).ints(2000, 0, 30_000).toArray();
-        assertThat(trips(drafter, text, 10, 0, 1000)).isEqualTo(1990);
+        assertThat(countRoundTrips(drafter, text, 10, 0, 1000)).isEqualTo(1990);
         assertThat(drafter.sentTotal()).isZero();
     }
 
     @Test
-    void whereGuessesTurnOutWrongItStops() {
+    void stopsDraftingWhenDraftsAreRejected() {
         Random random = new Random(2);
-        // Every three tokens were seen before, and what follows them is anybody's guess.
+        // Every trigram has occurred before, but the token that follows it is random.
         int[] text = random.ints(5000, 0, 6).toArray();
         Drafter drafter = new Drafter();
-        trips(drafter, text, 10, 0, 1000);
+        countRoundTrips(drafter, text, 10, 0, 1000);
         assertThat(drafter.sentTotal()).isLessThan(5000 / 20);
     }
 
     @Test
-    void anEditedTextComesInFewTripsFewerWhereTheNetworkTakesLong() {
+    void anEditedTextTakesFewRoundTripsAndFewerAtHighLatency() {
         int[] file = new Random(3).ints(800, 0, 30_000).toArray();
         int[] edited = file.clone();
         for (int i = 50; i < edited.length; i += 100) {
             edited[i] = 30_000 + i;
         }
         int[] text = joined(file, new int[] {40_000}, edited);
-        int near = trips(new Drafter(), text, 801, 0, 1000);
-        int far = trips(new Drafter(), text, 801, 100_000, 1000);
+        int near = countRoundTrips(new Drafter(), text, 801, 0, 1000);
+        int far = countRoundTrips(new Drafter(), text, 801, 100_000, 1000);
         assertThat(near).isLessThan(800 / 4);
         assertThat(far).isLessThan(800 / 8).isLessThanOrEqualTo(near);
     }
 
     @Test
-    void aPredictionIsGuessedFromTheFirstTokenOn() {
+    void aPredictedOutputIsDraftedFromTheFirstToken() {
         int[] text = joined(line, other);
-        int[] drafts = drafts(new Drafter(line, other, false), text, line.length, MOST);
+        int[] drafts = drafts(new Drafter(line, other, false), text, line.length, MAX_DRAFTS);
         assertThat(drafts).isNotEmpty().isEqualTo(Arrays.copyOf(other, drafts.length));
         assertThat(
                         new Drafter(line, NONE, false)
-                                .nextDrafts(text, line.length, MOST, DrafterTest::goesOn, now))
+                                .nextDrafts(
+                                        text,
+                                        line.length,
+                                        MAX_DRAFTS,
+                                        DrafterTest::isEndOfGeneration,
+                                        now))
                 .isEmpty();
     }
 
     @Test
-    void whatWasForgottenIsNotRelied() {
+    void discardedDraftsAreNotReliedOn() {
         Drafter drafter = new Drafter();
         int[] text = joined(line, line);
-        int known = line.length + 10;
-        assertThat(drafter.nextDrafts(text, known, MOST, DrafterTest::goesOn, now)).isNotEmpty();
+        int committed = line.length + 10;
+        assertThat(
+                        drafter.nextDrafts(
+                                text, committed, MAX_DRAFTS, DrafterTest::isEndOfGeneration, now))
+                .isNotEmpty();
         drafter.discardDrafts();
-        assertThat(drafter.onToken(known, text[known], 0, 1)).isFalse();
+        assertThat(drafter.onToken(committed, text[committed], 0, 1)).isFalse();
     }
 
-    /** A draft model that takes its time and is wrong now and then. */
-    private class Model implements DraftSource {
+    /** A draft model with a fixed time per token that is periodically wrong. */
+    private class FakeDraftModel implements DraftSource {
         private final int[] text;
-        private final long eachNanos;
+        private final long draftNanos;
         private final int wrongEvery;
-        private int known;
-        private int made;
-        private int ahead;
-        private long madeNanos;
+        private int committed;
+        private int drafted;
+        private int lookahead;
+        private long lastDraftNanos;
         private int computed;
         private boolean closed;
 
         /**
-         * @param wrongEvery every so many tokens it would say something else
+         * Creates a model that drafts the given text.
+         *
+         * @param wrongEvery the interval between wrong draft tokens
          */
-        Model(int[] text, long eachMicros, int wrongEvery) {
+        FakeDraftModel(int[] text, long draftMicros, int wrongEvery) {
             this.text = text;
-            this.eachNanos = TimeUnit.MICROSECONDS.toNanos(eachMicros);
+            this.draftNanos = TimeUnit.MICROSECONDS.toNanos(draftMicros);
             this.wrongEvery = wrongEvery;
         }
 
-        /** What was made since it was asked last, one after the other. */
-        private void goOn() {
-            while (made - known < ahead && made < text.length && now - madeNanos >= eachNanos) {
-                made++;
+        /** Produces, one at a time, the draft tokens that are due since the last call. */
+        private void catchUp() {
+            while (drafted - committed < lookahead
+                    && drafted < text.length
+                    && now - lastDraftNanos >= draftNanos) {
+                drafted++;
                 computed++;
-                madeNanos += eachNanos;
+                lastDraftNanos += draftNanos;
             }
-            if (made - known >= ahead) {
-                madeNanos = now;
+            if (drafted - committed >= lookahead) {
+                lastDraftNanos = now;
             }
         }
 
-        private boolean wrong(int position) {
+        private boolean isWrong(int position) {
             return position % wrongEvery == 0;
         }
 
         @Override
-        public DraftTokens draftsAfter(int[] tokens, int nowKnown) {
-            goOn();
-            for (int i = known; i < Math.min(nowKnown, made); i++) {
-                if (wrong(i)) {
-                    made = nowKnown; // it went on from what is not there
-                    madeNanos = now;
+        public DraftTokens draftsAfter(int[] tokens, int length) {
+            catchUp();
+            for (int i = committed; i < Math.min(length, drafted); i++) {
+                if (isWrong(i)) {
+                    drafted = length; // later drafts followed a rejected token
+                    lastDraftNanos = now;
                 }
             }
-            known = nowKnown;
-            made = Math.max(made, known);
-            int[] guesses =
-                    IntStream.range(known, made).map(i -> wrong(i) ? 50_000 : text[i]).toArray();
-            return new DraftTokens(guesses, IntStream.range(known, made).map(_ -> 80).toArray());
+            committed = length;
+            drafted = Math.max(drafted, committed);
+            int[] draftTokens =
+                    IntStream.range(committed, drafted)
+                            .map(i -> isWrong(i) ? 50_000 : text[i])
+                            .toArray();
+            return new DraftTokens(
+                    draftTokens, IntStream.range(committed, drafted).map(_ -> 80).toArray());
         }
 
         @Override
-        public void requestDrafts(int guesses, boolean tell) {
-            goOn();
-            ahead = guesses;
+        public void requestDrafts(int count, boolean notifyOnNext) {
+            catchUp();
+            lookahead = count;
         }
 
         @Override
         public long nanosPerDraft() {
-            return eachNanos;
+            return draftNanos;
         }
 
         @Override
@@ -224,48 +266,52 @@ class DrafterTest {
         }
     }
 
-    /** How long a new text of a thousand tokens takes, in milliseconds; plain, 8 or 105 a token. */
-    private long millis(Model model, int[] text, long networkMicros) {
+    /**
+     * Returns the time to generate the text, in milliseconds. Without drafts a token takes 5 or 105
+     * ms, depending on the network latency.
+     */
+    private long generationMillis(FakeDraftModel model, int[] text, long networkMicros) {
         Drafter drafter = new Drafter();
         drafter.setDraftSource(model);
-        long began = now;
-        trips(drafter, text, 10, networkMicros, 1500);
+        long startNanos = now;
+        countRoundTrips(drafter, text, 10, networkMicros, 1500);
         drafter.close();
         assertThat(model.closed).isTrue();
-        return TimeUnit.NANOSECONDS.toMillis(now - began);
+        return TimeUnit.NANOSECONDS.toMillis(now - startNanos);
     }
 
     @Test
-    void aDraftModelIsWaitedForWhereTheNetworkTakesLong() {
+    void waitsForTheDraftModelAtHighLatency() {
         int[] text = new Random(4).ints(1010, 0, 30_000).toArray();
         long plain = 1000 * 105;
-        assertThat(millis(new Model(text, 8000, 5), text, 100_000)).isLessThan(plain * 2 / 5);
-        assertThat(millis(new Model(text, 8000, 2), text, 100_000)).isLessThan(plain * 3 / 4);
+        assertThat(generationMillis(new FakeDraftModel(text, 8000, 5), text, 100_000))
+                .isLessThan(plain * 2 / 5);
+        assertThat(generationMillis(new FakeDraftModel(text, 8000, 2), text, 100_000))
+                .isLessThan(plain * 3 / 4);
     }
 
     @Test
     void aDraftModelThatIsSlowOrWrongCostsLittle() {
         int[] text = new Random(5).ints(1010, 0, 30_000).toArray();
         long plain = 1000 * 5;
-        Model slow = new Model(text, 20_000, 5);
-        assertThat(millis(slow, text, 500)).isLessThan(plain * 11 / 10);
+        FakeDraftModel slow = new FakeDraftModel(text, 20_000, 5);
+        assertThat(generationMillis(slow, text, 500)).isLessThan(plain * 11 / 10);
         assertThat(slow.computed).isLessThan(1000 / 4);
-        assertThat(millis(new Model(text, 500, 1), text, 500)).isLessThan(plain * 11 / 10);
+        assertThat(generationMillis(new FakeDraftModel(text, 500, 1), text, 500))
+                .isLessThan(plain * 11 / 10);
     }
 
-    /** It may have ended, or what it runs on may be busy with something else. */
+    /** The model may have stopped, or its device may be busy. */
     @Test
-    void aDraftModelThatHasStoppedIsNotWaitedForForEver() {
+    void doesNotWaitForeverForAStalledDraftModel() {
         int[] text = new Random(6).ints(110, 0, 30_000).toArray();
-        Model model =
-                new Model(text, 8000, 1000) {
+        FakeDraftModel model =
+                new FakeDraftModel(text, 8000, 1000) {
                     @Override
-                    public DraftTokens draftsAfter(int[] tokens, int nowKnown) {
-                        return nowKnown < 60
-                                ? super.draftsAfter(tokens, nowKnown)
-                                : DraftTokens.NONE;
+                    public DraftTokens draftsAfter(int[] tokens, int length) {
+                        return length < 60 ? super.draftsAfter(tokens, length) : DraftTokens.NONE;
                     }
                 };
-        assertThat(millis(model, text, 100_000)).isLessThan(100 * 105 * 2);
+        assertThat(generationMillis(model, text, 100_000)).isLessThan(100 * 105 * 2);
     }
 }

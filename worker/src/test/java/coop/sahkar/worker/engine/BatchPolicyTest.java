@@ -21,13 +21,13 @@ class BatchPolicyTest {
         "15, 1, 15",
         "7, 2, 4"
     })
-    void aHeadFeedsItsShareSoThatEveryStageHasOne(int decoding, int stages, int rows) {
+    void decodeRowsAreSplitSoThatEveryStageHasABatch(int decoding, int stages, int rows) {
         assertThat(policy.decodeShare(decoding, stages)).isEqualTo(rows);
     }
 
     @ParameterizedTest
     @CsvSource({"5, 2, 4", "8, 3, 4", "16, 3, 4", "19, 3, 8", "22, 3, 8", "64, 3, 20", "11, 2, 4"})
-    void sharesOfMoreThanTwoAreWholeForTheKernels(int decoding, int stages, int rows) {
+    void sharesAboveTwoAreAlignedForTheKernels(int decoding, int stages, int rows) {
         assertThat(policy.decodeShare(decoding, stages)).isEqualTo(rows);
     }
 
@@ -39,7 +39,7 @@ class BatchPolicyTest {
 
     @ParameterizedTest
     @CsvSource({"1, 128", "2, 16", "3, 16"})
-    void promptsAreJoinedOnlyWhereNoOtherStageWaits(int stages, int rows) {
+    void promptsAreBatchedOnlyIfNoOtherStageWaits(int stages, int rows) {
         assertThat(policy.enoughPrefillRows(stages)).isEqualTo(rows);
     }
 
@@ -51,7 +51,7 @@ class BatchPolicyTest {
 
     @ParameterizedTest
     @CsvSource({"512, 0, 128", "512, 1, 64", "512, 500, 12", "64, 10, 54", "16, 16, 0"})
-    void promptsTakeAChunkAtMostHoweverEmptyTheBatch(int maxRows, int decodes, int rows) {
+    void prefillTakesAtMostOneChunkEvenInAnEmptyBatch(int maxRows, int decodes, int rows) {
         assertThat(policy.prefillRows(maxRows, decodes)).isEqualTo(rows);
     }
 
@@ -63,19 +63,18 @@ class BatchPolicyTest {
         "390, 0, 2, 32",
         "5000, 0, 3, 128"
     })
-    void aPromptIsCutSoThatTheChunksFillThePipe(int prompt, int held, int stages, int rows) {
+    void aPromptIsChunkedToFillThePipeline(int prompt, int held, int stages, int rows) {
         assertThat(policy.chunkRows(prompt, held, stages)).isEqualTo(rows);
     }
 
     @ParameterizedTest
     @CsvSource({"900, 0, 3, 64", "100, 2000, 3, 64", "2000, 0, 3, 64", "900, 0, 20, 64"})
-    void behindManyPositionsNoChunkIsTooShortForAttention(
-            int prompt, int held, int stages, int rows) {
+    void atLongContextNoChunkIsTooShortForAttention(int prompt, int held, int stages, int rows) {
         assertThat(policy.chunkRows(prompt, held, stages)).isEqualTo(rows);
     }
 
     @Test
-    void aFewNewTokensBehindManyPositionsAreStillAShortChunk() {
+    void aFewNewTokensAtLongContextAreStillAShortChunk() {
         assertThat(policy.chunkRows(20, 2000, 3)).isEqualTo(16);
     }
 

@@ -13,17 +13,20 @@ class BatchWidthTunerTest {
     private static final int WIDE = 8;
     private static final int BATCHES = 4_000;
 
-    private final BatchWidthTuner width = new BatchWidthTuner();
+    private final BatchWidthTuner tuner = new BatchWidthTuner();
     private long now = 1;
 
-    /** Feeds batches that take so long, by their width; the share of the rows that were wide. */
+    /**
+     * Runs batches whose duration depends on their width, and returns the fraction of rows that
+     * were in wide batches.
+     */
     private double wideShare(IntToLongFunction nanos) {
         long wide = 0;
         long all = 0;
         for (int i = 0; i < BATCHES; i++) {
-            int rows = width.choose(NARROW, WIDE);
+            int rows = tuner.choose(NARROW, WIDE);
             now += nanos.applyAsLong(rows);
-            width.onBatch(rows, SESSIONS, now);
+            tuner.onBatch(rows, SESSIONS, now);
             all += rows;
             wide += rows == WIDE ? rows : 0;
         }
@@ -32,29 +35,29 @@ class BatchWidthTunerTest {
 
     @ParameterizedTest
     @CsvSource({"1000, 1500, 0.9, 1", "1000, 2500, 0, 0.1", "10, 10, 0.9, 1"})
-    void theFasterWidthIsUsedForNearlyAll(
-            long narrowNanos, long wideNanos, double least, double most) {
+    void theFasterWidthIsUsedForNearlyAllRows(
+            long narrowNanos, long wideNanos, double minShare, double maxShare) {
         assertThat(wideShare(rows -> rows == WIDE ? wideNanos : narrowNanos))
-                .isBetween(least, most);
+                .isBetween(minShare, maxShare);
     }
 
     @Test
-    void whatBecomesFasterIsFoundOut() {
+    void adaptsWhenTheOtherWidthBecomesFaster() {
         assertThat(wideShare(rows -> rows == WIDE ? 3_000 : 1_000)).isLessThan(0.1);
         assertThat(wideShare(_ -> 1_000)).isGreaterThan(0.7);
     }
 
     @Test
-    void aClockThatStandsStillDoesNoHarm() {
+    void toleratesAStoppedClock() {
         wideShare(_ -> 0);
-        assertThat(width.choose(NARROW, WIDE)).isIn(NARROW, WIDE);
+        assertThat(tuner.choose(NARROW, WIDE)).isIn(NARROW, WIDE);
     }
 
     @Test
-    void withoutAChoiceNothingIsTried() {
+    void equalWidthsNeedNoTuning() {
         for (int i = 0; i < BATCHES; i++) {
-            assertThat(width.choose(2, 2)).isEqualTo(2);
-            width.onBatch(2, 4, ++now);
+            assertThat(tuner.choose(2, 2)).isEqualTo(2);
+            tuner.onBatch(2, 4, ++now);
         }
     }
 }

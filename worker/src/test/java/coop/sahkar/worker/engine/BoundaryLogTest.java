@@ -24,7 +24,7 @@ class BoundaryLogTest {
     }
 
     /** A frame whose tokens and hidden states are its positions. */
-    static Frame frame(int first, int end, boolean want) {
+    static Frame frame(int first, int end, boolean wantToken) {
         int[] tokens = new int[end - first];
         ByteBuffer hidden =
                 ByteBuffer.allocate(tokens.length * ROW_BYTES).order(ByteOrder.LITTLE_ENDIAN);
@@ -33,12 +33,12 @@ class BoundaryLogTest {
             hidden.putFloat(first + i).putFloat(-first - i);
         }
         ByteBuffer bytes = hidden.flip().asReadOnlyBuffer().order(ByteOrder.LITTLE_ENDIAN);
-        return new Frame(SESSION, 1, first, tokens, want, HiddenCodec.F32, bytes);
+        return new Frame(SESSION, 1, first, tokens, wantToken, HiddenCodec.F32, bytes);
     }
 
-    private void append(int... cuts) {
-        for (int i = 0; i + 1 < cuts.length; i++) {
-            log.append(frame(cuts[i], cuts[i + 1], true));
+    private void append(int... boundaries) {
+        for (int i = 0; i + 1 < boundaries.length; i++) {
+            log.append(frame(boundaries[i], boundaries[i + 1], true));
         }
     }
 
@@ -46,7 +46,7 @@ class BoundaryLogTest {
         return frames.stream().map(f -> f.firstPosition() + "-" + f.endPosition()).toList();
     }
 
-    static void assertTrue(List<Frame> frames) {
+    static void assertFramesIntact(List<Frame> frames) {
         for (Frame frame : frames) {
             ByteBuffer hidden = frame.hidden().duplicate().order(ByteOrder.LITTLE_ENDIAN);
             for (int i = 0; i < frame.tokens().length; i++) {
@@ -62,11 +62,11 @@ class BoundaryLogTest {
     @Test
     void decodeFramesAreJoinedIntoChunks() {
         append(0, 5, 6, 7, 8, 9, 10);
-        List<Frame> again = log.replayFrom(3, 7, 4, ALL);
-        assertThat(spans(again)).containsExactly("3-7", "7-10");
-        assertThat(again).extracting(Frame::wantToken).containsExactly(false, true);
-        assertThat(again).extracting(Frame::epoch).containsOnly(7);
-        assertTrue(again);
+        List<Frame> replayed = log.replayFrom(3, 7, 4, ALL);
+        assertThat(spans(replayed)).containsExactly("3-7", "7-10");
+        assertThat(replayed).extracting(Frame::wantToken).containsExactly(false, true);
+        assertThat(replayed).extracting(Frame::epoch).containsOnly(7);
+        assertFramesIntact(replayed);
     }
 
     @Test
@@ -82,19 +82,19 @@ class BoundaryLogTest {
     }
 
     @Test
-    void nothingIsSentAgainFromTheEnd() {
+    void replayFromTheEndIsEmpty() {
         append(0, 4);
         assertThat(log.replayFrom(4, 1, 16, ALL)).isEmpty();
     }
 
     @Test
-    void aRewindForgetsWhatComesAfterAndCutsTheFrameAcross() {
+    void aRewindDropsLaterPositionsAndSplitsTheStraddlingFrame() {
         append(0, 6, 12);
         log.append(frame(8, 10, true));
         assertThat(log.end()).isEqualTo(10);
-        List<Frame> again = log.replayFrom(0, 1, 100, ALL);
-        assertThat(spans(again)).containsExactly("0-10");
-        assertTrue(again);
+        List<Frame> replayed = log.replayFrom(0, 1, 100, ALL);
+        assertThat(spans(replayed)).containsExactly("0-10");
+        assertFramesIntact(replayed);
         assertThat(log.bytes()).isEqualTo(10L * ROW_BYTES);
         log.truncate(0);
         assertThat(log.bytes()).isZero();
@@ -102,7 +102,7 @@ class BoundaryLogTest {
     }
 
     @Test
-    void theOldestPositionsGoFirst() {
+    void theOldestPositionsAreEvictedFirst() {
         BoundaryLog small = log(5 * ROW_BYTES);
         List<Integer> starts = new ArrayList<>();
         for (int position = 0; position < 9; position++) {
@@ -125,7 +125,7 @@ class BoundaryLogTest {
     }
 
     @Test
-    void aPositionThatIsKeptNoMoreIsNotSent() {
+    void anEvictedPositionIsNotReplayed() {
         BoundaryLog small = log(5 * ROW_BYTES);
         small.append(frame(0, 4, true));
         small.append(frame(4, 8, true));
@@ -134,11 +134,11 @@ class BoundaryLogTest {
     }
 
     @Test
-    void manyPositionsAreSentInPortionsAndOnlyTheLastWantsAToken() {
+    void aLongReplayIsChunkedAndOnlyTheLastFrameWantsAToken() {
         append(0, 5, 6, 7, 8, 9, 10);
-        List<Frame> again = log.replayFrom(0, 1, 2, 6 * ROW_BYTES);
-        assertThat(spans(again)).containsExactly("0-2", "2-4", "4-6");
-        assertThat(again).extracting(Frame::wantToken).containsOnly(false);
+        List<Frame> replayed = log.replayFrom(0, 1, 2, 6 * ROW_BYTES);
+        assertThat(spans(replayed)).containsExactly("0-2", "2-4", "4-6");
+        assertThat(replayed).extracting(Frame::wantToken).containsOnly(false);
         List<Frame> rest = log.replayFrom(6, 1, 3, 6 * ROW_BYTES);
         assertThat(spans(rest)).containsExactly("6-9", "9-10");
         assertThat(rest).extracting(Frame::wantToken).containsExactly(false, true);
@@ -149,15 +149,15 @@ class BoundaryLogTest {
         append(0, 2);
         ByteBuffer halves = ByteBuffer.allocate(2 * ROW_BYTES / 2).order(ByteOrder.LITTLE_ENDIAN);
         log.append(new Frame(SESSION, 1, 2, new int[] {2, 3}, true, HiddenCodec.F16, halves));
-        List<Frame> again = log.replayFrom(0, 1, 16, ALL);
-        assertThat(spans(again)).containsExactly("0-2", "2-4");
-        assertThat(again)
+        List<Frame> replayed = log.replayFrom(0, 1, 16, ALL);
+        assertThat(spans(replayed)).containsExactly("0-2", "2-4");
+        assertThat(replayed)
                 .extracting(Frame::codec)
                 .containsExactly(HiddenCodec.F32, HiddenCodec.F16);
     }
 
     @Test
-    void theFullestLogGivesWhenTheStageRunsOut() {
+    void theLargestLogIsTrimmedWhenTheBudgetIsExceeded() {
         LogBudget tight = new LogBudget(LogStorage.inMemory(10 * ROW_BYTES));
         BoundaryLog large = new BoundaryLog(tight);
         BoundaryLog small = new BoundaryLog(tight);
@@ -173,41 +173,41 @@ class BoundaryLogTest {
     }
 
     @Test
-    void logsOfSessionsThatRestGiveFirst() {
+    void logsOfIdleSessionsAreTrimmedFirst() {
         LogBudget tight = new LogBudget(LogStorage.inMemory(10 * ROW_BYTES));
         BoundaryLog running = new BoundaryLog(tight);
-        BoundaryLog resting = new BoundaryLog(tight);
+        BoundaryLog idle = new BoundaryLog(tight);
         running.append(frame(0, 3, true));
         running.append(frame(3, 6, true));
-        resting.append(frame(0, 2, true));
-        resting.append(frame(2, 4, true));
-        resting.setIdle(true);
+        idle.append(frame(0, 2, true));
+        idle.append(frame(2, 4, true));
+        idle.setIdle(true);
         running.append(frame(6, 10, true));
         assertThat(running.start()).isZero();
-        assertThat(resting.start()).isEqualTo(resting.end());
+        assertThat(idle.start()).isEqualTo(idle.end());
         running.append(frame(10, 12, true));
         assertThat(running.start()).as("no idle log is left to trim").isEqualTo(3);
     }
 
     @Test
-    void theStagesOfAWorkerShareItsRoom() {
-        LogStorage room = LogStorage.inMemory(10 * ROW_BYTES);
-        BoundaryLog first = new BoundaryLog(new LogBudget(room));
+    void theStagesOfAWorkerShareItsLogStorage() {
+        LogStorage storage = LogStorage.inMemory(10 * ROW_BYTES);
+        BoundaryLog first = new BoundaryLog(new LogBudget(storage));
         append(first, 0, 8);
         assertThat(first.start()).isZero();
-        BoundaryLog second = new BoundaryLog(new LogBudget(room));
+        BoundaryLog second = new BoundaryLog(new LogBudget(storage));
         append(second, 0, 8);
         assertThat(second.start()).as("limited to what the first log leaves free").isEqualTo(6);
         append(first, 8, 9);
         assertThat(first.start()).as("limited to half of the storage").isEqualTo(4);
         append(second, 8, 14);
         assertThat(second.start()).isEqualTo(9);
-        assertThat(room.usedBytes()).isEqualTo(10L * ROW_BYTES);
+        assertThat(storage.usedBytes()).isEqualTo(10L * ROW_BYTES);
         first.close();
         append(second, 14, 19);
         assertThat(second.start()).as("may use the whole storage").isEqualTo(9);
         second.close();
-        assertThat(room.usedBytes()).isZero();
+        assertThat(storage.usedBytes()).isZero();
     }
 
     private static void append(BoundaryLog log, int from, int to) {

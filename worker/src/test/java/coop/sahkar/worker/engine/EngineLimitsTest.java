@@ -7,7 +7,7 @@ import org.junit.jupiter.api.Test;
 
 class EngineLimitsTest {
     @Test
-    void aSlowStageWaitsLongerForWhatItsSessionsSend() {
+    void aSlowStageHasALongerIdleTimeout() {
         EngineLimits limits = EngineLimits.DEFAULT;
         long usual = TimeUnit.MILLISECONDS.toNanos(limits.idleMillis());
         assertThat(limits.idleTimeoutNanos(0)).isEqualTo(usual);

@@ -9,11 +9,11 @@ import java.util.Arrays;
 import java.util.List;
 
 /**
- * A disk in memory, which writes when the test lets it, and is full or loses what was written when
- * the test wants that.
+ * An in-memory disk that runs writes only when the test steps it. The test can also make it full or
+ * corrupt its files.
  */
 final class FakeDisk {
-    /** What it has yet to do. */
+    /** Pending I/O tasks. */
     final ArrayDeque<Runnable> tasks = new ArrayDeque<>();
 
     final List<FakeFile> files = new ArrayList<>();
@@ -24,55 +24,54 @@ final class FakeDisk {
 
     FakeDisk(int pages, int pageBytes) {
         this.pages = pages;
-        this.disk = new LogDisk(this::make, tasks::add, pageBytes, (long) pages * pageBytes);
+        this.disk = new LogDisk(this::createFile, tasks::add, pageBytes, (long) pages * pageBytes);
     }
 
-    /** Does the next thing. */
+    /** Runs the next pending task. */
     void step() {
         tasks.removeFirst().run();
     }
 
-    /** Does all that waits. */
+    /** Runs all pending tasks. */
     void settle() {
         while (!tasks.isEmpty()) {
             step();
         }
     }
 
-    /** Bytes that the files take. */
+    /** Returns the total size of the files in bytes. */
     int size() {
         return files.stream().mapToInt(file -> file.bytes.length).sum();
     }
 
-    private FakeFile make() {
+    private FakeFile createFile() {
         FakeFile file = new FakeFile();
         files.add(file);
         return file;
     }
 
-    /** One file. */
     final class FakeFile implements PageFile {
         byte[] bytes = new byte[0];
 
         @Override
-        public void write(ByteBuffer from, long at) throws IOException {
+        public void write(ByteBuffer from, long offset) throws IOException {
             if (full) {
                 throw new IOException("No space left on device");
             }
-            int end = (int) at + from.remaining();
+            int end = (int) offset + from.remaining();
             if (bytes.length < end) {
                 bytes = Arrays.copyOf(bytes, end);
             }
-            from.get(bytes, (int) at, from.remaining());
+            from.get(bytes, (int) offset, from.remaining());
         }
 
         @Override
-        public void read(ByteBuffer into, long at) throws IOException {
+        public void read(ByteBuffer into, long offset) throws IOException {
             reads++;
-            if (at + into.remaining() > bytes.length) {
+            if (offset + into.remaining() > bytes.length) {
                 throw new EOFException("the file ends at " + bytes.length);
             }
-            into.put(bytes, (int) at, into.remaining());
+            into.put(bytes, (int) offset, into.remaining());
         }
 
         @Override

@@ -8,8 +8,8 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A stage of a model of six blocks that can be made to fail, and tells who closed it. No sequence
- * of it may be touched while a row is waited for.
+ * A stage of a six-layer model that can be made to fail and records which thread closed it. Its
+ * sequences must not be modified while an early decode waits for its input row.
  */
 final class FakeStage extends ArithmeticStage {
     static final int BLOCKS = 6;
@@ -17,9 +17,9 @@ final class FakeStage extends ArithmeticStage {
 
     private final BatchInput expected = new BatchInput(Arena.ofAuto(), 1, WIDTH);
     private @Nullable String refusal;
-    private boolean underWay;
+    private boolean earlyDecodeActive;
     long bytesPerPosition = Long.BYTES;
-    boolean losesWhatWasParked;
+    boolean failsRestore;
     volatile @Nullable Runnable beforeCompute;
     volatile @Nullable Thread closedBy;
 
@@ -31,14 +31,14 @@ final class FakeStage extends ArithmeticStage {
         super(shape(span, BLOCKS, kvCells, maxSequences, ROWS), recurrent);
     }
 
-    /** The tokens that the whole model makes of a prompt. */
-    static int[] answer(int[] prompt, long seed, int count) {
+    /** Returns the tokens that the unsharded model generates for a prompt. */
+    static int[] completion(int[] prompt, long seed, int count) {
         return expectedTokens(BLOCKS, prompt, seed, count);
     }
 
     /** Makes the next batch fail. */
-    void refuseNext(String why) {
-        refusal = why;
+    void refuseNext(String reason) {
+        refusal = reason;
     }
 
     @Override
@@ -48,62 +48,62 @@ final class FakeStage extends ArithmeticStage {
             before.run();
         }
         if (refusal != null) {
-            String why = refusal;
+            String reason = refusal;
             refusal = null;
-            throw new StageException(why);
+            throw new StageException(reason);
         }
         super.compute(rows);
     }
 
-    /** A slow one would have to tell how long it computed. */
+    /** Off for a slowed stage, which would have to report its compute time. */
     @Override
     public boolean supportsEarlyStart() {
         return beforeCompute == null && !recurrent();
     }
 
     @Override
-    public boolean computeEarly(int sequence, Predicate<BatchInput> source, LongConsumer made)
+    public boolean computeEarly(int sequence, Predicate<BatchInput> source, LongConsumer onOutput)
             throws StageException {
         expected.clear();
         expected.add(0, cells(sequence), sequence, shape().isTail());
-        underWay = true;
+        earlyDecodeActive = true;
         try {
             if (!source.test(expected)) {
                 return false;
             }
             compute(expected);
             if (!shape().isTail()) {
-                made.accept(0);
+                onOutput.accept(0);
             }
         } finally {
-            underWay = false;
+            earlyDecodeActive = false;
         }
         if (shape().isTail()) {
-            made.accept(0);
+            onOutput.accept(0);
         }
         return true;
     }
 
     @Override
     public int truncate(int sequence, int position) {
-        requireRest();
+        requireNoEarlyDecode();
         return super.truncate(sequence, position);
     }
 
     @Override
     public boolean copyPrefix(int from, int to, int end) {
-        requireRest();
+        requireNoEarlyDecode();
         return super.copyPrefix(from, to, end);
     }
 
     @Override
-    public @Nullable OffloadedKv offload(int sequence, long mostBytes) {
-        requireRest();
-        return super.offload(sequence, mostBytes);
+    public @Nullable OffloadedKv offload(int sequence, long maxBytes) {
+        requireNoEarlyDecode();
+        return super.offload(sequence, maxBytes);
     }
 
-    private void requireRest() {
-        if (underWay) {
+    private void requireNoEarlyDecode() {
+        if (earlyDecodeActive) {
             throw new AssertionError("a sequence was modified during an early decode");
         }
     }
@@ -114,9 +114,9 @@ final class FakeStage extends ArithmeticStage {
     }
 
     @Override
-    public boolean restore(OffloadedKv kept, int sequence) {
-        requireRest();
-        return !losesWhatWasParked && super.restore(kept, sequence);
+    public boolean restore(OffloadedKv offloaded, int sequence) {
+        requireNoEarlyDecode();
+        return !failsRestore && super.restore(offloaded, sequence);
     }
 
     @Override

@@ -6,10 +6,10 @@ import coop.sahkar.proto.v1.SamplingMessage;
 import coop.sahkar.worker.ring.SamplingAdapter;
 import org.junit.jupiter.api.Test;
 
-/** Tokens that are said whatever is likely. */
+/** Forced tokens are emitted regardless of their probability. */
 class ForcedTokensTest {
     @Test
-    void theyStandBehindThePromptAndNowhereElse() {
+    void forcedTokensApplyOnlyDirectlyAfterThePrompt() {
         Sampling.Forced forced =
                 SamplingAdapter.fromWire(
                                 SamplingMessage.newBuilder().addForced(7).addForced(8).build())
@@ -22,7 +22,7 @@ class ForcedTokensTest {
     }
 
     @Test
-    void theyMustBeInTheVocabulary() {
+    void forcedTokensMustBeInTheVocabulary() {
         Sampling forced =
                 SamplingAdapter.fromWire(SamplingMessage.newBuilder().addForced(7).build());
         assertThat(SamplingAdapter.fromWire(SamplingAdapter.toWire(forced))).isEqualTo(forced);

@@ -16,7 +16,10 @@ import org.junit.jupiter.params.provider.MethodSource;
 class FrameRulesTest {
     private static final int NONE = FrameRules.NO_REQUEST;
 
-    /** A stage on route 3 that holds {@code end} positions and has asked for {@code asked}. */
+    /**
+     * Cases for a stage in epoch 3 that holds {@code end} positions and has requested a replay from
+     * {@code requested}.
+     */
     static Stream<Arguments> frames() {
         return Stream.of(
                 Arguments.of("the first frame", 0, NONE, 3, 0, new Compute(0)),
@@ -50,8 +53,11 @@ class FrameRulesTest {
 
     @ParameterizedTest(name = "{0}")
     @MethodSource("frames")
-    void decides(String what, int end, int asked, int epoch, int first, Decision decision) {
-        assertThat(FrameRules.onFrame(3, end, asked, epoch, first)).as(what).isEqualTo(decision);
+    void decides(
+            String description, int end, int requested, int epoch, int first, Decision decision) {
+        assertThat(FrameRules.onFrame(3, end, requested, epoch, first))
+                .as(description)
+                .isEqualTo(decision);
     }
 
     @ParameterizedTest
@@ -62,8 +68,9 @@ class FrameRulesTest {
         "4, 10, 0, true",
         "10, 10, 100, true"
     })
-    void asksOncePerGapUnlessTimePassesOrMoreIsNeeded(
-            int position, int asked, long waited, boolean asks) {
-        assertThat(FrameRules.shouldRequest(position, asked, waited, 100)).isEqualTo(asks);
+    void requestsAReplayOncePerGapUnlessItTimesOutOrMoreIsNeeded(
+            int position, int requested, long waited, boolean shouldRequest) {
+        assertThat(FrameRules.shouldRequest(position, requested, waited, 100))
+                .isEqualTo(shouldRequest);
     }
 }

@@ -10,13 +10,13 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Generations that run round a ring in which nothing fails. */
+/** Generations on a simulated ring without faults. */
 class GenerationRingTest {
     private static final int[] PROMPT = Routes.prompt(21, 5);
 
     @ParameterizedTest
     @ValueSource(ints = {1, 2, 3, 6})
-    void everyCutGivesTheAnswerOfTheWholeModel(int stages) {
+    void everySplitMatchesTheUnshardedModel(int stages) {
         List<RouteStage> route = Routes.even(stages);
         RingSimulation ring = new RingSimulation(1).with(route, 200, 4);
         RecordingSink sink = new RecordingSink();
@@ -30,7 +30,7 @@ class GenerationRingTest {
 
     @ParameterizedTest
     @ValueSource(ints = {1, 3})
-    void manySessionsAtOnceDoNotDisturbEachOther(int stages) {
+    void concurrentSessionsDoNotInterfere(int stages) {
         List<RouteStage> route = Routes.even(stages);
         RingSimulation ring = new RingSimulation(2).with(route, 2000, 20);
         List<RecordingSink> sinks = new ArrayList<>();
@@ -49,12 +49,12 @@ class GenerationRingTest {
     }
 
     @Test
-    void aHeadKnowsWhatOfATokensTimeNobodyComputed() {
+    void theHeadMeasuresNetworkAndQueueTimePerToken() {
         List<RouteStage> route = Routes.even(3);
         RingSimulation ring = new RingSimulation(1).with(route, 200, 4);
-        ring.computesFor("w0", 3_000);
-        ring.computesFor("w1", 4_000);
-        ring.computesFor("w2", 5_000);
+        ring.setBatchMicros("w0", 3_000);
+        ring.setBatchMicros("w1", 4_000);
+        ring.setBatchMicros("w2", 5_000);
         RecordingSink sink = new RecordingSink();
         ring.start(Routes.start(Routes.ticket(1, 1, route, 100), 7, PROMPT, 40, sink));
         ring.settle();
@@ -67,7 +67,7 @@ class GenerationRingTest {
     }
 
     @Test
-    void whatOneBatchMadeTravelsTogether() {
+    void tokensOfOneBatchAreSentInOneMessage() {
         List<RouteStage> route = Routes.even(2);
         RingSimulation ring = new RingSimulation(3).with(route, 2000, 16);
         for (int i = 0; i < 16; i++) {
@@ -98,23 +98,23 @@ class GenerationRingTest {
     }
 
     @Test
-    void tokensAndPromptsGetOnSideBySide() {
+    void decodeContinuesDuringALongPrefill() {
         List<RouteStage> route = Routes.even(3);
         RingSimulation ring = new RingSimulation(5).with(route, 4000, 10);
-        RecordingSink talker = new RecordingSink();
-        ring.start(Routes.start(Routes.ticket(1, 1, route, 400), 10, PROMPT, 300, talker));
-        while (talker.tokens.size() < 5) {
+        RecordingSink decoding = new RecordingSink();
+        ring.start(Routes.start(Routes.ticket(1, 1, route, 400), 10, PROMPT, 300, decoding));
+        while (decoding.tokens.size() < 5) {
             assertThat(ring.step()).isTrue();
         }
-        RecordingSink reader = new RecordingSink();
+        RecordingSink prefilling = new RecordingSink();
         int[] longPrompt = Routes.prompt(300, 2);
-        ring.start(Routes.start(Routes.ticket(2, 1, route, 400), 2, longPrompt, 5, reader));
-        int before = talker.tokens.size();
-        while (reader.tokens.isEmpty()) {
+        ring.start(Routes.start(Routes.ticket(2, 1, route, 400), 2, longPrompt, 5, prefilling));
+        int before = decoding.tokens.size();
+        while (prefilling.tokens.isEmpty()) {
             assertThat(ring.step()).isTrue();
         }
-        assertThat(talker.tokens.size() - before).isGreaterThan(10);
-        assertThat(talker.over()).isFalse();
+        assertThat(decoding.tokens.size() - before).isGreaterThan(10);
+        assertThat(decoding.hasEnded()).isFalse();
     }
 
     @Test
@@ -133,14 +133,14 @@ class GenerationRingTest {
 
     static void assertAllFree(RingSimulation ring) {
         for (RingSimulation.Worker worker : ring.workers.values()) {
-            assertThat(worker.stage.usedCells()).as(worker.place.workerId()).isZero();
-            assertThat(worker.stage.offloadedCount()).as(worker.place.workerId()).isZero();
-            assertThat(worker.stage.openSamplers()).as(worker.place.workerId()).isZero();
-            assertThat(worker.stats().kvReserved()).as(worker.place.workerId()).isZero();
-            assertThat(worker.stats().sessions()).as(worker.place.workerId()).isZero();
-            assertThat(worker.core.waitingRows()).as(worker.place.workerId()).isZero();
-            assertThat(worker.logs.usedBytes()).as(worker.place.workerId()).isZero();
-            assertThat(worker.disk.files).as(worker.place.workerId()).isEmpty();
+            assertThat(worker.stage.usedCells()).as(worker.routeStage.workerId()).isZero();
+            assertThat(worker.stage.offloadedCount()).as(worker.routeStage.workerId()).isZero();
+            assertThat(worker.stage.openSamplers()).as(worker.routeStage.workerId()).isZero();
+            assertThat(worker.stats().kvReserved()).as(worker.routeStage.workerId()).isZero();
+            assertThat(worker.stats().sessions()).as(worker.routeStage.workerId()).isZero();
+            assertThat(worker.core.waitingRows()).as(worker.routeStage.workerId()).isZero();
+            assertThat(worker.logs.usedBytes()).as(worker.routeStage.workerId()).isZero();
+            assertThat(worker.disk.files).as(worker.routeStage.workerId()).isEmpty();
             assertThat(worker.disk.disk.freePages()).isEqualTo(worker.disk.pages);
         }
     }

@@ -6,7 +6,7 @@ import org.junit.jupiter.api.Test;
 
 class HistogramTest {
     @Test
-    void quantilesAreRightWithinThirteenPercent() {
+    void quantilesAreAccurateWithinThirteenPercent() {
         Histogram histogram = new Histogram();
         for (int micros = 1; micros <= 100_000; micros++) {
             histogram.record(micros);

@@ -1,7 +1,7 @@
 package coop.sahkar.worker.engine;
 
 import static coop.sahkar.worker.engine.BoundaryLogTest.ROW_BYTES;
-import static coop.sahkar.worker.engine.BoundaryLogTest.assertTrue;
+import static coop.sahkar.worker.engine.BoundaryLogTest.assertFramesIntact;
 import static coop.sahkar.worker.engine.BoundaryLogTest.frame;
 import static coop.sahkar.worker.engine.BoundaryLogTest.spans;
 import static org.assertj.core.api.Assertions.assertThat;
@@ -17,8 +17,8 @@ class LogOnDiskTest {
     private static final long ALL = Long.MAX_VALUE;
 
     private final FakeDisk disk = new FakeDisk(4, PAGE_ROWS * ROW_BYTES);
-    private final LogStorage room = LogStorage.withDisk(5 * ROW_BYTES, disk.disk);
-    private final LogBudget budget = new LogBudget(room);
+    private final LogStorage storage = LogStorage.withDisk(5 * ROW_BYTES, disk.disk);
+    private final LogBudget budget = new LogBudget(storage);
     private final BoundaryLog log = new BoundaryLog(budget);
 
     private static void append(BoundaryLog log, int from, int to) {
@@ -27,51 +27,51 @@ class LogOnDiskTest {
         }
     }
 
-    private void assertKept(int start, int end) {
+    private void assertRetained(int start, int end) {
         assertThat(log.start()).isEqualTo(start);
         assertThat(log.end()).isEqualTo(end);
-        List<Frame> again = log.replayFrom(start, 7, 4, ALL);
-        assertTrue(again);
-        assertThat(again.getFirst().firstPosition()).isEqualTo(start);
-        assertThat(again.getLast().endPosition()).isEqualTo(end);
-        assertThat(again).extracting(Frame::epoch).containsOnly(7);
-        assertThat(again.getLast().wantToken()).isTrue();
+        List<Frame> replayed = log.replayFrom(start, 7, 4, ALL);
+        assertFramesIntact(replayed);
+        assertThat(replayed.getFirst().firstPosition()).isEqualTo(start);
+        assertThat(replayed.getLast().endPosition()).isEqualTo(end);
+        assertThat(replayed).extracting(Frame::epoch).containsOnly(7);
+        assertThat(replayed.getLast().wantToken()).isTrue();
     }
 
     @Test
-    void theOldestGoToDiskAndComeBackFromThere() {
+    void theOldestPositionsSpillToDiskAndAreReadBack() {
         append(log, 0, 12);
         disk.settle();
         assertThat(log.bytes()).isLessThanOrEqualTo(5L * ROW_BYTES);
-        assertKept(0, 12);
+        assertRetained(0, 12);
         assertThat(disk.reads).isEqualTo(3);
         assertThat(spans(log.replayFrom(5, 1, 4, ALL))).containsExactly("5-9", "9-12");
     }
 
     @Test
-    void whatIsNotWrittenYetComesFromMemory() {
+    void unwrittenPagesAreReplayedFromMemory() {
         append(log, 0, 12);
-        assertKept(0, 12);
+        assertRetained(0, 12);
         assertThat(disk.reads).isZero();
     }
 
     @Test
-    void theOldestPageIsForgottenWhenTheDiskIsFull() {
+    void theOldestPageIsEvictedWhenTheDiskIsFull() {
         for (int position = 0; position < 60; position++) {
             append(log, position, position + 1);
             disk.settle();
             assertThat(disk.size()).isLessThanOrEqualTo(4 * PAGE_ROWS * ROW_BYTES);
             assertThat(log.end() - log.start()).isGreaterThan(Math.min(position, 4 * PAGE_ROWS));
         }
-        assertKept(log.start(), 60);
+        assertRetained(log.start(), 60);
         assertThat(disk.disk.freePages()).isZero();
     }
 
     @Test
-    void frameAcrossAPageIsCut() {
+    void aFrameIsSplitAtPageBoundaries() {
         log.append(frame(0, 10, true));
         disk.settle();
-        assertKept(0, 10);
+        assertRetained(0, 10);
         assertThat(log.bytes()).isEqualTo(4L * ROW_BYTES);
     }
 
@@ -80,10 +80,10 @@ class LogOnDiskTest {
         append(log, 0, 12);
         disk.settle();
         log.truncate(4);
-        assertKept(0, 4);
+        assertRetained(0, 4);
         append(log, 4, 12);
         disk.settle();
-        assertKept(0, 12);
+        assertRetained(0, 12);
         log.truncate(0);
         assertThat(log.start()).isZero();
         assertThat(log.end()).isZero();
@@ -91,7 +91,7 @@ class LogOnDiskTest {
     }
 
     @Test
-    void aTornFileLosesWhatIsOlderAndKeepsTheRest() {
+    void aCorruptPageLosesOlderPositionsAndKeepsNewerOnes() {
         append(log, 0, 14);
         disk.settle();
         FakeDisk.FakeFile file = disk.files.getFirst();
@@ -100,15 +100,15 @@ class LogOnDiskTest {
                 .as("up to the damage")
                 .containsExactly("0-3");
         assertThat(log.replayFrom(0, 1, 16, ALL)).isEmpty();
-        assertKept(6, 14);
+        assertRetained(6, 14);
         file.bytes = Arrays.copyOf(file.bytes, file.bytes.length - 1);
         assertThat(log.replayFrom(6, 1, 16, ALL)).isEmpty();
-        assertKept(log.start(), 14);
+        assertRetained(log.start(), 14);
         assertThat(log.start()).isGreaterThan(6);
     }
 
     @Test
-    void aFailingDiskIsUsedNoMore() {
+    void aFailingDiskIsNoLongerUsed() {
         append(log, 0, 9);
         disk.settle();
         disk.full = true;
@@ -118,12 +118,12 @@ class LogOnDiskTest {
         assertThat(start)
                 .as("the failed write and all earlier positions are dropped")
                 .isGreaterThanOrEqualTo(9);
-        assertKept(start, 15);
+        assertRetained(start, 15);
         disk.full = false;
         append(log, 15, 40);
         assertThat(disk.tasks).isEmpty();
         assertThat(log.bytes()).isLessThanOrEqualTo(5L * ROW_BYTES);
-        assertKept(log.start(), 40);
+        assertRetained(log.start(), 40);
         log.close();
         disk.settle();
         assertThat(disk.files).isEmpty();
@@ -131,7 +131,7 @@ class LogOnDiskTest {
     }
 
     @Test
-    void aDiskThatIsSlowTakesOnlySoManyPages() {
+    void pendingWritesToASlowDiskAreBounded() {
         FakeDisk slow = new FakeDisk(1000, ROW_BYTES);
         BoundaryLog many = new BoundaryLog(new LogBudget(LogStorage.withDisk(0, slow.disk)));
         append(many, 0, LogDisk.MAX_PENDING_WRITES);
@@ -146,7 +146,7 @@ class LogOnDiskTest {
     }
 
     @Test
-    void aSessionWithoutAPageDoesWithMemoryWhileOthersHaveThemAll() {
+    void aSessionUsesOnlyMemoryWhileOthersHoldAllPages() {
         append(log, 0, 30);
         disk.settle();
         BoundaryLog other = new BoundaryLog(budget);
@@ -162,7 +162,7 @@ class LogOnDiskTest {
         disk.settle();
         assertThat(disk.files).isEmpty();
         assertThat(disk.disk.freePages()).isEqualTo(4);
-        assertThat(room.usedBytes()).isZero();
+        assertThat(storage.usedBytes()).isZero();
     }
 
     @Test
@@ -174,26 +174,28 @@ class LogOnDiskTest {
         assertThat(wide.start()).isEqualTo(7);
     }
 
-    /** Whatever is appended, rewound and asked for in whatever order: what comes back is right. */
+    /** Replay is correct after any sequence of appends, rewinds and replays. */
     @Test
-    void whatComesBackIsWhatWasSent() {
+    void replayedFramesMatchTheAppendedOnes() {
         for (int seed = 0; seed < 300; seed++) {
             Random random = new Random(seed);
-            FakeDisk some = new FakeDisk(random.nextInt(8), ROW_BYTES * (1 + random.nextInt(5)));
-            LogStorage tiny = LogStorage.withDisk((long) random.nextInt(10) * ROW_BYTES, some.disk);
-            BoundaryLog played = new BoundaryLog(new LogBudget(tiny));
+            FakeDisk randomDisk =
+                    new FakeDisk(random.nextInt(8), ROW_BYTES * (1 + random.nextInt(5)));
+            LogStorage tiny =
+                    LogStorage.withDisk((long) random.nextInt(10) * ROW_BYTES, randomDisk.disk);
+            BoundaryLog fuzzed = new BoundaryLog(new LogBudget(tiny));
             for (int i = 0; i < 200; i++) {
-                play(random, some, played);
+                applyRandomOperation(random, randomDisk, fuzzed);
                 assertThat(tiny.usedBytes()).isLessThanOrEqualTo(9L * ROW_BYTES);
             }
-            played.close();
-            some.settle();
-            assertThat(some.files).isEmpty();
-            assertThat(some.disk.freePages()).isEqualTo(some.pages);
+            fuzzed.close();
+            randomDisk.settle();
+            assertThat(randomDisk.files).isEmpty();
+            assertThat(randomDisk.disk.freePages()).isEqualTo(randomDisk.pages);
         }
     }
 
-    private static void play(Random random, FakeDisk disk, BoundaryLog log) {
+    private static void applyRandomOperation(Random random, FakeDisk disk, BoundaryLog log) {
         switch (random.nextInt(8)) {
             case 0 -> log.truncate(random.nextInt(log.end() + 1));
             case 1 -> disk.full = random.nextInt(50) == 0;
@@ -205,11 +207,11 @@ class LogOnDiskTest {
             case 4 -> {
                 int from = random.nextInt(log.end() + 1);
                 int start = log.start();
-                List<Frame> again = log.replayFrom(from, 1, 1 + random.nextInt(6), ALL);
-                assertTrue(again);
+                List<Frame> replayed = log.replayFrom(from, 1, 1 + random.nextInt(6), ALL);
+                assertFramesIntact(replayed);
                 if (from >= start && from < log.end() && !disk.full) {
-                    assertThat(again.getFirst().firstPosition()).isEqualTo(from);
-                    assertThat(again.getLast().endPosition()).isEqualTo(log.end());
+                    assertThat(replayed.getFirst().firstPosition()).isEqualTo(from);
+                    assertThat(replayed.getLast().endPosition()).isEqualTo(log.end());
                 }
             }
             default -> {

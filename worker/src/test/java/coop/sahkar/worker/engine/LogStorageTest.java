@@ -1,6 +1,6 @@
 package coop.sahkar.worker.engine;
 
-import static coop.sahkar.worker.engine.BoundaryLogTest.assertTrue;
+import static coop.sahkar.worker.engine.BoundaryLogTest.assertFramesIntact;
 import static coop.sahkar.worker.engine.BoundaryLogTest.frame;
 import static coop.sahkar.worker.engine.BoundaryLogTest.spans;
 import static org.assertj.core.api.Assertions.assertThat;
@@ -28,31 +28,31 @@ class LogStorageTest {
     @TempDir private Path folder = Path.of("");
 
     @Test
-    void realFilesGiveBackWhatTheyTook() throws Exception {
-        try (LogStorage room = LogStorage.open(folder.resolve("rows"), 0, 1 << 20)) {
-            BoundaryLog log = new BoundaryLog(new LogBudget(room));
+    void framesSpilledToDiskAreReadBackIntact() throws Exception {
+        try (LogStorage storage = LogStorage.open(folder.resolve("rows"), 0, 1 << 20)) {
+            BoundaryLog log = new BoundaryLog(new LogBudget(storage));
             log.append(frame(0, ROWS, true));
             List<Frame> again = log.replayFrom(7, 1, 60_000, Long.MAX_VALUE);
             assertThat(spans(again)).containsExactly("7-60007", "60007-100000");
-            assertTrue(again);
-            assertThat(room.usedBytes()).isZero();
+            assertFramesIntact(again);
+            assertThat(storage.usedBytes()).isZero();
             log.close();
         }
         assertThat(folder.resolve("rows")).isEmptyDirectory();
     }
 
     @Test
-    void leftOversOfACrashAreDeletedAlsoWhenTheDiskIsNotUsed() throws IOException {
+    void filesLeftByACrashAreDeletedEvenIfSpillingIsDisabled() throws IOException {
         Path left = Files.writeString(folder.resolve("rows-1"), "hidden states");
         LogStorage.open(folder, 0, 0).close();
         assertThat(left).doesNotExist();
     }
 
     @Test
-    void aFolderThatCannotBeLeavesMemory() throws IOException {
+    void anUnusableFolderFallsBackToMemory() throws IOException {
         Path file = Files.writeString(folder.resolve("taken"), "");
-        try (LogStorage room = LogStorage.open(file, 1000, 1 << 20)) {
-            BoundaryLog log = new BoundaryLog(new LogBudget(room));
+        try (LogStorage storage = LogStorage.open(file, 1000, 1 << 20)) {
+            BoundaryLog log = new BoundaryLog(new LogBudget(storage));
             log.append(frame(0, 100, true));
             log.append(frame(100, 200, true));
             assertThat(log.start()).isEqualTo(100);
@@ -61,7 +61,7 @@ class LogStorageTest {
 
     @Test
     @EnabledOnOs(OS.LINUX)
-    void nobodyElseCanReadTheFiles() throws IOException {
+    void filesAreAccessibleOnlyToTheOwner() throws IOException {
         PrivateFile.prepare(folder);
         assertThat(PosixFilePermissions.toString(Files.getPosixFilePermissions(folder)))
                 .isEqualTo("rwx------");
@@ -75,12 +75,12 @@ class LogStorageTest {
         assertThat(modesOfOpenFiles()).isEmpty();
     }
 
-    /** Of the files without a name that this process has open and that were made in the folder. */
+    /** Returns the permissions of the unlinked files in the folder that this process has open. */
     private List<String> modesOfOpenFiles() throws IOException {
         try (DirectoryStream<Path> open = Files.newDirectoryStream(Path.of("/proc/self/fd"))) {
             List<String> modes = new ArrayList<>();
             for (Path descriptor : open) {
-                if (isOurs(descriptor)) {
+                if (pointsIntoFolder(descriptor)) {
                     modes.add(
                             PosixFilePermissions.toString(
                                     Files.getPosixFilePermissions(descriptor)));
@@ -90,7 +90,7 @@ class LogStorageTest {
         }
     }
 
-    private boolean isOurs(Path descriptor) throws IOException {
+    private boolean pointsIntoFolder(Path descriptor) throws IOException {
         try {
             return Files.readSymbolicLink(descriptor).startsWith(folder.toRealPath());
         } catch (NoSuchFileException e) {

@@ -52,7 +52,7 @@ class MailboxTest {
     }
 
     @Test
-    void messagesBeyondTheBoundAreRefusedButNotWhatFreesSomething() throws InterruptedException {
+    void aFullMailboxRejectsMessagesButAcceptsCancellations() throws InterruptedException {
         for (int i = 0; i < 3; i++) {
             assertThat(mailbox.offer(close())).isEqualTo(OfferResult.ACCEPTED);
         }
@@ -65,7 +65,7 @@ class MailboxTest {
     }
 
     @Test
-    void whatStillWaitsAtTheEndIsHandedOut() {
+    void closeReturnsThePendingEvents() {
         mailbox.put(new EngineEvent.Cancel(SESSION, 1));
         assertThat(mailbox.close()).hasSize(1);
         assertThat(mailbox.offer(close())).isEqualTo(OfferResult.CLOSED);

@@ -40,20 +40,20 @@ class OutboxTest {
     }
 
     @Test
-    void aFrameIsKeptInTheBitsThatTheNextStageSees() {
-        Frame kept = outbox(HiddenCodec.F16).encode(NEXT, frame());
-        assertThat(kept.codec()).isEqualTo(HiddenCodec.F16);
-        ByteBuffer bytes = kept.hidden().duplicate().order(ByteOrder.LITTLE_ENDIAN);
+    void aFrameIsLoggedInTheCodecOfItsLink() {
+        Frame encoded = outbox(HiddenCodec.F16).encode(NEXT, frame());
+        assertThat(encoded.codec()).isEqualTo(HiddenCodec.F16);
+        ByteBuffer bytes = encoded.hidden().duplicate().order(ByteOrder.LITTLE_ENDIAN);
         assertThat(bytes.getShort()).isEqualTo(Float.floatToFloat16(THIRD));
         assertThat(bytes.getShort()).isEqualTo(Float.floatToFloat16(-2));
         assertThat(bytes.hasRemaining()).isFalse();
-        assertThat(kept.firstPosition()).isEqualTo(5);
-        assertThat(kept.tokens()).containsExactly(9, 8);
-        assertThat(kept.wantToken()).isTrue();
+        assertThat(encoded.firstPosition()).isEqualTo(5);
+        assertThat(encoded.tokens()).containsExactly(9, 8);
+        assertThat(encoded.wantToken()).isTrue();
     }
 
     @Test
-    void onAnExactLinkItStaysAsItIs() {
+    void anF32LinkLeavesTheFrameUnchanged() {
         Frame exact = frame();
         assertThat(outbox(HiddenCodec.F32).encode(NEXT, exact)).isSameAs(exact);
     }

@@ -9,7 +9,7 @@ import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** Keeps what a generation reports and checks that it comes in order. */
+/** Records the events of a generation and checks their order. */
 public class RecordingSink implements GenerationSink {
     public final List<Integer> tokens = new ArrayList<>();
     public final List<Ticket> routes = new ArrayList<>();
@@ -24,13 +24,13 @@ public class RecordingSink implements GenerationSink {
 
     @Override
     public void onPrefill(int positions) {
-        stillRuns();
+        assertNotEnded();
         prefilled.add(positions);
     }
 
     @Override
-    public void onDelta(int position, int[] committed, String shown) {
-        stillRuns();
+    public void onDelta(int position, int[] committed, String deltaText) {
+        assertNotEnded();
         if (nextPosition >= 0 && position != nextPosition) {
             throw new AssertionError("position " + position + " after " + nextPosition);
         }
@@ -38,46 +38,46 @@ public class RecordingSink implements GenerationSink {
         for (int token : committed) {
             tokens.add(token);
         }
-        text.append(shown);
+        text.append(deltaText);
     }
 
     @Override
     public void onRerouted(SealedTicket route, long repairMicros) {
-        stillRuns();
+        assertNotEnded();
         routes.add(route.ticket());
     }
 
     @Override
     public void onHeadLeaving() {
-        stillRuns();
+        assertNotEnded();
         leaving = true;
     }
 
     @Override
-    public void onFinished(GenerationEnd how) {
-        stillRuns();
-        end = how;
+    public void onFinished(GenerationEnd result) {
+        assertNotEnded();
+        end = result;
     }
 
     @Override
-    public void onNoSpareRoute(Problem why, String workerId) {
+    public void onNoSpareRoute(Problem cause, String workerId) {
         noSpare = true;
-        onFailed(why, workerId);
+        onFailed(cause, workerId);
     }
 
     @Override
-    public void onFailed(Problem why, String workerId) {
-        stillRuns();
+    public void onFailed(Problem cause, String workerId) {
+        assertNotEnded();
         culprit = workerId;
-        problem = why;
+        problem = cause;
     }
 
-    public boolean over() {
+    public boolean hasEnded() {
         return end != null || problem != null;
     }
 
-    private void stillRuns() {
-        if (over()) {
+    private void assertNotEnded() {
+        if (hasEnded()) {
             throw new AssertionError("received an event after the generation ended");
         }
     }

@@ -21,10 +21,10 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
 
-/** What goes wrong in a ring, and what the user sees of it. */
+/** Tests faults in a ring and the errors that clients see. */
 class RingFaultTest {
     private static final int[] PROMPT = Routes.prompt(30, 5);
-    private static final int MOST = 60;
+    private static final int MAX_TOKENS = 60;
     private static final long SEED = 10;
     private static final List<RouteStage> ROUTE = Routes.even(3);
     private static final SealedTicket TICKET = Routes.ticket(1, 1, ROUTE, 120);
@@ -37,7 +37,7 @@ class RingFaultTest {
                 .with(ROUTE, 300, 4);
     }
 
-    private static void goOnUntil(RingSimulation ring, BooleanSupplier reached) {
+    private static void runUntil(RingSimulation ring, BooleanSupplier reached) {
         while (!reached.getAsBoolean()) {
             assertThat(ring.step()).as("the ring has work left").isTrue();
         }
@@ -45,14 +45,14 @@ class RingFaultTest {
 
     @ParameterizedTest(name = "w{0} restarts, logs of {1} bytes")
     @CsvSource({"1, 1000000", "2, 1000000", "1, 160", "2, 160", "1, 0", "2, 0"})
-    void aStageThatLosesItsKvIsFilledAgain(int index, long logBytes) {
+    void aStageThatLosesItsKvCacheIsRefilled(int index, long logBytes) {
         RingSimulation ring = ring(logBytes);
-        ring.start(Routes.start(TICKET, SEED, PROMPT, MOST, sink));
-        goOnUntil(ring, () -> sink.tokens.size() == 8);
+        ring.start(Routes.start(TICKET, SEED, PROMPT, MAX_TOKENS, sink));
+        runUntil(ring, () -> sink.tokens.size() == 8);
         ring.worker("w" + index).restart();
         ring.worker("w" + index).core.accept(new Open(TICKET, index, Routes.sampling(SEED)), 1);
         ring.settle();
-        assertThat(sink.tokens).isEqualTo(Routes.expected(PROMPT, SEED, MOST));
+        assertThat(sink.tokens).isEqualTo(Routes.expected(PROMPT, SEED, MAX_TOKENS));
         assertThat(ring.worker("w" + index).stats().resendRequests()).isEqualTo(1);
         boolean fromLog = ring.worker("w" + (index - 1)).stats().resentFrames() > 0;
         assertThat(fromLog).isEqualTo(logBytes > 160);
@@ -60,7 +60,7 @@ class RingFaultTest {
     }
 
     @Test
-    void aGapThatIsNotFilledIsAskedForAgainButOnlyWithTime() {
+    void aResendRequestIsRepeatedOnlyAfterTheRetryInterval() {
         RingSimulation ring = ring(LogStorage.MEMORY_BYTES);
         RingSimulation.Worker tail = ring.worker("w2");
         tail.core.accept(new Open(TICKET, 2, Routes.sampling(SEED)), 1);
@@ -68,32 +68,32 @@ class RingFaultTest {
             tail.core.accept(new Frames(List.of(frame(1, first))), 1);
         }
         ring.settle();
-        assertThat(asks(ring)).isEqualTo(1);
+        assertThat(resendRequestCount(ring)).isEqualTo(1);
         assertThat(tail.stats().gapDroppedFrames()).isEqualTo(14);
-        ring.pass(EngineLimits.DEFAULT.resendRetryMillis() + 500);
-        assertThat(asks(ring)).isEqualTo(2);
+        ring.advance(EngineLimits.DEFAULT.resendRetryMillis() + 500);
+        assertThat(resendRequestCount(ring)).isEqualTo(2);
     }
 
     @Test
     void cancellingFreesTheKvInAllStages() {
         RingSimulation ring = ring(LogStorage.MEMORY_BYTES);
-        ring.start(Routes.start(TICKET, SEED, PROMPT, MOST, sink));
-        goOnUntil(ring, () -> sink.tokens.size() == 3);
+        ring.start(Routes.start(TICKET, SEED, PROMPT, MAX_TOKENS, sink));
+        runUntil(ring, () -> sink.tokens.size() == 3);
         assertThat(ring.worker("w2").stage.usedCells()).isPositive();
         ring.worker("w0").core.cancel(TICKET.ticket().session(), 1);
         ring.settle();
-        assertThat(sink.over()).isFalse();
+        assertThat(sink.hasEnded()).isFalse();
         GenerationRingTest.assertAllFree(ring);
     }
 
     @Test
-    void aHeadWithoutRoomSaysSoWithNumbers() {
+    void aFullHeadReportsFreeAndRequiredKvCapacity() {
         RingSimulation ring = ring(LogStorage.MEMORY_BYTES);
         for (int i = 2; i < 4; i++) {
             SealedTicket other = Routes.ticket(i, 1, ROUTE, 120);
-            ring.start(Routes.start(other, i, PROMPT, MOST, new RecordingSink()));
+            ring.start(Routes.start(other, i, PROMPT, MAX_TOKENS, new RecordingSink()));
         }
-        ring.start(Routes.start(TICKET, SEED, PROMPT, MOST, sink));
+        ring.start(Routes.start(TICKET, SEED, PROMPT, MAX_TOKENS, sink));
         Problem problem = problem();
         assertThat(problem.kind()).isEqualTo(Problem.Kind.OVERLOADED);
         assertThat(problem.message()).contains("60 tokens of KV cache free").contains("needs 120");
@@ -103,7 +103,7 @@ class RingFaultTest {
     }
 
     @Test
-    void aLaterStageWithoutRoomTellsTheHead() {
+    void aFullDownstreamStageNotifiesTheHead() {
         RingSimulation ring = ring(LogStorage.MEMORY_BYTES);
         ring.with(ROUTE.subList(2, 3), 100, 4);
         ring.start(
@@ -116,9 +116,9 @@ class RingFaultTest {
     }
 
     @Test
-    void aTicketThatNeverFitsIsRefusedForGood() {
+    void aTicketThatCanNeverFitIsRejectedPermanently() {
         RingSimulation ring = ring(LogStorage.MEMORY_BYTES);
-        ring.start(Routes.start(Routes.ticket(1, 1, ROUTE, 301), SEED, PROMPT, MOST, sink));
+        ring.start(Routes.start(Routes.ticket(1, 1, ROUTE, 301), SEED, PROMPT, MAX_TOKENS, sink));
         assertThat(problem().kind()).isEqualTo(Problem.Kind.CONTEXT_LENGTH_EXCEEDED);
     }
 
@@ -126,8 +126,8 @@ class RingFaultTest {
     @CsvSource({"w1", "w2"})
     void aLostWorkerFailsTheGenerationAndFreesTheRest(String lost) {
         RingSimulation ring = ring(LogStorage.MEMORY_BYTES);
-        ring.start(Routes.start(TICKET, SEED, PROMPT, MOST, sink));
-        goOnUntil(ring, () -> sink.tokens.size() == 3);
+        ring.start(Routes.start(TICKET, SEED, PROMPT, MAX_TOKENS, sink));
+        runUntil(ring, () -> sink.tokens.size() == 3);
         ring.kill(lost);
         ring.settle();
         assertThat(problem().kind()).isEqualTo(Problem.Kind.WORKER_LOST);
@@ -137,20 +137,20 @@ class RingFaultTest {
     }
 
     @Test
-    void aLostHeadFreesTheStagesBehindIt() {
+    void aLostHeadFreesTheDownstreamStages() {
         RingSimulation ring = ring(LogStorage.MEMORY_BYTES);
-        ring.start(Routes.start(TICKET, SEED, PROMPT, MOST, sink));
-        goOnUntil(ring, () -> sink.tokens.size() == 3);
+        ring.start(Routes.start(TICKET, SEED, PROMPT, MAX_TOKENS, sink));
+        runUntil(ring, () -> sink.tokens.size() == 3);
         ring.kill("w0");
         ring.settle();
         assertThat(ring.worker("w2").stage.usedCells()).as("kept for a repair").isPositive();
-        ring.pass(EngineLimits.ORPHAN_MILLIS + 500);
+        ring.advance(EngineLimits.ORPHAN_MILLIS + 500);
         ring.workers.remove("w0");
         GenerationRingTest.assertAllFree(ring);
     }
 
     @Test
-    void twoLostHeadsAreNotToldOfEachOtherWithoutEnd() {
+    void twoLostHeadsCauseNoNotificationLoop() {
         RingSimulation ring = ring(LogStorage.MEMORY_BYTES);
         List<RouteStage> crossed =
                 List.of(
@@ -164,15 +164,15 @@ class RingFaultTest {
         ring.kill("w0");
         ring.kill("w1");
         ring.settle();
-        ring.pass(EngineLimits.ORPHAN_MILLIS + 500);
+        ring.advance(EngineLimits.ORPHAN_MILLIS + 500);
         assertThat(tail.core.sessions()).isEmpty();
     }
 
     @Test
     void aRefusedBatchFailsItsSessionsAndNoOthers() {
         RingSimulation ring = ring(LogStorage.MEMORY_BYTES);
-        ring.start(Routes.start(TICKET, SEED, PROMPT, MOST, sink));
-        goOnUntil(ring, () -> sink.tokens.size() == 3);
+        ring.start(Routes.start(TICKET, SEED, PROMPT, MAX_TOKENS, sink));
+        runUntil(ring, () -> sink.tokens.size() == 3);
         ring.worker("w1").stage.refuseNext("no slot");
         ring.settle();
         assertThat(problem().kind()).isEqualTo(Problem.Kind.INTERNAL);
@@ -180,29 +180,29 @@ class RingFaultTest {
         assertThat(problem()).matches(ComputeFaults::matches);
         assertThat(sink.culprit).isEqualTo("w1");
         RecordingSink other = new RecordingSink();
-        ring.start(Routes.start(Routes.ticket(2, 1, ROUTE, 120), SEED, PROMPT, MOST, other));
+        ring.start(Routes.start(Routes.ticket(2, 1, ROUTE, 120), SEED, PROMPT, MAX_TOKENS, other));
         ring.settle();
-        assertThat(other.tokens).isEqualTo(Routes.expected(PROMPT, SEED, MOST));
+        assertThat(other.tokens).isEqualTo(Routes.expected(PROMPT, SEED, MAX_TOKENS));
         GenerationRingTest.assertAllFree(ring);
     }
 
     @Test
-    void aRingThatFallsSilentFailsTheGenerationAndNamesWhoIsToBlame() {
+    void aStalledRingFailsTheGenerationAndNamesTheFaultyWorker() {
         RingSimulation ring = ring(LogStorage.MEMORY_BYTES);
-        ring.start(Routes.start(TICKET, SEED, PROMPT, MOST, sink));
-        goOnUntil(ring, () -> sink.tokens.size() == 3);
+        ring.start(Routes.start(TICKET, SEED, PROMPT, MAX_TOKENS, sink));
+        runUntil(ring, () -> sink.tokens.size() == 3);
         ring.worker("w1").restart();
         ring.settle();
-        assertThat(sink.over()).isFalse();
-        ring.pass(EngineLimits.DEFAULT.stallMillis() + 500);
+        assertThat(sink.hasEnded()).isFalse();
+        ring.advance(EngineLimits.DEFAULT.stallMillis() + 500);
         assertThat(problem().kind()).isEqualTo(Problem.Kind.WORKER_LOST);
         assertThat(sink.culprit).isEqualTo("w1");
-        ring.pass(EngineLimits.DEFAULT.idleMillis());
+        ring.advance(EngineLimits.DEFAULT.idleMillis());
         GenerationRingTest.assertAllFree(ring);
     }
 
     @Test
-    void framesOfAnotherRouteOrOfNobodyAreDropped() {
+    void framesOfAStaleEpochOrUnknownSessionAreDropped() {
         RingSimulation ring = ring(LogStorage.MEMORY_BYTES);
         RingSimulation.Worker tail = ring.worker("w2");
         tail.core.accept(new Frames(List.of(frame(1, 0))), 1);
@@ -219,26 +219,26 @@ class RingFaultTest {
     }
 
     @Test
-    void aNewerRouteTakesASessionOverWhereItStands() {
+    void aNewerRouteResumesTheSessionAtItsCurrentPosition() {
         RingSimulation ring = ring(LogStorage.MEMORY_BYTES);
-        ring.start(Routes.start(TICKET, SEED, PROMPT, MOST, sink));
-        goOnUntil(ring, () -> sink.tokens.size() == 9);
+        ring.start(Routes.start(TICKET, SEED, PROMPT, MAX_TOKENS, sink));
+        runUntil(ring, () -> sink.tokens.size() == 9);
         int[] committed = sink.tokens.stream().mapToInt(Integer::intValue).toArray();
         SealedTicket second = Routes.ticket(1, 2, ROUTE, 120);
         RecordingSink next = new RecordingSink();
-        ring.start(Routes.start(second, SEED, PROMPT, committed, MOST, next));
+        ring.start(Routes.start(second, SEED, PROMPT, committed, MAX_TOKENS, next));
         ring.settle();
         assertThat(problem().kind()).isEqualTo(Problem.Kind.CANCELLED);
-        List<Integer> expected = Routes.expected(PROMPT, SEED, MOST);
+        List<Integer> expected = Routes.expected(PROMPT, SEED, MAX_TOKENS);
         assertThat(next.tokens).isEqualTo(expected.subList(9, expected.size()));
         GenerationRingTest.assertAllFree(ring);
     }
 
     @Test
-    void aMalformedFrameFailsItsSessionWithASentence() {
+    void aMalformedFrameFailsItsSessionWithAnErrorMessage() {
         RingSimulation ring = ring(LogStorage.MEMORY_BYTES);
-        ring.start(Routes.start(TICKET, SEED, PROMPT, MOST, sink));
-        goOnUntil(ring, () -> sink.tokens.size() == 3);
+        ring.start(Routes.start(TICKET, SEED, PROMPT, MAX_TOKENS, sink));
+        runUntil(ring, () -> sink.tokens.size() == 3);
         SessionId id = TICKET.ticket().session();
         ByteBuffer tooFew = ByteBuffer.allocate(3);
         Frame bad = new Frame(id, 1, 33, new int[] {1}, true, HiddenCodec.F32, tooFew);
@@ -252,12 +252,12 @@ class RingFaultTest {
 
     @ParameterizedTest
     @EnumSource(HiddenCodec.class)
-    void hiddenStatesThatAreNoNumbersFailTheirSessionOnly(HiddenCodec codec) {
+    void nanHiddenStatesFailOnlyTheirSession(HiddenCodec codec) {
         RingSimulation ring = ring(LogStorage.MEMORY_BYTES);
-        ring.start(Routes.start(TICKET, SEED, PROMPT, MOST, sink));
+        ring.start(Routes.start(TICKET, SEED, PROMPT, MAX_TOKENS, sink));
         RecordingSink other = new RecordingSink();
-        ring.start(Routes.start(Routes.ticket(2, 1, ROUTE, 120), SEED, PROMPT, MOST, other));
-        goOnUntil(ring, () -> sink.tokens.size() == 3);
+        ring.start(Routes.start(Routes.ticket(2, 1, ROUTE, 120), SEED, PROMPT, MAX_TOKENS, other));
+        runUntil(ring, () -> sink.tokens.size() == 3);
         byte[] bytes = new byte[FakeStage.WIDTH * codec.bytesPerValue()];
         Arrays.fill(bytes, (byte) 0xff);
         SessionId id = TICKET.ticket().session();
@@ -270,33 +270,33 @@ class RingFaultTest {
         assertThat(problem().message())
                 .startsWith("Worker w0 produced NaN or infinite hidden states in layers 0 to ");
         assertThat(problem().message().contains("--codec F32")).isEqualTo(codec == HiddenCodec.F16);
-        assertThat(other.tokens).isEqualTo(Routes.expected(PROMPT, SEED, MOST));
+        assertThat(other.tokens).isEqualTo(Routes.expected(PROMPT, SEED, MAX_TOKENS));
     }
 
     @Test
-    void aTokenThatCannotBeChosenFailsItsSessionOnly() {
+    void aSamplingFailureFailsOnlyItsSession() {
         RingSimulation ring = ring(LogStorage.MEMORY_BYTES);
-        ring.start(Routes.start(TICKET, FakeStage.FAILING_SEED, PROMPT, MOST, sink));
+        ring.start(Routes.start(TICKET, FakeStage.FAILING_SEED, PROMPT, MAX_TOKENS, sink));
         RecordingSink other = new RecordingSink();
-        ring.start(Routes.start(Routes.ticket(2, 1, ROUTE, 120), SEED, PROMPT, MOST, other));
+        ring.start(Routes.start(Routes.ticket(2, 1, ROUTE, 120), SEED, PROMPT, MAX_TOKENS, other));
         ring.settle();
         assertThat(problem().kind()).isEqualTo(Problem.Kind.INTERNAL);
         assertThat(problem().message()).contains("w2").contains("no token can be sampled");
         assertThat(ComputeFaults.matches(problem())).as("the request's own fault").isFalse();
-        assertThat(other.tokens).isEqualTo(Routes.expected(PROMPT, SEED, MOST));
+        assertThat(other.tokens).isEqualTo(Routes.expected(PROMPT, SEED, MAX_TOKENS));
         GenerationRingTest.assertAllFree(ring);
     }
 
     @Test
-    void aDrainingStageEndsWhatItHasAndTakesNothingNew() {
+    void aDrainingStageFinishesItsSessionsAndRejectsNewOnes() {
         RingSimulation ring = ring(LogStorage.MEMORY_BYTES);
-        ring.start(Routes.start(TICKET, SEED, PROMPT, MOST, sink));
-        goOnUntil(ring, () -> sink.tokens.size() == 3);
+        ring.start(Routes.start(TICKET, SEED, PROMPT, MAX_TOKENS, sink));
+        runUntil(ring, () -> sink.tokens.size() == 3);
         ring.worker("w1").core.drain();
         RecordingSink late = new RecordingSink();
-        ring.start(Routes.start(Routes.ticket(2, 1, ROUTE, 120), SEED, PROMPT, MOST, late));
+        ring.start(Routes.start(Routes.ticket(2, 1, ROUTE, 120), SEED, PROMPT, MAX_TOKENS, late));
         ring.settle();
-        assertThat(sink.tokens).isEqualTo(Routes.expected(PROMPT, SEED, MOST));
+        assertThat(sink.tokens).isEqualTo(Routes.expected(PROMPT, SEED, MAX_TOKENS));
         assertThat(late.problem).isNotNull();
         assertThat(late.problem.message()).contains("w1 is draining layers");
         GenerationRingTest.assertAllFree(ring);
@@ -307,7 +307,7 @@ class RingFaultTest {
         return sink.problem;
     }
 
-    private static long asks(RingSimulation ring) {
+    private static long resendRequestCount(RingSimulation ring) {
         return ring.sent.stream().filter(ResendRequest.class::isInstance).count();
     }
 

@@ -11,91 +11,93 @@ import java.util.Random;
 import org.junit.jupiter.api.Test;
 
 /**
- * Hundreds of rings with random cuts, sessions, log sizes and orders of events, in which stages
- * lose their KV, sessions are cancelled and routes are renewed at random. Whatever happens,
- * committed tokens are those of the whole model, and in the end nothing is held anywhere.
+ * Simulates hundreds of rings with random splits, sessions, log sizes and event orders, in which
+ * stages lose their KV cache, sessions are cancelled and routes are renewed at random. Committed
+ * tokens must match the unsharded model, and no resources may leak.
  */
 class RingFuzzTest {
     private static final int SEEDS = Boolean.getBoolean("sahkar.campaign") ? 4_000 : 100;
-    private static final int MOST_TOKENS = 40;
+    private static final int MAX_TOKENS = 40;
 
-    /** One user's generation, through all its routes. */
-    private static final class Story {
+    /** A generation, across all of its routes. */
+    private static final class Generation {
         final long session;
         final int[] prompt;
         final List<Integer> committed = new ArrayList<>();
         SealedTicket ticket;
         RecordingSink sink = new RecordingSink();
         boolean cancelled;
-        int startedIn;
+        int startEpoch;
 
-        Story(long session, int[] prompt, SealedTicket ticket) {
+        Generation(long session, int[] prompt, SealedTicket ticket) {
             this.session = session;
             this.prompt = prompt;
             this.ticket = ticket;
         }
 
-        boolean runs() {
-            return !cancelled && !sink.over();
+        boolean isRunning() {
+            return !cancelled && !sink.hasEnded();
         }
     }
 
     @Test
     void committedTokensAreAlwaysThoseOfTheWholeModel() {
-        int readBack = 0;
-        int foreseen = 0;
+        int diskReads = 0;
+        int earlyDecodes = 0;
         for (int seed = 0; seed < SEEDS; seed++) {
             try {
-                RingSimulation ring = play(seed);
-                readBack += ring.workers.values().stream().mapToInt(w -> w.disk.reads).sum();
-                foreseen += ring.workers.values().stream().mapToInt(w -> w.foreseen).sum();
+                RingSimulation ring = runScenario(seed);
+                diskReads += ring.workers.values().stream().mapToInt(w -> w.disk.reads).sum();
+                earlyDecodes += ring.workers.values().stream().mapToInt(w -> w.earlyDecodes).sum();
             } catch (AssertionError | RuntimeException e) {
                 throw new AssertionError("seed " + seed, e);
             }
         }
-        assertThat(readBack).as("pages resent from disk").isPositive();
-        assertThat(foreseen).as("decodes started before their input arrived").isGreaterThan(SEEDS);
+        assertThat(diskReads).as("pages resent from disk").isPositive();
+        assertThat(earlyDecodes)
+                .as("decodes started before their input arrived")
+                .isGreaterThan(SEEDS);
     }
 
-    private static RingSimulation play(int seed) {
+    private static RingSimulation runScenario(int seed) {
         Random random = new Random(seed);
         List<RouteStage> route = Routes.even(1 + random.nextInt(6));
         RingSimulation ring = ring(seed, random);
         ring.recurrent = seed % 4 == 3;
-        ring.logs(someOf(random, 0, 100, 400, 100_000), (int) someOf(random, 0, 0, 2, 1000), 160);
+        ring.logs(oneOf(random, 0, 100, 400, 100_000), (int) oneOf(random, 0, 0, 2, 1000), 160);
         ring.with(route, 2000, 10);
-        List<Story> stories = new ArrayList<>();
+        List<Generation> generations = new ArrayList<>();
         int sessions = 1 + random.nextInt(8);
         for (int i = 0; i < sessions; i++) {
             int[] prompt = Routes.prompt(1 + random.nextInt(50), i);
-            stories.add(new Story(i, prompt, Routes.ticket(i, 1, route, 120)));
+            generations.add(new Generation(i, prompt, Routes.ticket(i, 1, route, 120)));
         }
-        for (Story story : stories) {
-            begin(ring, story);
-            someSteps(ring, random.nextInt(30));
+        for (Generation generation : generations) {
+            begin(ring, generation);
+            runSteps(ring, random.nextInt(30));
         }
-        int troubles = random.nextInt(6);
-        for (int i = 0; i < troubles; i++) {
-            someSteps(ring, random.nextInt(200));
-            trouble(ring, random, route, stories);
+        int faults = random.nextInt(6);
+        for (int i = 0; i < faults; i++) {
+            runSteps(ring, random.nextInt(200));
+            injectFault(ring, random, route, generations);
         }
         ring.settle();
-        // Rows that a stage lost while they waited there are fed again half way to the deadline.
-        ring.pass(EngineLimits.DEFAULT.stallMillis() * 3 / 4);
-        stories.forEach(RingFuzzTest::check);
-        // A stage that forgot a session cannot pass on that it was closed: those behind it drop it.
-        ring.pass(EngineLimits.DEFAULT.stallMillis() * 2);
+        // Queued rows that a stage lost are resent after half of the stall timeout.
+        ring.advance(EngineLimits.DEFAULT.stallMillis() * 3 / 4);
+        generations.forEach(RingFuzzTest::check);
+        // A restarted stage cannot forward a session's close, so downstream stages time it out.
+        ring.advance(EngineLimits.DEFAULT.stallMillis() * 2);
         GenerationRingTest.assertAllFree(ring);
         return ring;
     }
 
     private static RingSimulation ring(int seed, Random random) {
-        long portion = someOf(random, 200, 100_000);
-        EngineLimits limits = new EngineLimits(100, 1000, portion, 30_000, 20_000, 200, 1, 1);
+        long replayBytes = oneOf(random, 200, 100_000);
+        EngineLimits limits = new EngineLimits(100, 1000, replayBytes, 30_000, 20_000, 200, 1, 1);
         return new RingSimulation(seed, limits, policy(1 + random.nextInt(9)));
     }
 
-    static long someOf(Random random, long... values) {
+    static long oneOf(Random random, long... values) {
         return values[random.nextInt(values.length)];
     }
 
@@ -103,74 +105,80 @@ class RingFuzzTest {
         return new BatchPolicy(rows, Math.ceilDiv(rows, 2), 1, 4, rows / 2);
     }
 
-    private static void someSteps(RingSimulation ring, int steps) {
+    private static void runSteps(RingSimulation ring, int steps) {
         for (int i = 0; i < steps && ring.step(); i++) {
-            // each step does its work itself
+            // step() does the work
         }
     }
 
-    private static void trouble(
-            RingSimulation ring, Random random, List<RouteStage> route, List<Story> stories) {
-        Story story = stories.get(random.nextInt(stories.size()));
+    private static void injectFault(
+            RingSimulation ring,
+            Random random,
+            List<RouteStage> route,
+            List<Generation> generations) {
+        Generation generation = generations.get(random.nextInt(generations.size()));
         switch (random.nextInt(4)) {
             case 0 -> {
-                if (story.runs()) {
-                    story.cancelled = true;
-                    ring.worker("w0").core.cancel(story.ticket.ticket().session(), story.startedIn);
+                if (generation.isRunning()) {
+                    generation.cancelled = true;
+                    ring.worker("w0")
+                            .core
+                            .cancel(generation.ticket.ticket().session(), generation.startEpoch);
                 }
             }
-            case 1 -> renew(ring, route, story);
-            default -> forget(ring, 1 + random.nextInt(6), stories);
+            case 1 -> renewRoute(ring, route, generation);
+            default -> restartStage(ring, 1 + random.nextInt(6), generations);
         }
     }
 
-    /** The session goes on along a newer route, opened with what is committed. */
-    private static void renew(RingSimulation ring, List<RouteStage> route, Story story) {
-        if (story.runs()) {
-            story.committed.addAll(story.sink.tokens);
-            int epoch = story.ticket.ticket().epoch() + 1;
-            story.ticket = Routes.ticket(story.session, epoch, route, 120);
-            story.sink = new RecordingSink();
-            begin(ring, story);
+    /** Resumes the session from its committed tokens on a route with a newer epoch. */
+    private static void renewRoute(
+            RingSimulation ring, List<RouteStage> route, Generation generation) {
+        if (generation.isRunning()) {
+            generation.committed.addAll(generation.sink.tokens);
+            int epoch = generation.ticket.ticket().epoch() + 1;
+            generation.ticket = Routes.ticket(generation.session, epoch, route, 120);
+            generation.sink = new RecordingSink();
+            begin(ring, generation);
         }
     }
 
-    /** A stage loses all it held, and its sessions are opened there again. */
-    private static void forget(RingSimulation ring, int index, List<Story> stories) {
+    /** Restarts a stage with empty state and reopens its sessions. */
+    private static void restartStage(RingSimulation ring, int index, List<Generation> generations) {
         RingSimulation.Worker worker = ring.workers.get("w" + index);
         if (worker != null) {
             worker.restart();
-            for (Story story : stories) {
-                if (story.runs()) {
-                    Sampling sampling = Routes.sampling(story.session);
-                    worker.core.accept(new Open(story.ticket, index, sampling), 1);
+            for (Generation generation : generations) {
+                if (generation.isRunning()) {
+                    Sampling sampling = Routes.sampling(generation.session);
+                    worker.core.accept(new Open(generation.ticket, index, sampling), 1);
                 }
             }
         }
     }
 
-    private static void begin(RingSimulation ring, Story story) {
-        story.startedIn = story.ticket.ticket().epoch();
-        int[] committed = story.committed.stream().mapToInt(Integer::intValue).toArray();
+    private static void begin(RingSimulation ring, Generation generation) {
+        generation.startEpoch = generation.ticket.ticket().epoch();
+        int[] committed = generation.committed.stream().mapToInt(Integer::intValue).toArray();
         ring.start(
                 Routes.start(
-                        story.ticket,
-                        story.session,
-                        story.prompt,
+                        generation.ticket,
+                        generation.session,
+                        generation.prompt,
                         committed,
-                        MOST_TOKENS,
-                        story.sink));
+                        MAX_TOKENS,
+                        generation.sink));
     }
 
-    private static void check(Story story) {
-        List<Integer> expected = Routes.expected(story.prompt, story.session, MOST_TOKENS);
-        List<Integer> all = new ArrayList<>(story.committed);
-        all.addAll(story.sink.tokens);
-        if (story.cancelled) {
+    private static void check(Generation generation) {
+        List<Integer> expected = Routes.expected(generation.prompt, generation.session, MAX_TOKENS);
+        List<Integer> all = new ArrayList<>(generation.committed);
+        all.addAll(generation.sink.tokens);
+        if (generation.cancelled) {
             assertThat(all).isEqualTo(expected.subList(0, all.size()));
         } else {
-            assertThat(story.sink.problem).isNull();
-            assertThat(story.sink.end).isNotNull();
+            assertThat(generation.sink.problem).isNull();
+            assertThat(generation.sink.end).isNotNull();
             assertThat(all).isEqualTo(expected);
         }
     }

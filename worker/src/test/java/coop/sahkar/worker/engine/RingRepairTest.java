@@ -20,16 +20,19 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Routes that lose a stage and go on with another: same text, and only what was lost is redone. */
+/**
+ * Tests route repair after a stage is lost: the output is unchanged, and only the lost work is
+ * recomputed.
+ */
 class RingRepairTest {
     private static final int[] PROMPT = Routes.prompt(30, 5);
-    private static final int MOST = 60;
+    private static final int MAX_TOKENS = 60;
     private static final long SEED = 10;
     private static final List<RouteStage> ROUTE = Routes.even(3);
     private static final SealedTicket TICKET = Routes.ticket(1, 1, ROUTE, 120);
 
-    /** After a repair the last row is fed once more, so that its token is chosen. */
-    private static final int FED_AGAIN = 1;
+    /** After a repair, the last row is fed again so that its token is sampled. */
+    private static final int REFED_ROWS = 1;
 
     private final RecordingSink sink = new RecordingSink();
     private RingSimulation ring = ring(LogStorage.MEMORY_BYTES, 0);
@@ -44,18 +47,18 @@ class RingRepairTest {
 
     private void start() {
         ring.routing = routing;
-        ring.start(Routes.start(TICKET, SEED, PROMPT, MOST, sink));
+        ring.start(Routes.start(TICKET, SEED, PROMPT, MAX_TOKENS, sink));
     }
 
-    private void goOnUntil(BooleanSupplier reached) {
+    private void runUntil(BooleanSupplier reached) {
         while (!reached.getAsBoolean()) {
             assertThat(ring.step()).as("the ring has work left").isTrue();
         }
     }
 
-    private void assertWhole() {
+    private void assertCompleteOutput() {
         assertThat(sink.problem).isNull();
-        assertThat(sink.tokens).isEqualTo(Routes.expected(PROMPT, SEED, MOST));
+        assertThat(sink.tokens).isEqualTo(Routes.expected(PROMPT, SEED, MAX_TOKENS));
     }
 
     private void assertAllFreeBut(String... killed) {
@@ -73,16 +76,16 @@ class RingRepairTest {
 
     @ParameterizedTest
     @CsvSource({"w1, 8", "w2, 8", "w1, 0", "w2, 0", "w1, 30", "w2, 30"})
-    void aStageThatLeavesIsReplacedAndItsKvGoesOver(String leaver, int tokensBefore) {
+    void aLeavingStageIsReplacedAndItsKvCacheIsTransferred(String leavingWorker, int tokensBefore) {
         start();
-        goOnUntil(() -> sink.tokens.size() == tokensBefore && !sink.prefilled.isEmpty());
-        ring.worker(leaver).core.leave();
-        goOnUntil(() -> !sink.routes.isEmpty());
-        goOnUntil(() -> ring.worker(leaver).core.sessions().isEmpty());
-        assertThat(sink.over()).as("the generation continues on the replacement").isFalse();
+        runUntil(() -> sink.tokens.size() == tokensBefore && !sink.prefilled.isEmpty());
+        ring.worker(leavingWorker).core.leave();
+        runUntil(() -> !sink.routes.isEmpty());
+        runUntil(() -> ring.worker(leavingWorker).core.sessions().isEmpty());
+        assertThat(sink.hasEnded()).as("the generation continues on the replacement").isFalse();
         ring.settle();
-        assertWhole();
-        int rows = PROMPT.length + Routes.expected(PROMPT, SEED, MOST).size() - 1;
+        assertCompleteOutput();
+        int rows = PROMPT.length + Routes.expected(PROMPT, SEED, MAX_TOKENS).size() - 1;
         int computed = 0;
         long moved = 0;
         for (RingSimulation.Worker worker : ring.workers.values()) {
@@ -91,7 +94,7 @@ class RingRepairTest {
             assertThat(worker.stats().kvTransferFailures()).isZero();
         }
         assertThat(computed)
-                .isBetween(3 * rows, 3 * rows + 3 * FED_AGAIN + (tokensBefore == 0 ? 16 : 2));
+                .isBetween(3 * rows, 3 * rows + 3 * REFED_ROWS + (tokensBefore == 0 ? 16 : 2));
         assertThat(moved)
                 .isGreaterThanOrEqualTo(tokensBefore == 0 ? 0 : PROMPT.length + tokensBefore - 2);
         GenerationRingTest.assertAllFree(ring);
@@ -109,41 +112,41 @@ class RingRepairTest {
     /** Each step of the hand-over takes longer than its unstretched timeout. */
     @ParameterizedTest
     @ValueSource(strings = {"w1", "w2"})
-    void withStretchedTimeoutsAVerySlowHandOverRecomputesNothing(String leaver) {
+    void withStretchedTimeoutsAVerySlowHandOverRecomputesNothing(String leavingWorker) {
         stretchTimeouts();
         start();
-        goOnUntil(() -> sink.tokens.size() == 8);
-        ring.worker(leaver).core.leave();
-        goOnUntil(() -> routing.asked == 1);
+        runUntil(() -> sink.tokens.size() == 8);
+        ring.worker(leavingWorker).core.leave();
+        runUntil(() -> routing.requestCount == 1);
         ring.tick(6_000); // the head waits for the new route
-        goOnUntil(() -> !sink.routes.isEmpty());
-        String heir = leaver + "a";
-        ring.freeze(heir);
+        runUntil(() -> !sink.routes.isEmpty());
+        String successor = leavingWorker + "a";
+        ring.freeze(successor);
         ring.settle();
-        ring.tick(6_000); // the leaver waits for the request
-        ring.thaw(heir);
-        ring.freeze(leaver);
+        ring.tick(6_000); // the leaving worker waits for the KV request
+        ring.thaw(successor);
+        ring.freeze(leavingWorker);
         ring.settle();
         ring.tick(6_000); // its successor waits for the cache
-        ring.thaw(leaver);
+        ring.thaw(leavingWorker);
         ring.settle();
 
-        assertWhole();
+        assertCompleteOutput();
         assertThat(sink.routes).hasSize(1);
-        assertThat(ring.worker(heir).stats().kvTransfers()).isEqualTo(1);
+        assertThat(ring.worker(successor).stats().kvTransfers()).isEqualTo(1);
         assertThat(ring.workers.values())
                 .allMatch(worker -> worker.stats().kvTransferFailures() == 0);
         int rows = PROMPT.length + sink.tokens.size() - 1;
         assertThat(computed().values().stream().mapToInt(Integer::intValue).sum())
-                .isBetween(3 * rows, 3 * rows + 3 * FED_AGAIN + 2);
+                .isBetween(3 * rows, 3 * rows + 3 * REFED_ROWS + 2);
     }
 
     @Test
     void theFactorDoesNotDelayALeaveWhoseCacheIsTooSmallToMove() {
         stretchTimeouts();
         ring.routing = routing;
-        ring.start(Routes.start(TICKET, SEED, Routes.prompt(3, 5), MOST, sink));
-        goOnUntil(() -> !sink.tokens.isEmpty());
+        ring.start(Routes.start(TICKET, SEED, Routes.prompt(3, 5), MAX_TOKENS, sink));
+        runUntil(() -> !sink.tokens.isEmpty());
         ring.worker("w1").core.leave();
         ring.settle();
         assertThat(sink.routes).hasSize(1);
@@ -156,13 +159,13 @@ class RingRepairTest {
     void theFactorDoesNotDelayTheRepairOfABrokenLink(String killed) {
         stretchTimeouts();
         start();
-        goOnUntil(() -> sink.tokens.size() == 8);
+        runUntil(() -> sink.tokens.size() == 8);
         ring.kill(killed);
         ring.settle();
-        assertWhole();
+        assertCompleteOutput();
     }
 
-    /** Where its KV cannot be had, the newcomer computes as after a loss. */
+    /** If the KV cache cannot be transferred, the replacement recomputes it as after a loss. */
     @ParameterizedTest
     @CsvSource({
         "w1, LARGE",
@@ -173,49 +176,49 @@ class RingRepairTest {
         "w2, DEAF",
         "w2, FULL"
     })
-    void whatCannotBeMovedIsComputed(String leaver, String trouble) {
-        if (trouble.equals("LARGE")) {
+    void aKvCacheThatCannotBeTransferredIsRecomputed(String leavingWorker, String fault) {
+        if (fault.equals("LARGE")) {
             ring =
                     new RingSimulation(11)
-                            .parking(Limits.MAX_KV_BYTES)
+                            .withOffloadBytes(Limits.MAX_KV_BYTES)
                             .with(ROUTE, 300, 4)
                             .with(SpareRouting.spares(ROUTE, 1), 300, 4);
             routing = new SpareRouting(ring, new Random(4));
         }
         start();
-        goOnUntil(() -> sink.tokens.size() == 8);
-        for (String heir : List.of(leaver + "a", leaver + "b")) {
-            if (trouble.equals("DEAF")) {
-                ring.cut(heir, leaver);
+        runUntil(() -> sink.tokens.size() == 8);
+        for (String successor : List.of(leavingWorker + "a", leavingWorker + "b")) {
+            if (fault.equals("DEAF")) {
+                ring.cut(successor, leavingWorker);
             }
-            if (trouble.equals("FULL") && ring.workers.containsKey(heir)) {
-                ring.worker(heir).stage.losesWhatWasParked = true;
+            if (fault.equals("FULL") && ring.workers.containsKey(successor)) {
+                ring.worker(successor).stage.failsRestore = true;
             }
         }
-        ring.worker(leaver).core.leave();
-        goOnUntil(() -> !sink.routes.isEmpty());
-        if (trouble.equals("DEAD")) {
-            ring.kill(leaver);
+        ring.worker(leavingWorker).core.leave();
+        runUntil(() -> !sink.routes.isEmpty());
+        if (fault.equals("DEAD")) {
+            ring.kill(leavingWorker);
         }
         ring.settle();
-        ring.pass(2_000);
-        assertWhole();
+        ring.advance(2_000);
+        assertCompleteOutput();
         assertThat(sink.routes).hasSize(1);
-        RouteStage heir = sink.routes.getLast().stages().get(leaver.charAt(1) - '0');
-        assertThat(ring.worker(heir.workerId()).stats().rowsTransferred()).isZero();
-        assertThat(ring.worker(heir.workerId()).stats().kvTransferFailures()).isEqualTo(1);
-        if (trouble.equals("DEAD")) {
-            ring.workers.remove(leaver);
+        RouteStage successor = sink.routes.getLast().stages().get(leavingWorker.charAt(1) - '0');
+        assertThat(ring.worker(successor.workerId()).stats().rowsTransferred()).isZero();
+        assertThat(ring.worker(successor.workerId()).stats().kvTransferFailures()).isEqualTo(1);
+        if (fault.equals("DEAD")) {
+            ring.workers.remove(leavingWorker);
         }
-        ring.pass(KvTransferSender.RETENTION_MILLIS);
+        ring.advance(KvTransferSender.RETENTION_MILLIS);
         GenerationRingTest.assertAllFree(ring);
     }
 
-    /** What an heir gets that is not what it asked for is left alone. */
+    /** The successor discards KV data that does not match its request. */
     @Test
-    void aLieAboutKvIsNotBelieved() {
+    void anInconsistentKvTransferIsRejected() {
         start();
-        goOnUntil(() -> sink.tokens.size() == 8);
+        runUntil(() -> sink.tokens.size() == 8);
         ring.tamper =
                 message ->
                         message instanceof StageMessage.KvChunk part && part.positions() > 0
@@ -231,17 +234,17 @@ class RingRepairTest {
                                 : message;
         ring.worker("w1").core.leave();
         ring.settle();
-        assertWhole();
+        assertCompleteOutput();
         assertThat(sink.routes).hasSize(1);
-        String heir = sink.routes.getLast().stages().get(1).workerId();
-        assertThat(ring.worker(heir).stats().kvTransferFailures()).isEqualTo(1);
+        String successor = sink.routes.getLast().stages().get(1).workerId();
+        assertThat(ring.worker(successor).stats().kvTransferFailures()).isEqualTo(1);
         GenerationRingTest.assertAllFree(ring);
     }
 
     @Test
-    void aStageThatLeavesWorksOnUntilThereIsAnother() {
+    void aLeavingStageKeepsServingUntilItIsReplaced() {
         start();
-        goOnUntil(() -> sink.tokens.size() == 8);
+        runUntil(() -> sink.tokens.size() == 8);
         ring.routing =
                 (newest, lost, why, answer) -> {
                     if (sink.tokens.size() < 20) {
@@ -251,54 +254,54 @@ class RingRepairTest {
                     }
                 };
         ring.worker("w1").core.leave();
-        goOnUntil(() -> sink.tokens.size() == 25);
+        runUntil(() -> sink.tokens.size() == 25);
         assertThat(sink.routes).isEmpty();
         ring.worker("w1").core.leave();
         ring.settle();
         assertThat(sink.routes).hasSize(1);
         assertThat(sink.routes.getLast().stages()).doesNotContain(ROUTE.get(1));
-        assertWhole();
+        assertCompleteOutput();
         GenerationRingTest.assertAllFree(ring);
     }
 
     @Test
-    void withoutAnotherTheAnswerEndsAtTheStageThatLeaves() {
+    void withoutASpareTheGenerationFinishesOnTheLeavingStage() {
         start();
-        goOnUntil(() -> sink.tokens.size() == 8);
+        runUntil(() -> sink.tokens.size() == 8);
         ring.routing = RouteProvider.NONE;
         ring.worker("w2").core.leave();
         ring.settle();
         assertThat(sink.routes).isEmpty();
-        assertWhole();
+        assertCompleteOutput();
         GenerationRingTest.assertAllFree(ring);
     }
 
     @Test
-    void aHeadThatLeavesTellsItsReaderAndGoesOn() {
+    void aLeavingHeadNotifiesItsClientAndContinues() {
         start();
-        goOnUntil(() -> sink.tokens.size() == 8);
+        runUntil(() -> sink.tokens.size() == 8);
         ring.worker("w0").core.leave();
         assertThat(sink.leaving).isTrue();
         ring.settle();
-        assertWhole();
+        assertCompleteOutput();
         GenerationRingTest.assertAllFree(ring);
     }
 
     @ParameterizedTest
     @CsvSource({"w1, 8", "w2, 8", "w1, 0", "w2, 0", "w1, 30", "w2, 30"})
-    void onlyTheLostStageComputesAgain(String lost, int tokensBefore) {
+    void onlyTheLostStageIsRecomputed(String lost, int tokensBefore) {
         start();
-        goOnUntil(() -> sink.tokens.size() == tokensBefore && !sink.prefilled.isEmpty());
+        runUntil(() -> sink.tokens.size() == tokensBefore && !sink.prefilled.isEmpty());
         ring.kill(lost);
         Map<String, Integer> before = computed();
         ring.settle();
-        assertWhole();
-        int rows = PROMPT.length + Routes.expected(PROMPT, SEED, MOST).size() - 1;
+        assertCompleteOutput();
+        int rows = PROMPT.length + Routes.expected(PROMPT, SEED, MAX_TOKENS).size() - 1;
         int again = 0;
         for (RouteStage stage : sink.routes.getLast().stages()) {
             int all = ring.worker(stage.workerId()).stage.computedRows();
             boolean survivor = ROUTE.contains(stage);
-            assertThat(all).as(stage.workerId()).isBetween(rows, rows + FED_AGAIN + 8);
+            assertThat(all).as(stage.workerId()).isBetween(rows, rows + REFED_ROWS + 8);
             again += survivor ? all - rows : 0;
             long counted = ring.worker(stage.workerId()).stats().rowsRecomputed();
             assertThat(counted)
@@ -308,7 +311,7 @@ class RingRepairTest {
         }
         assertThat(again).as("rows that survivors computed twice").isLessThanOrEqualTo(2 * 8);
         if (tokensBefore > 0) {
-            assertThat(again).isLessThanOrEqualTo(2 * FED_AGAIN);
+            assertThat(again).isLessThanOrEqualTo(2 * REFED_ROWS);
         }
         assertThat(sink.routes).hasSize(1);
         assertThat(ring.worker("w0").stats().repairs()).isEqualTo(1);
@@ -316,15 +319,15 @@ class RingRepairTest {
     }
 
     @Test
-    void aNewHeadComputesAloneWhatTheLostOneHeld() {
+    void onlyTheNewHeadRecomputesAfterAHeadIsLost() {
         start();
-        goOnUntil(() -> sink.tokens.size() == 20);
+        runUntil(() -> sink.tokens.size() == 20);
         ring.kill("w0");
         ring.settle();
         Map<String, Integer> before = computed();
         RecordingSink next = resume(Set.of("w0"));
         ring.settle();
-        List<Integer> expected = Routes.expected(PROMPT, SEED, MOST);
+        List<Integer> expected = Routes.expected(PROMPT, SEED, MAX_TOKENS);
         assertThat(next.tokens).isEqualTo(expected.subList(20, expected.size()));
         int left = expected.size() - 20;
         assertThat(ring.worker("w1").stage.computedRows() - before.getOrDefault("w1", 0))
@@ -335,12 +338,12 @@ class RingRepairTest {
         assertAllFreeBut("w0");
     }
 
-    /** What the gateway does when the head is lost. */
+    /** Resumes the generation on a new head, as the gateway does when the head is lost. */
     private RecordingSink resume(Set<String> lost) {
         SealedTicket second = routing.next(TICKET.ticket(), lost, 17).orElseThrow();
         int[] committed = sink.tokens.stream().mapToInt(Integer::intValue).toArray();
         RecordingSink next = new RecordingSink();
-        ring.start(Routes.start(second, SEED, PROMPT, committed, MOST, next));
+        ring.start(Routes.start(second, SEED, PROMPT, committed, MAX_TOKENS, next));
         return next;
     }
 
@@ -348,12 +351,12 @@ class RingRepairTest {
     @ValueSource(strings = {"w1", "w2"})
     void aStoppedStageIsFoundByAProbeAndReplaced(String stopped) {
         start();
-        goOnUntil(() -> sink.tokens.size() == 20);
+        runUntil(() -> sink.tokens.size() == 20);
         ring.freeze(stopped);
         ring.settle();
         assertThat(sink.tokens.size()).isLessThan(40);
-        ring.pass(1_000);
-        assertWhole();
+        ring.advance(1_000);
+        assertCompleteOutput();
         assertThat(sink.routes).hasSize(1);
         ring.thaw(stopped);
         ring.settle();
@@ -364,10 +367,10 @@ class RingRepairTest {
     @CsvSource({"w0, w1", "w1, w2", "w2, w0"})
     void aLinkThatIsCutOneWayIsRepaired(String from, String to) {
         start();
-        goOnUntil(() -> sink.tokens.size() == 20);
+        runUntil(() -> sink.tokens.size() == 20);
         ring.cut(from, to);
-        ring.pass(3_000);
-        assertWhole();
+        ring.advance(3_000);
+        assertCompleteOutput();
         assertThat(sink.routes).hasSize(1);
         assertThat(ring.worker("w0").stats().repairs()).isEqualTo(1);
     }
@@ -375,37 +378,37 @@ class RingRepairTest {
     @Test
     void twoStagesLostAtOnceAreReplacedTogetherOrOneAfterTheOther() {
         start();
-        goOnUntil(() -> sink.tokens.size() == 20);
+        runUntil(() -> sink.tokens.size() == 20);
         ring.kill("w1");
         ring.kill("w2");
         ring.settle();
-        assertWhole();
+        assertCompleteOutput();
         assertAllFreeBut("w1", "w2");
     }
 
     @Test
     void aSpareThatIsLostDuringTheRepairIsReplacedToo() {
         start();
-        goOnUntil(() -> sink.tokens.size() == 20);
+        runUntil(() -> sink.tokens.size() == 20);
         ring.kill("w1");
-        goOnUntil(() -> !sink.routes.isEmpty());
+        runUntil(() -> !sink.routes.isEmpty());
         String spare = sink.routes.getFirst().stages().get(1).workerId();
         ring.kill(spare);
         ring.settle();
-        assertWhole();
+        assertCompleteOutput();
         assertThat(sink.routes).hasSize(2);
         assertAllFreeBut("w1", spare);
     }
 
     @Test
-    void aSpareThatIsStoppedIsNoSpare() {
+    void aPausedSpareIsSkipped() {
         ring.freeze("w1a");
         start();
-        goOnUntil(() -> sink.tokens.size() == 20);
+        runUntil(() -> sink.tokens.size() == 20);
         ring.kill("w1");
         ring.settle();
-        ring.pass(1_000);
-        assertWhole();
+        ring.advance(1_000);
+        assertCompleteOutput();
         assertThat(sink.routes.getLast().stages().get(1).workerId()).isEqualTo("w1b");
     }
 
@@ -414,57 +417,57 @@ class RingRepairTest {
         start();
         for (int i = 1; i <= 2; i++) {
             int tokens = 10 * i;
-            goOnUntil(() -> sink.tokens.size() == tokens);
-            ring.kill(sink.routes.isEmpty() ? "w1" : at(1));
-            goOnUntil(() -> sink.tokens.size() == tokens + 2);
+            runUntil(() -> sink.tokens.size() == tokens);
+            ring.kill(sink.routes.isEmpty() ? "w1" : workerAt(1));
+            runUntil(() -> sink.tokens.size() == tokens + 2);
             ring.kill(sink.routes.getLast().stages().get(2).workerId());
         }
         ring.settle();
-        assertWhole();
+        assertCompleteOutput();
         assertThat(sink.routes).hasSize(4);
     }
 
-    private String at(int index) {
+    private String workerAt(int index) {
         return sink.routes.getLast().stages().get(index).workerId();
     }
 
     @Test
     void cancellingDuringARepairFreesEverything() {
         start();
-        goOnUntil(() -> sink.tokens.size() == 20);
+        runUntil(() -> sink.tokens.size() == 20);
         ring.kill("w1");
-        goOnUntil(() -> !sink.routes.isEmpty());
+        runUntil(() -> !sink.routes.isEmpty());
         ring.worker("w0").core.cancel(TICKET.ticket().session(), 1);
         ring.settle();
-        assertThat(sink.over()).isFalse();
+        assertThat(sink.hasEnded()).isFalse();
         assertAllFreeBut("w1");
     }
 
     @Test
-    void withoutASpareTheHeadLooksForAWhileAndThenSaysSo() {
+    void withoutASpareTheHeadRetriesAndThenFails() {
         start();
-        goOnUntil(() -> sink.tokens.size() == 20);
+        runUntil(() -> sink.tokens.size() == 20);
         List.of("w1", "w1a", "w1b").forEach(ring::kill);
         ring.settle();
-        ring.pass(9_000);
-        assertThat(sink.over()).isFalse();
-        ring.pass(2_500);
+        ring.advance(9_000);
+        assertThat(sink.hasEnded()).isFalse();
+        ring.advance(2_500);
         assertThat(sink.problem).isNotNull();
         assertThat(sink.problem.kind()).isEqualTo(Problem.Kind.WORKER_LOST);
         assertThat(sink.problem.message()).contains("No other route was found");
         assertThat(sink.noSpare).isTrue();
-        assertThat(routing.asked).isBetween(8, 30);
+        assertThat(routing.requestCount).isBetween(8, 30);
         assertAllFreeBut("w1", "w1a", "w1b");
     }
 
     @Test
-    void aRouteThatNoRepairHelpsIsGivenUpAndItsRoomIsGivenBackOnce() {
+    void anUnrepairableRouteFailsAndReleasesItsKvReservationOnce() {
         start();
-        goOnUntil(() -> sink.tokens.size() == 20);
+        runUntil(() -> sink.tokens.size() == 20);
         List.of("w1", "w1a", "w1b").forEach(ring::freeze);
-        for (int i = 0; i < 120 && !sink.over(); i++) {
+        for (int i = 0; i < 120 && !sink.hasEnded(); i++) {
             ring.settle();
-            ring.pass(500);
+            ring.advance(500);
         }
         assertThat(sink.problem).isNotNull();
         assertThat(sink.noSpare).isFalse();
@@ -474,28 +477,28 @@ class RingRepairTest {
 
     @ParameterizedTest
     @CsvSource({"w1, 0", "w2, 0", "w1, 200", "w2, 200"})
-    void whatIsOnDiskIsComputedByTheNewcomerAlone(String lost, long logBytes) {
+    void logsSpilledToDiskLimitRecomputationToTheReplacement(String lost, long logBytes) {
         ring = ring(logBytes, 1000);
         routing = new SpareRouting(ring, new Random(4));
-        onlyTheLostStageComputesAgain(lost, 30);
+        onlyTheLostStageIsRecomputed(lost, 30);
         String before = lost.equals("w1") ? "w0" : "w1";
         assertThat(ring.worker(before).disk.reads).isPositive();
     }
 
     @ParameterizedTest
     @ValueSource(longs = {0, 160, 1000})
-    void whatTheLogsHaveEvictedIsComputedFromFurtherUp(long logBytes) {
+    void rowsEvictedFromTheLogsAreRecomputedUpstream(long logBytes) {
         for (String lost : List.of("w1", "w2")) {
             RingSimulation small = ring(logBytes, 0);
-            RecordingSink reader = new RecordingSink();
+            RecordingSink smallSink = new RecordingSink();
             small.routing = new SpareRouting(small, new Random(1));
-            small.start(Routes.start(TICKET, SEED, PROMPT, MOST, reader));
-            while (reader.tokens.size() < 20) {
+            small.start(Routes.start(TICKET, SEED, PROMPT, MAX_TOKENS, smallSink));
+            while (smallSink.tokens.size() < 20) {
                 assertThat(small.step()).isTrue();
             }
             small.kill(lost);
             small.settle();
-            assertThat(reader.tokens).isEqualTo(Routes.expected(PROMPT, SEED, MOST));
+            assertThat(smallSink.tokens).isEqualTo(Routes.expected(PROMPT, SEED, MAX_TOKENS));
         }
     }
 }

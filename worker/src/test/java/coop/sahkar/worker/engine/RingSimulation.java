@@ -22,13 +22,13 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.UnaryOperator;
 
 /**
- * Stages joined by links in memory, in one thread and in virtual time. A seed decides which link
- * delivers next and which stage computes next; links keep order, as real ones do.
+ * Simulates stages connected by in-memory links, on one thread and in virtual time. A seed decides
+ * which link delivers and which stage computes next. Like real links, each one preserves order.
  */
 final class RingSimulation {
     private static final long STEP_NANOS = TimeUnit.MICROSECONDS.toNanos(100);
     private static final long TICK_NANOS = TimeUnit.MILLISECONDS.toNanos(250);
-    private static final int MOST_STEPS = 2_000_000;
+    private static final int MAX_STEPS = 2_000_000;
 
     final Map<String, Worker> workers = new LinkedHashMap<>();
     final List<StageMessage> sent = new ArrayList<>();
@@ -39,75 +39,75 @@ final class RingSimulation {
     private final Random random;
     private final EngineLimits limits;
     private final BatchPolicy policy;
-    private final ArrayDeque<Runnable> answers = new ArrayDeque<>();
+    private final ArrayDeque<Runnable> callbacks = new ArrayDeque<>();
     RouteProvider routing = RouteProvider.NONE;
 
-    /** What becomes of messages on their way. */
+    /** Transforms messages in transit. */
     UnaryOperator<StageMessage> tamper = UnaryOperator.identity();
 
     private long logBytes = LogStorage.MEMORY_BYTES;
     private int diskPages;
     private int pageBytes = 1;
-    private long parkedBytesEach = Long.BYTES;
+    private long offloadBytesPerPosition = Long.BYTES;
     private long nowNanos = 1;
 
-    /** Whether workers that are added from here on keep a running state. */
+    /** Whether workers that are added later have a recurrent state. */
     boolean recurrent;
 
     /** Whether half of the generations have a draft model. */
     boolean drafting;
 
-    /** How often a head has waited for a draft model. */
-    int awaitedGuesses;
+    /** The number of times that a head waited for a draft model. */
+    int draftWaits;
 
-    /** One stage and what surrounds it. */
+    /** A stage with its logs, mailbox and metrics. */
     final class Worker {
-        final RouteStage place;
+        final RouteStage routeStage;
         final int kvCells;
         final int maxSequences;
-        StageMetrics meter = new StageMetrics(limits);
+        StageMetrics metrics = new StageMetrics(limits);
         FakeStage stage;
         FakeDisk disk;
         LogStorage logs;
         StageCore core;
-        EarlyDecode foresight;
+        EarlyDecode earlyDecode;
         int largestBatch;
-        int foreseen;
+        int earlyDecodes;
         private final Mailbox mailbox = new Mailbox(100, 1000);
         private final BatchInput rows =
                 new BatchInput(Arena.ofAuto(), FakeStage.ROWS, FakeStage.WIDTH);
 
-        Worker(RouteStage place, int kvCells, int maxSequences) {
-            this.place = place;
+        Worker(RouteStage routeStage, int kvCells, int maxSequences) {
+            this.routeStage = routeStage;
             this.kvCells = kvCells;
             this.maxSequences = maxSequences;
-            this.stage = stage();
+            this.stage = newStage();
             this.disk = new FakeDisk(diskPages, pageBytes);
-            this.logs = room();
-            this.core = core();
-            this.foresight = new EarlyDecode(core, stage, rows, mailbox);
+            this.logs = newLogStorage();
+            this.core = newCore();
+            this.earlyDecode = new EarlyDecode(core, stage, rows, mailbox);
         }
 
-        private FakeStage stage() {
-            FakeStage made = new FakeStage(place.span(), kvCells, maxSequences, recurrent);
-            made.bytesPerPosition = parkedBytesEach;
-            return made;
+        private FakeStage newStage() {
+            FakeStage created = new FakeStage(routeStage.span(), kvCells, maxSequences, recurrent);
+            created.bytesPerPosition = offloadBytesPerPosition;
+            return created;
         }
 
-        private LogStorage room() {
+        private LogStorage newLogStorage() {
             return diskPages == 0
                     ? LogStorage.inMemory(logBytes)
                     : LogStorage.withDisk(logBytes, disk.disk);
         }
 
-        /** Comes back with an empty KV and no session. */
+        /** Restarts with an empty KV cache and no sessions. */
         void restart() {
-            meter = new StageMetrics(limits);
-            stage = stage();
+            metrics = new StageMetrics(limits);
+            stage = newStage();
             disk = new FakeDisk(diskPages, pageBytes);
-            logs = room();
-            core = core();
-            foresight = new EarlyDecode(core, stage, rows, mailbox);
+            logs = newLogStorage();
+            core = newCore();
+            earlyDecode = new EarlyDecode(core, stage, rows, mailbox);
         }
 
         void compute() {
@@ -116,19 +116,22 @@ final class RingSimulation {
             largestBatch = Math.max(largestBatch, stage.computedRows() - before);
         }
 
-        /** Takes a message in as an engine does that slept, or as one that waited for it awake. */
-        void take(StageMessage message) {
+        /**
+         * Receives a message, at random either as a sleeping engine or as one that spin-waits for
+         * it.
+         */
+        void receive(StageMessage message) {
             if (core.hasWork() || !core.executor().pollSoloDecode() || random.nextInt(4) == 0) {
                 core.accept(message, nowNanos);
                 return;
             }
-            boolean came = random.nextInt(8) > 0;
-            if (!came) {
-                assertThat(foresight.tryDecode(() -> false)).isFalse();
+            boolean arrived = random.nextInt(8) > 0;
+            if (!arrived) {
+                assertThat(earlyDecode.tryDecode(() -> false)).isFalse();
             }
             mailbox.put(new EngineEvent.FromPeer(message, nowNanos));
-            if (came && foresight.tryDecode(() -> true)) {
-                foreseen++;
+            if (arrived && earlyDecode.tryDecode(() -> true)) {
+                earlyDecodes++;
             }
             while (!mailbox.isEmpty()) {
                 mailbox.takeFirst().dispatch(core);
@@ -136,30 +139,30 @@ final class RingSimulation {
         }
 
         StageStats stats() {
-            return meter.snapshot(kvCells, core.waitingRows(), nowNanos);
+            return metrics.snapshot(kvCells, core.waitingRows(), nowNanos);
         }
 
-        private void question(
-                SessionId session, SealedTicket newest, Set<String> lost, Problem why) {
+        private void requestRoute(
+                SessionId session, SealedTicket newest, Set<String> lost, Problem cause) {
             routing.requestRoute(
                     newest,
                     lost,
-                    why,
-                    answer -> answers.add(() -> core.onRerouted(session, answer)));
+                    cause,
+                    result -> callbacks.add(() -> core.onRerouted(session, result)));
         }
 
-        private StageCore core() {
+        private StageCore newCore() {
             LoadedStage loaded = new LoadedStage(stage, new LetterVocabulary());
             Links out =
                     new Links() {
                         @Override
                         public void send(RouteStage to, StageMessage message) {
-                            RingSimulation.this.send(place.workerId(), to.workerId(), message);
+                            RingSimulation.this.send(routeStage.workerId(), to.workerId(), message);
                         }
 
                         @Override
                         public boolean isCongested(RouteStage to) {
-                            String link = place.workerId() + ">" + to.workerId();
+                            String link = routeStage.workerId() + ">" + to.workerId();
                             return links.containsKey(link) && random.nextInt(4) == 0;
                         }
                     };
@@ -170,10 +173,10 @@ final class RingSimulation {
                     limits,
                     logs,
                     policy,
-                    meter,
+                    metrics,
                     () -> nowNanos,
                     () -> nowNanos,
-                    this::question);
+                    this::requestRoute);
         }
     }
 
@@ -187,7 +190,7 @@ final class RingSimulation {
         this(seed, EngineLimits.DEFAULT, new BatchPolicy(8, 4, 2, 4, 3));
     }
 
-    /** Bounds the boundary logs of workers that are added from here on. */
+    /** Limits the boundary logs of workers that are added later. */
     RingSimulation logs(long memoryBytes, int pages, int bytesPerPage) {
         logBytes = memoryBytes;
         diskPages = pages;
@@ -195,15 +198,15 @@ final class RingSimulation {
         return this;
     }
 
-    /** What a position takes outside the cache of workers that are added from here on. */
-    RingSimulation parking(long bytesPerPosition) {
-        parkedBytesEach = bytesPerPosition;
+    /** Sets the size of an offloaded KV position for workers that are added later. */
+    RingSimulation withOffloadBytes(long bytesPerPosition) {
+        offloadBytesPerPosition = bytesPerPosition;
         return this;
     }
 
     RingSimulation with(List<RouteStage> route, int kvCells, int maxSequences) {
-        for (RouteStage place : route) {
-            workers.put(place.workerId(), new Worker(place, kvCells, maxSequences));
+        for (RouteStage routeStage : route) {
+            workers.put(routeStage.workerId(), new Worker(routeStage, kvCells, maxSequences));
         }
         return this;
     }
@@ -216,65 +219,67 @@ final class RingSimulation {
         return worker;
     }
 
-    /** Has each batch of a worker take some time. */
-    void computesFor(String id, long micros) {
+    /** Makes each batch of a worker take the given virtual time. */
+    void setBatchMicros(String id, long micros) {
         worker(id).stage.beforeCompute = () -> nowNanos += TimeUnit.MICROSECONDS.toNanos(micros);
     }
 
     void start(GenerationStart start) {
         StageCore head = worker(start.ticket().ticket().head().workerId()).core;
         if (drafting && random.nextBoolean()) {
-            Runnable more =
+            Runnable onDraftWait =
                     () -> {
-                        awaitedGuesses++;
-                        answers.add(() -> head.onDraftReady(start.ticket().ticket().session()));
+                        draftWaits++;
+                        callbacks.add(() -> head.onDraftReady(start.ticket().ticket().session()));
                     };
-            start.drafter().setDraftSource(new GuessedAnswer(start, random, () -> nowNanos, more));
+            start.drafter()
+                    .setDraftSource(
+                            new RandomizedDraftSource(start, random, () -> nowNanos, onDraftWait));
         }
         head.start(start);
     }
 
-    /** Loses all that is under way to and from a worker, and tells its peers. */
+    /** Drops all messages in flight to and from a worker, and notifies its peers. */
     void kill(String id) {
         broken.add(id);
         links.entrySet().removeIf(link -> touches(link.getKey(), id));
         workers.values().stream()
-                .filter(worker -> !worker.place.workerId().equals(id))
+                .filter(worker -> !worker.routeStage.workerId().equals(id))
                 .forEach(worker -> worker.core.onPeerLost(id, "killed by the test"));
     }
 
-    /** Whether a worker is neither killed nor stopped. */
-    boolean runs(String id) {
-        return alive(id) && !frozen.contains(id);
+    /** True if a worker is neither killed nor paused. */
+    boolean isRunning(String id) {
+        return isAlive(id) && !frozen.contains(id);
     }
 
-    /** Whether a worker was not killed. */
-    boolean alive(String id) {
+    /** True if a worker has not been killed. */
+    boolean isAlive(String id) {
         return workers.containsKey(id) && !broken.contains(id);
     }
 
-    /** Stops a worker as a signal does: its links stay, nothing moves. */
+    /** Pauses a worker like SIGSTOP: its links stay open, but it processes nothing. */
     void freeze(String id) {
         frozen.add(id);
     }
 
-    /** Lets a stopped worker go on. */
+    /** Resumes a paused worker. */
     void thaw(String id) {
         frozen.remove(id);
     }
 
-    /** Loses everything one worker sends another from here on, without a word. */
+    /** Silently drops all current and future messages from one worker to another. */
     void cut(String from, String to) {
         cut.add(from + ">" + to);
         links.remove(from + ">" + to);
     }
 
-    /** One random step; false when there is nothing to do but let time pass. */
+    /** Runs one random step; returns false if the ring is idle. */
     boolean step() {
         nowNanos += STEP_NANOS;
         List<Runnable> choices = new ArrayList<>();
-        if (!answers.isEmpty()) {
-            choices.add(() -> answers.removeFirst().run());
+        if (!callbacks.isEmpty()) {
+            choices.add(() -> callbacks.removeFirst().run());
         }
         links.forEach((link, queue) -> {
             if (!frozen.contains(receiver(link))) {
@@ -282,10 +287,10 @@ final class RingSimulation {
             }
         });
         for (Worker worker : workers.values()) {
-            if (runs(worker.place.workerId()) && worker.core.hasWork()) {
+            if (isRunning(worker.routeStage.workerId()) && worker.core.hasWork()) {
                 choices.add(worker::compute);
             }
-            if (runs(worker.place.workerId()) && !worker.disk.tasks.isEmpty()) {
+            if (isRunning(worker.routeStage.workerId()) && !worker.disk.tasks.isEmpty()) {
                 choices.add(worker.disk::step);
             }
         }
@@ -296,9 +301,9 @@ final class RingSimulation {
         return true;
     }
 
-    /** Goes on until nothing is left to do now. */
+    /** Runs steps until the ring is idle. */
     void settle() {
-        for (int i = 0; i < MOST_STEPS; i++) {
+        for (int i = 0; i < MAX_STEPS; i++) {
             if (!step()) {
                 return;
             }
@@ -306,8 +311,8 @@ final class RingSimulation {
         throw new AssertionError("the ring never becomes idle");
     }
 
-    /** Lets time pass, tick by tick, with all that follows from it. */
-    void pass(long millis) {
+    /** Advances the clock tick by tick, and runs the ring until it is idle after each tick. */
+    void advance(long millis) {
         long until = nowNanos + TimeUnit.MILLISECONDS.toNanos(millis);
         while (nowNanos < until) {
             tick(TimeUnit.NANOSECONDS.toMillis(TICK_NANOS));
@@ -319,19 +324,19 @@ final class RingSimulation {
     void tick(long millis) {
         nowNanos += TimeUnit.MILLISECONDS.toNanos(millis);
         for (Worker worker : workers.values()) {
-            if (runs(worker.place.workerId())) {
+            if (isRunning(worker.routeStage.workerId())) {
                 worker.core.tick();
             }
         }
     }
 
-    /** A link to a killed worker rests: who sends is told of the loss, each time. */
+    /** Queues a message. Each send to a killed worker reports the loss to the sender instead. */
     private void send(String from, String to, StageMessage message) {
         if (broken.contains(from) || !workers.containsKey(to)) {
             return;
         }
         if (broken.contains(to)) {
-            answers.add(() -> worker(from).core.onPeerLost(to, "it was lost a moment ago"));
+            callbacks.add(() -> worker(from).core.onPeerLost(to, "it was lost a moment ago"));
         } else if (!cut.contains(from + ">" + to)) {
             sent.add(message);
             links.computeIfAbsent(from + ">" + to, _ -> new ArrayDeque<>())
@@ -344,7 +349,7 @@ final class RingSimulation {
         if (queue.isEmpty()) {
             links.remove(link);
         }
-        worker(receiver(link)).take(message);
+        worker(receiver(link)).receive(message);
     }
 
     private static String receiver(String link) {

@@ -12,7 +12,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.TreeMap;
 
-/** Tickets, samplings and generations for tests. */
+/** Creates routes, tickets, sampling parameters and generations for tests. */
 public final class Routes {
     private Routes() {}
 
@@ -69,10 +69,10 @@ public final class Routes {
                 ticket, sampling(seed), prompt, committed, maxTokens, text, sink, 1, 0);
     }
 
-    /** What a generation is to report: the model's answer up to its end or {@code maxTokens}. */
+    /** Returns the tokens that the model generates, up to its end token or {@code maxTokens}. */
     public static List<Integer> expected(int[] prompt, long seed, int maxTokens) {
         List<Integer> tokens = new ArrayList<>();
-        for (int token : FakeStage.answer(prompt, seed, maxTokens)) {
+        for (int token : FakeStage.completion(prompt, seed, maxTokens)) {
             tokens.add(token);
             if (token == 0) {
                 break;

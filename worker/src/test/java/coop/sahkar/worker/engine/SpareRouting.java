@@ -15,15 +15,16 @@ import java.util.Set;
 import java.util.function.Consumer;
 
 /**
- * A coordinator for simulated rings: keeps the stages that are good and replaces the others by any
- * worker with the same blocks. It knows who was killed or leaves, not who is stopped.
+ * A fake coordinator for simulated rings. It keeps healthy stages and replaces the others with any
+ * worker that has the same layers. It knows which workers are killed or leaving, but not which are
+ * paused.
  */
 final class SpareRouting implements RouteProvider {
     private final RingSimulation ring;
     private final Random random;
-    int asked;
+    int requestCount;
 
-    /** Workers that take nothing new. */
+    /** Workers that accept no new sessions. */
     final Set<String> leaving = new LinkedHashSet<>();
 
     SpareRouting(RingSimulation ring, Random random) {
@@ -31,7 +32,7 @@ final class SpareRouting implements RouteProvider {
         this.random = random;
     }
 
-    /** Puts {@code replicas} more workers beside each stage of a route: w1 gets w1a, w1b, … */
+    /** Creates {@code replicas} spares for each stage of a route: w1 gets w1a, w1b, and so on. */
     static List<RouteStage> spares(List<RouteStage> route, int replicas) {
         List<RouteStage> spares = new ArrayList<>();
         for (RouteStage stage : route) {
@@ -45,21 +46,24 @@ final class SpareRouting implements RouteProvider {
 
     @Override
     public void requestRoute(
-            SealedTicket newest, Set<String> lost, Problem why, Consumer<RerouteResult> answer) {
-        asked++;
+            SealedTicket newest,
+            Set<String> lost,
+            Problem cause,
+            Consumer<RerouteResult> callback) {
+        requestCount++;
         int epoch = newest.ticket().epoch() + 1;
-        answer.accept(
+        callback.accept(
                 next(newest.ticket(), lost, epoch)
                         .<RerouteResult>map(RerouteResult.Found::new)
-                        .orElseGet(() -> new RerouteResult.Unavailable(why)));
+                        .orElseGet(() -> new RerouteResult.Unavailable(cause)));
     }
 
     /** The next route; empty when a lost stage has no spare. */
     Optional<SealedTicket> next(Ticket current, Set<String> lost, int epoch) {
         List<RouteStage> stages = new ArrayList<>();
         for (RouteStage stage : current.stages()) {
-            boolean good = !lost.contains(stage.workerId()) && ring.alive(stage.workerId());
-            List<RouteStage> choice = good ? List.of(stage) : candidates(stage, lost);
+            boolean healthy = !lost.contains(stage.workerId()) && ring.isAlive(stage.workerId());
+            List<RouteStage> choice = healthy ? List.of(stage) : candidates(stage, lost);
             if (choice.isEmpty()) {
                 return Optional.empty();
             }
@@ -76,11 +80,11 @@ final class SpareRouting implements RouteProvider {
 
     private List<RouteStage> candidates(RouteStage lostStage, Set<String> lost) {
         return ring.workers.values().stream()
-                .map(worker -> worker.place)
-                .filter(place -> place.span().equals(lostStage.span()))
-                .filter(place -> !lost.contains(place.workerId()))
-                .filter(place -> ring.alive(place.workerId()))
-                .filter(place -> !leaving.contains(place.workerId()))
+                .map(worker -> worker.routeStage)
+                .filter(routeStage -> routeStage.span().equals(lostStage.span()))
+                .filter(routeStage -> !lost.contains(routeStage.workerId()))
+                .filter(routeStage -> ring.isAlive(routeStage.workerId()))
+                .filter(routeStage -> !leaving.contains(routeStage.workerId()))
                 .toList();
     }
 }

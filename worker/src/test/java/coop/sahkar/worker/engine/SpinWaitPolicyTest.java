@@ -5,89 +5,89 @@ import static org.assertj.core.api.Assertions.assertThat;
 import org.junit.jupiter.api.Test;
 
 class SpinWaitPolicyTest {
-    private final SpinWaitPolicy rhythm = new SpinWaitPolicy();
+    private final SpinWaitPolicy policy = new SpinWaitPolicy();
     private long now;
 
-    private boolean closeAfter(long waitNanos) {
-        rhythm.onWaitStart(now);
+    private boolean spinsAfterWait(long waitNanos) {
+        policy.onWaitStart(now);
         now += waitNanos;
-        rhythm.onComputeStart(now);
-        return rhythm.tokensAreFrequent();
+        policy.onComputeStart(now);
+        return policy.tokensAreFrequent();
     }
 
     @Test
-    void theFirstTokenIsWaitedForAwake() {
-        assertThat(rhythm.tokensAreFrequent()).isTrue();
+    void spinsForTheFirstToken() {
+        assertThat(policy.tokensAreFrequent()).isTrue();
     }
 
     @Test
-    void afterATokenThatTookLongTheNextIsNotUntilOneComesSoon() {
-        assertThat(closeAfter(SpinWaitPolicy.MAX_SPIN_NANOS)).isTrue();
-        assertThat(closeAfter(SpinWaitPolicy.MAX_SPIN_NANOS + 1)).isFalse();
-        assertThat(closeAfter(5 * SpinWaitPolicy.MAX_SPIN_NANOS)).isFalse();
-        assertThat(closeAfter(SpinWaitPolicy.MAX_SPIN_NANOS / 2)).isTrue();
+    void stopsSpinningAfterASlowTokenUntilAFastOneArrives() {
+        assertThat(spinsAfterWait(SpinWaitPolicy.MAX_SPIN_NANOS)).isTrue();
+        assertThat(spinsAfterWait(SpinWaitPolicy.MAX_SPIN_NANOS + 1)).isFalse();
+        assertThat(spinsAfterWait(5 * SpinWaitPolicy.MAX_SPIN_NANOS)).isFalse();
+        assertThat(spinsAfterWait(SpinWaitPolicy.MAX_SPIN_NANOS / 2)).isTrue();
     }
 
-    /** The pause between two answers says nothing of the second one's tokens. */
+    /** The pause between two generations does not predict the second one's token interval. */
     @Test
-    void aPromptBeginsAnew() {
-        assertThat(closeAfter(100 * SpinWaitPolicy.MAX_SPIN_NANOS)).isFalse();
-        rhythm.onComputeStart(now);
-        assertThat(rhythm.tokensAreFrequent()).isTrue();
+    void aPromptReenablesSpinning() {
+        assertThat(spinsAfterWait(100 * SpinWaitPolicy.MAX_SPIN_NANOS)).isFalse();
+        policy.onComputeStart(now);
+        assertThat(policy.tokensAreFrequent()).isTrue();
     }
 
     @Test
-    void itMaySleepForMostOfTheShortestOfTheLastWaits() {
+    void sleepsForMostOfTheShortestRecentWait() {
         long[] waits = {4_000_000, 6_000_000, 5_000_000, 9_000_000};
         for (long wait : waits) {
-            assertThat(rhythm.sleepNanos()).isZero(); // too little is known
-            assertThat(closeAfter(wait)).isTrue();
+            assertThat(policy.sleepNanos()).isZero(); // too few samples
+            assertThat(spinsAfterWait(wait)).isTrue();
         }
-        assertThat(rhythm.sleepNanos()).isEqualTo(4_000_000 * 9 / 10 - 250_000);
-        assertThat(closeAfter(8_000_000)).isTrue();
-        assertThat(rhythm.sleepNanos()).isEqualTo(5_000_000 * 9 / 10 - 250_000);
+        assertThat(policy.sleepNanos()).isEqualTo(4_000_000 * 9 / 10 - 250_000);
+        assertThat(spinsAfterWait(8_000_000)).isTrue();
+        assertThat(policy.sleepNanos()).isEqualTo(5_000_000 * 9 / 10 - 250_000);
     }
 
     @Test
-    void tokensThatComeAtOnceLeaveNoTimeToSleep() {
+    void doesNotSleepBetweenFastTokens() {
         for (int i = 0; i < 10; i++) {
-            assertThat(closeAfter(200_000)).isTrue();
+            assertThat(spinsAfterWait(200_000)).isTrue();
         }
-        assertThat(rhythm.sleepNanos()).isZero();
+        assertThat(policy.sleepNanos()).isZero();
     }
 
-    /** What was learnt of the last answer's tokens says nothing of the next one's. */
+    /** The wait times of one generation do not predict those of the next. */
     @Test
-    void afterAPromptNothingIsKnown() {
+    void aPromptResetsTheWaitHistory() {
         for (int i = 0; i < 10; i++) {
-            assertThat(closeAfter(5_000_000)).isTrue();
+            assertThat(spinsAfterWait(5_000_000)).isTrue();
         }
-        rhythm.onComputeStart(now);
-        assertThat(rhythm.sleepNanos()).isZero();
+        policy.onComputeStart(now);
+        assertThat(policy.sleepNanos()).isZero();
     }
 
     @Test
-    void whoKeepsFindingTokensAfterBeingAwaySleepsForAWhileAndTriesAgain() {
+    void repeatedPreemptionSuspendsSpinningTemporarily() {
         for (int i = 0; i < SpinWaitPolicy.BUSY_PREEMPTIONS; i++) {
-            assertThat(rhythm.isMachineBusy()).isFalse();
-            rhythm.onMessageFound(SpinWaitPolicy.PREEMPTED_NANOS + 1);
-            rhythm.onMessageFound(SpinWaitPolicy.PREEMPTED_NANOS);
+            assertThat(policy.isMachineBusy()).isFalse();
+            policy.onMessageFound(SpinWaitPolicy.PREEMPTED_NANOS + 1);
+            policy.onMessageFound(SpinWaitPolicy.PREEMPTED_NANOS);
         }
-        rhythm.onComputeStart(now); // the machine is no less busy for another prompt
+        policy.onComputeStart(now); // a new prompt does not reset the busy state
         for (int i = 0; i < SpinWaitPolicy.BUSY_BACKOFF_TOKENS; i++) {
-            assertThat(rhythm.isMachineBusy()).isTrue();
-            var _ = closeAfter(1);
+            assertThat(policy.isMachineBusy()).isTrue();
+            var _ = spinsAfterWait(1);
         }
-        assertThat(rhythm.isMachineBusy()).isFalse();
-        rhythm.onMessageFound(SpinWaitPolicy.PREEMPTED_NANOS + 1);
-        assertThat(rhythm.isMachineBusy()).as("earlier preemptions no longer count").isFalse();
+        assertThat(policy.isMachineBusy()).isFalse();
+        policy.onMessageFound(SpinWaitPolicy.PREEMPTED_NANOS + 1);
+        assertThat(policy.isMachineBusy()).as("earlier preemptions no longer count").isFalse();
     }
 
     @Test
-    void toBeAwayNowAndThenIsNoSignOfABusyMachine() {
+    void occasionalPreemptionDoesNotMarkTheMachineBusy() {
         for (int i = 0; i < 100; i++) {
-            rhythm.onMessageFound(i % 4 == 0 ? SpinWaitPolicy.MAX_SPIN_NANOS : 0);
-            assertThat(rhythm.isMachineBusy()).isFalse();
+            policy.onMessageFound(i % 4 == 0 ? SpinWaitPolicy.MAX_SPIN_NANOS : 0);
+            assertThat(policy.isMachineBusy()).isFalse();
         }
     }
 }

@@ -32,8 +32,8 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
 /**
- * Engines with real threads, joined by links that hold back what a full mailbox refuses. Their
- * clock is paused unless a test moves it.
+ * Tests engines on real threads, connected by links that retry while a mailbox is full. The clock
+ * is paused unless a test advances it.
  */
 class StageEngineTest {
     private static final int[] PROMPT = Routes.prompt(30, 5);
@@ -43,7 +43,7 @@ class StageEngineTest {
     private final Map<String, FakeStage> stages = new ConcurrentHashMap<>();
     private final Map<String, ExecutorService> wires = new ConcurrentHashMap<>();
     private final List<String> states = new CopyOnWriteArrayList<>();
-    private final List<ProbeResponse> answers = new CopyOnWriteArrayList<>();
+    private final List<ProbeResponse> probeReplies = new CopyOnWriteArrayList<>();
 
     @AfterEach
     void closeAll() {
@@ -52,9 +52,9 @@ class StageEngineTest {
         time.close();
     }
 
-    private StageEngine engine(RouteStage place, EngineLimits limits) {
-        String id = place.workerId();
-        FakeStage stage = new FakeStage(place.span(), 2000, 20);
+    private StageEngine engine(RouteStage routeStage, EngineLimits limits) {
+        String id = routeStage.workerId();
+        FakeStage stage = new FakeStage(routeStage.span(), 2000, 20);
         Links links = (to, message) -> wire(id, to.workerId(), message);
         StageEngine engine =
                 new StageEngine(
@@ -64,7 +64,7 @@ class StageEngineTest {
                         limits,
                         LogStorage.inMemory(1 << 20),
                         new BatchPolicy(8, 4, 2, 4, 3),
-                        (state, why) -> states.add(id + " " + state + why),
+                        (state, reason) -> states.add(id + " " + state + reason),
                         RouteProvider.NONE,
                         time);
         stages.put(id, stage);
@@ -74,8 +74,8 @@ class StageEngineTest {
     }
 
     private void wire(String from, String to, StageMessage message) {
-        if (message instanceof ProbeResponse answer) {
-            answers.add(answer);
+        if (message instanceof ProbeResponse reply) {
+            probeReplies.add(reply);
         }
         ExecutorService wire =
                 wires.computeIfAbsent(
@@ -94,13 +94,13 @@ class StageEngineTest {
         return Thread.ofPlatform().daemon(true).factory();
     }
 
-    private static EngineLimits narrow() {
+    private static EngineLimits smallMailboxLimits() {
         return new EngineLimits(4, 10, 1 << 20, 60_000, 20_000, 2000, 1, 5000);
     }
 
     private StageEngine ring(int count, EngineLimits limits) {
         List<RouteStage> route = Routes.even(count);
-        route.forEach(place -> engine(place, limits));
+        route.forEach(routeStage -> engine(routeStage, limits));
         return Objects.requireNonNull(engines.get("w0"));
     }
 
@@ -113,12 +113,12 @@ class StageEngineTest {
     }
 
     private static void awaitEnd(RecordingSink sink) {
-        soon().until(sink::over);
+        soon().until(sink::hasEnded);
     }
 
     @Test
-    void sixteenSessionsThroughThreeEnginesWithNarrowMailboxes() {
-        StageEngine head = ring(3, narrow());
+    void sixteenSessionsThroughThreeEnginesWithSmallMailboxes() {
+        StageEngine head = ring(3, smallMailboxLimits());
         List<RecordingSink> sinks = new ArrayList<>();
         for (int i = 0; i < 16; i++) {
             RecordingSink sink = new RecordingSink();
@@ -152,7 +152,7 @@ class StageEngineTest {
                         EngineLimits.DEFAULT,
                         LogStorage.inMemory(1 << 20),
                         BatchPolicy.DEFAULT,
-                        (state, why) -> states.add(state + " " + why),
+                        (state, reason) -> states.add(state + " " + reason),
                         RouteProvider.NONE,
                         time);
         engine.launch();
@@ -168,7 +168,7 @@ class StageEngineTest {
     }
 
     @Test
-    void aFaultOfOursFailsItsSessionsLoudlyAndStopsTheEngine() {
+    void anInternalErrorFailsTheSessionsAndStopsTheEngine() {
         StageEngine head = ring(1, EngineLimits.DEFAULT);
         stage().beforeCompute =
                 () -> {
@@ -191,7 +191,7 @@ class StageEngineTest {
     }
 
     @Test
-    void aStageThatIsLostEndsTheEngineAndSaysWhy() {
+    void aLostStageStopsTheEngineAndReportsTheReason() {
         StageEngine head = ring(1, EngineLimits.DEFAULT);
         stage().beforeCompute =
                 () -> {
@@ -205,11 +205,12 @@ class StageEngineTest {
     }
 
     @Test
-    void closingFailsWhatRunsAndFreesTheShardOnItsThread() throws InterruptedException {
+    void closeFailsRunningGenerationsAndFreesTheShardOnTheEngineThread()
+            throws InterruptedException {
         StageEngine head = ring(1, EngineLimits.DEFAULT);
         CountDownLatch computing = new CountDownLatch(1);
-        CountDownLatch goOn = new CountDownLatch(1);
-        holdStage(computing, goOn);
+        CountDownLatch release = new CountDownLatch(1);
+        holdStage(computing, release);
         RecordingSink running = new RecordingSink();
         RecordingSink waiting = new RecordingSink();
         head.start(Routes.start(Routes.ticket(1, 1, Routes.even(1), 120), 1, PROMPT, 90, running));
@@ -217,7 +218,7 @@ class StageEngineTest {
         Thread closing = Thread.ofPlatform().start(head::close);
         soon().until(() -> closing.getState() == Thread.State.TIMED_WAITING);
         head.start(Routes.start(Routes.ticket(2, 1, Routes.even(1), 120), 1, PROMPT, 90, waiting));
-        goOn.countDown();
+        release.countDown();
         assertThat(closing.join(TestDefaults.HANG)).isTrue();
         assertThat(running.problem).isNotNull();
         assertThat(running.problem.kind()).isEqualTo(Problem.Kind.WORKER_LOST);
@@ -229,35 +230,35 @@ class StageEngineTest {
         assertThat(states).containsExactly("w0 LOADING", "w0 SERVING", "w0 STOPPED");
     }
 
-    /** Its numbers come behind the batch: nobody is to take it for lost until then. */
+    /** The full reply follows the batch; the early one keeps the stage from being declared lost. */
     @Test
-    void whoComputesSaysSoAtOnceWhenProbed() throws InterruptedException {
+    void aComputingStageRepliesToAProbeImmediately() throws InterruptedException {
         StageEngine head = ring(1, EngineLimits.DEFAULT);
         CountDownLatch computing = new CountDownLatch(1);
-        CountDownLatch goOn = new CountDownLatch(1);
-        holdStage(computing, goOn);
+        CountDownLatch release = new CountDownLatch(1);
+        holdStage(computing, release);
         RecordingSink sink = new RecordingSink();
         var ticket = Routes.ticket(1, 1, Routes.even(1), 120);
         head.start(Routes.start(ticket, 3, PROMPT, 5, sink));
         assertThat(computing.await(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)).isTrue();
         assertThat(head.offer(new Probe(ticket, 0, 7))).isTrue();
-        assertThat(answers)
+        assertThat(probeReplies)
                 .singleElement()
-                .satisfies(answer -> assertThat(answer.computing()).isTrue())
-                .satisfies(answer -> assertThat(answer.round()).isEqualTo(7));
-        goOn.countDown();
-        soon().until(() -> answers.size() == 2);
-        assertThat(answers.getLast().computing()).isFalse();
-        assertThat(answers.getLast().cachedPositions()).isPositive();
+                .satisfies(reply -> assertThat(reply.computing()).isTrue())
+                .satisfies(reply -> assertThat(reply.round()).isEqualTo(7));
+        release.countDown();
+        soon().until(() -> probeReplies.size() == 2);
+        assertThat(probeReplies.getLast().computing()).isFalse();
+        assertThat(probeReplies.getLast().cachedPositions()).isPositive();
         awaitEnd(sink);
     }
 
     @Test
-    void aFullMailboxRefusesAndTakesAgainLater() throws InterruptedException {
-        StageEngine head = ring(1, narrow());
+    void aFullMailboxRejectsMessagesUntilItDrains() throws InterruptedException {
+        StageEngine head = ring(1, smallMailboxLimits());
         CountDownLatch computing = new CountDownLatch(1);
-        CountDownLatch goOn = new CountDownLatch(1);
-        holdStage(computing, goOn);
+        CountDownLatch release = new CountDownLatch(1);
+        holdStage(computing, release);
         RecordingSink sink = new RecordingSink();
         var ticket = Routes.ticket(1, 1, Routes.even(1), 120);
         head.start(Routes.start(ticket, 3, PROMPT, 5, sink));
@@ -268,7 +269,7 @@ class StageEngineTest {
         }
         assertThat(head.offer(some)).isFalse();
         head.cancel(Routes.ticket(9, 1, Routes.even(1), 120).ticket().session(), 1);
-        goOn.countDown();
+        release.countDown();
         soon().until(() -> head.offer(some));
         awaitEnd(sink);
         assertThat(sink.tokens).isEqualTo(Routes.expected(PROMPT, 3, 5));
@@ -280,7 +281,7 @@ class StageEngineTest {
         RecordingSink bad =
                 new RecordingSink() {
                     @Override
-                    public void onDelta(int position, int[] committed, String shown) {
+                    public void onDelta(int position, int[] committed, String deltaText) {
                         throw new IllegalStateException("the client is gone");
                     }
                 };
@@ -308,12 +309,15 @@ class StageEngineTest {
         soon().until(() -> head.stats().cachedSessions() == 0);
     }
 
-    /** The stage says when it computes, and waits there until it may go on. */
-    private void holdStage(CountDownLatch computing, CountDownLatch goOn) {
+    /**
+     * Makes the stage signal {@code computing} when a batch starts, and then block on the other
+     * latch.
+     */
+    private void holdStage(CountDownLatch computing, CountDownLatch release) {
         stage().beforeCompute =
                 () -> {
                     computing.countDown();
-                    awaitLatch(goOn);
+                    awaitLatch(release);
                 };
     }
 

@@ -13,7 +13,7 @@ import java.util.Arrays;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
-/** A session in the middle of a route whose frames come, are taken back, and come otherwise. */
+/** Tests a session on a middle stage whose frames arrive, are rolled back and are replaced. */
 class StageSessionTest {
     private static final List<RouteStage> ROUTE = Routes.even(3);
 
@@ -28,7 +28,10 @@ class StageSessionTest {
                     0);
     private final BatchInput rows = new BatchInput(Arena.ofAuto(), FakeStage.ROWS, FakeStage.WIDTH);
 
-    /** A frame whose tokens are {@code salt} plus the position; so are its first values. */
+    /**
+     * Creates a frame in which each row's token and first hidden value are {@code salt} plus the
+     * position.
+     */
     private static Frame frame(int first, int end, int salt, HiddenCodec codec) {
         int[] tokens = new int[end - first];
         int bytes = tokens.length * FakeStage.WIDTH * codec.bytesPerValue();
@@ -57,9 +60,9 @@ class StageSessionTest {
         return frame(first, end, salt, HiddenCodec.F32);
     }
 
-    private int[] compute(int most) throws StageException {
+    private int[] compute(int maxRows) throws StageException {
         rows.clear();
-        BatchSlice slice = session.fill(rows, FakeStage.WIDTH, most);
+        BatchSlice slice = session.fill(rows, FakeStage.WIDTH, maxRows);
         for (int i = 0; i < rows.count(); i++) {
             float first = rows.hiddenOf(i).getAtIndex(ValueLayout.JAVA_FLOAT, 0);
             assertThat(first).isEqualTo((float) rows.token[i]);
@@ -71,7 +74,7 @@ class StageSessionTest {
     }
 
     @Test
-    void aFrameIsComputedInPartsAsTheBatchHasRoom() throws StageException {
+    void aFrameIsSplitToFitTheBatch() throws StageException {
         session.accept(frame(0, 5, 10), 0);
         assertThat(compute(2)).containsExactly(10, 11);
         assertThat(session.held()).isEqualTo(2);
@@ -81,14 +84,14 @@ class StageSessionTest {
     }
 
     @Test
-    void halfFloatsAreReadToo() throws StageException {
+    void f16FramesAreDecoded() throws StageException {
         session.accept(frame(0, 3, 10, HiddenCodec.F16), 0);
         assertThat(compute(2)).containsExactly(10, 11);
         assertThat(compute(2)).containsExactly(12);
     }
 
     @Test
-    void whatWaitsIsCutWhereANewFrameBegins() throws StageException {
+    void queuedRowsAreTruncatedWhereANewFrameStarts() throws StageException {
         session.accept(frame(0, 2, 10), 0);
         compute(9);
         session.accept(frame(2, 6, 10), 0);
@@ -101,7 +104,7 @@ class StageSessionTest {
     }
 
     @Test
-    void aFrameOverWhatIsHeldTakesItBackInTheKvAndInTheLog() throws StageException {
+    void aFrameThatOverlapsComputedRowsRollsBackTheKvCacheAndTheLog() throws StageException {
         session.accept(frame(0, 6, 10), 0);
         compute(9);
         session.accept(frame(6, 8, 10), 0);
@@ -126,7 +129,7 @@ class StageSessionTest {
     }
 
     @Test
-    void chunksStayApartSoThatTheyFollowEachOtherDownThePipe() throws StageException {
+    void chunksAreNotMergedSoThatTheyStayPipelined() throws StageException {
         session.accept(frame(0, 2, 10), 0);
         session.accept(frame(2, 4, 10), 0);
         assertThat(compute(9)).containsExactly(10, 11);
@@ -134,7 +137,7 @@ class StageSessionTest {
     }
 
     @Test
-    void closingGivesEverythingBack() throws StageException {
+    void closeReleasesAllResources() throws StageException {
         session.accept(frame(0, 6, 10), 0);
         compute(4);
         session.close();

@@ -8,24 +8,27 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 
-/** A rehearsal computes what sessions compute, leaves nothing, and is short where it is slow. */
+/**
+ * The warm-up runs the same computations as sessions, leaves no state behind, and is shortened on
+ * slow machines.
+ */
 class StageWarmupTest {
     private static final List<Span> SPANS =
             List.of(new Span(0, 2), new Span(2, 4), new Span(4, 6), new Span(0, 6));
 
-    private static FakeStage rehearsed(Span span, int kvCells, long millisPerLook) {
+    private static FakeStage warmedUp(Span span, int kvCells, long millisPerClockRead) {
         FakeStage stage = new FakeStage(span, kvCells, 4);
         long[] now = {0};
         StageWarmup.warmUp(
                 new LoadedStage(stage, stage.shape().isHead() ? new LetterVocabulary() : null),
-                () -> now[0] += TimeUnit.MILLISECONDS.toNanos(millisPerLook));
+                () -> now[0] += TimeUnit.MILLISECONDS.toNanos(millisPerClockRead));
         return stage;
     }
 
     @Test
-    void everyKindOfStageIsRehearsedAndLeftEmpty() {
+    void everyKindOfStageIsWarmedUpAndLeftEmpty() {
         for (Span span : SPANS) {
-            FakeStage stage = rehearsed(span, 4096, 0);
+            FakeStage stage = warmedUp(span, 4096, 0);
 
             assertThat(stage.computedRows()).as("rows of %s", span).isGreaterThan(128);
             assertThat(stage.usedCells()).isZero();
@@ -34,9 +37,9 @@ class StageWarmupTest {
     }
 
     @Test
-    void aSlowMachineOnlyPlaysTheShortestPrompt() {
+    void aSlowMachineRunsOnlyTheShortestPrompt() {
         for (Span span : SPANS) {
-            FakeStage stage = rehearsed(span, 4096, 400);
+            FakeStage stage = warmedUp(span, 4096, 400);
 
             assertThat(stage.computedRows()).as("rows of %s", span).isBetween(1, 40);
             assertThat(stage.usedCells()).isZero();
@@ -46,7 +49,7 @@ class StageWarmupTest {
     @Test
     void aSmallKvIsNotOverrun() {
         for (Span span : SPANS) {
-            FakeStage stage = rehearsed(span, 64, 0);
+            FakeStage stage = warmedUp(span, 64, 0);
 
             assertThat(stage.computedRows()).as("rows of %s", span).isBetween(1, 100);
             assertThat(stage.usedCells()).isZero();

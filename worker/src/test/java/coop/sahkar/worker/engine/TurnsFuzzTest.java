@@ -16,18 +16,18 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /**
- * Chats of several turns in rings with little room, which begin alike, whose messages are edited
- * and whose stages change, forget and die at random. Whatever happens, each turn's tokens are those
- * of the whole model, and in the end nothing is held anywhere.
+ * Simulates multi-turn chats in rings with small KV caches. Chats share prefixes, messages are
+ * edited, and stages are swapped, restarted and killed at random. Each turn's tokens must match the
+ * unsharded model, and no resources may leak.
  */
 class TurnsFuzzTest {
     private static final int SEEDS = Boolean.getBoolean("sahkar.campaign") ? 4_000 : 100;
-    private static final int MOST_TOKENS = 20;
+    private static final int MAX_TOKENS = 20;
     private static final int TURNS = 12;
-    private static final int REST_MILLIS = 300_000;
-    private static final long TOO_LARGE_TO_PARK = PrefixCache.MIN_BYTES + 1;
+    private static final int CACHE_TTL_MILLIS = 300_000;
+    private static final long TOO_LARGE_TO_OFFLOAD = PrefixCache.MIN_BYTES + 1;
 
-    /** One chat, turn after turn. */
+    /** The state of a chat across its turns. */
     private static final class Chat {
         final long session;
         int[] tokens = new int[0];
@@ -43,7 +43,7 @@ class TurnsFuzzTest {
     void eachTurnsTokensAreThoseOfTheWholeModel() {
         for (int seed = 0; seed < SEEDS; seed++) {
             try {
-                play(seed);
+                runScenario(seed);
             } catch (AssertionError | RuntimeException e) {
                 throw new AssertionError("seed " + seed, e);
             }
@@ -53,14 +53,14 @@ class TurnsFuzzTest {
     @Test
     void theNextTurnComputesOnlyWhatIsNew() {
         RingSimulation ring = ring(1, 100_000).with(Routes.even(3), 1000, 4);
-        Chat chat = new Chat(6); // without a refrain
-        say(ring, chat, Routes.even(3), Routes.prompt(400, 5));
+        Chat chat = new Chat(6); // this seed's output does not repeat, so no draft tokens are used
+        runTurn(ring, chat, Routes.even(3), Routes.prompt(400, 5));
         assertThat(ring.worker("w1").stats().cachedSessions()).isEqualTo(1);
         assertThat(ring.worker("w1").stats().sessions()).isZero();
         assertThat(ring.worker("w1").stats().kvReserved()).isZero();
         List<Integer> before = computed(ring);
-        int[] next = joined(chat.tokens, Routes.prompt(7, 6));
-        RecordingSink sink = say(ring, chat, Routes.even(3), next);
+        int[] next = concat(chat.tokens, Routes.prompt(7, 6));
+        RecordingSink sink = runTurn(ring, chat, Routes.even(3), next);
         int rows = 1 + 7 + sink.tokens.size() - 1;
         assertThat(computed(ring)).isEqualTo(before.stream().map(n -> n + rows).toList());
         assertThat(Objects.requireNonNull(sink.end).reusedTokens()).isEqualTo(next.length - 8);
@@ -68,13 +68,13 @@ class TurnsFuzzTest {
     }
 
     @Test
-    void aStageThatLostItsPartIsGivenItAgain() {
+    void aStageThatLostItsCacheIsRefilled() {
         RingSimulation ring = ring(2, 100_000).with(Routes.even(3), 1000, 4);
         Chat chat = new Chat(5);
-        say(ring, chat, Routes.even(3), Routes.prompt(100, 5));
+        runTurn(ring, chat, Routes.even(3), Routes.prompt(100, 5));
         int head = ring.worker("w0").stage.computedRows();
         ring.worker("w1").restart();
-        say(ring, chat, Routes.even(3), joined(chat.tokens, Routes.prompt(7, 6)));
+        runTurn(ring, chat, Routes.even(3), concat(chat.tokens, Routes.prompt(7, 6)));
         assertThat(ring.worker("w1").stage.computedRows()).isGreaterThan(107);
         assertThat(ring.worker("w0").stage.computedRows() - head).isLessThan(60);
     }
@@ -87,83 +87,84 @@ class TurnsFuzzTest {
                 ring(2, 100_000).with(route, 1000, 4).with(SpareRouting.spares(route, 1), 1000, 4);
         ring.routing = new SpareRouting(ring, new Random(4));
         Chat chat = new Chat(5);
-        say(ring, chat, route, Routes.prompt(100, 5));
+        runTurn(ring, chat, route, Routes.prompt(100, 5));
         Map<String, Integer> before = computedBy(ring);
         ring.kill(dead);
-        int[] next = joined(chat.tokens, Routes.prompt(7, 6));
-        // Nobody has noticed: the route leads through the dead worker.
-        RecordingSink sink = say(ring, chat, route, next);
+        int[] next = concat(chat.tokens, Routes.prompt(7, 6));
+        // The loss is not detected yet, so the route still includes the dead worker.
+        RecordingSink sink = runTurn(ring, chat, route, next);
         int fed = 1 + 7 + sink.tokens.size() - 1;
         int all = next.length + sink.tokens.size() - 1;
         for (RouteStage stage : sink.routes.getLast().stages()) {
             String id = stage.workerId();
             int rows = ring.worker(id).stage.computedRows() - before.getOrDefault(id, 0);
-            int least = route.contains(stage) ? fed : all;
-            assertThat(rows).as(id).isBetween(least, least + 8);
+            int minRows = route.contains(stage) ? fed : all;
+            assertThat(rows).as(id).isBetween(minRows, minRows + 8);
         }
         assertThat(Objects.requireNonNull(sink.end).reusedTokens()).isEqualTo(next.length - 8);
         ring.workers.remove(dead);
-        ring.pass(REST_MILLIS + 1_000);
+        ring.advance(CACHE_TTL_MILLIS + 1_000);
         GenerationRingTest.assertAllFree(ring);
     }
 
     @ParameterizedTest
-    @ValueSource(longs = {1, TOO_LARGE_TO_PARK})
-    void aNewChatComputesOnlyWhatNoOtherBeganWith(long parkedBytes) {
-        RingSimulation ring = ring(1, 100_000).parking(parkedBytes).with(Routes.even(3), 1000, 4);
+    @ValueSource(longs = {1, TOO_LARGE_TO_OFFLOAD})
+    void aNewChatReusesASharedPrefix(long offloadBytes) {
+        RingSimulation ring =
+                ring(1, 100_000).withOffloadBytes(offloadBytes).with(Routes.even(3), 1000, 4);
         int[] instructions = Routes.prompt(200, 5);
-        for (int session = 2; session < 12; session += 2) { // without a refrain
+        for (int session = 2; session < 12; session += 2) { // non-repeating seeds
             Chat chat = new Chat(session);
             chat.epoch = 1;
             List<Integer> before = computed(ring);
-            int[] prompt = joined(instructions, new int[] {session, 7, 8, 9});
-            RecordingSink sink = say(ring, chat, Routes.even(3), prompt);
+            int[] prompt = concat(instructions, new int[] {session, 7, 8, 9});
+            RecordingSink sink = runTurn(ring, chat, Routes.even(3), prompt);
             int reused = session == 2 ? 0 : 200;
             int rows = prompt.length - reused + sink.tokens.size() - 1;
             assertThat(computed(ring)).isEqualTo(before.stream().map(n -> n + rows).toList());
             assertThat(Objects.requireNonNull(sink.end).reusedTokens()).isEqualTo(reused);
         }
-        ring.pass(REST_MILLIS + 1_000);
+        ring.advance(CACHE_TTL_MILLIS + 1_000);
         GenerationRingTest.assertAllFree(ring);
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"w0", "w1", "w2"})
-    void aChatBeginsWithWhatAllStagesStillHave(String forgets) {
+    void aSharedPrefixIsReusedOnlyIfAllStagesHaveIt(String restarted) {
         RingSimulation ring = ring(2, 100_000).with(Routes.even(3), 1000, 4);
         int[] instructions = Routes.prompt(200, 5);
-        say(ring, new Chat(2), Routes.even(3), instructions);
-        ring.worker(forgets).restart();
+        runTurn(ring, new Chat(2), Routes.even(3), instructions);
+        ring.worker(restarted).restart();
         Chat chat = new Chat(4);
         chat.epoch = 1;
-        int[] prompt = joined(instructions, new int[] {7, 8, 9});
-        RecordingSink sink = say(ring, chat, Routes.even(3), prompt);
+        int[] prompt = concat(instructions, new int[] {7, 8, 9});
+        RecordingSink sink = runTurn(ring, chat, Routes.even(3), prompt);
         assertThat(Objects.requireNonNull(sink.end).reusedTokens()).isZero();
     }
 
     @Test
-    void nobodyBeginsWithWhatAnotherCallerSaid() {
+    void prefixesAreNotSharedAcrossAccounts() {
         RingSimulation ring = ring(2, 100_000).with(Routes.even(3), 1000, 4);
         int[] instructions = Routes.prompt(200, 5);
         for (String account : List.of("one", "another", "", "")) {
             Chat chat = new Chat(ring.sent.size());
             chat.account = account;
             chat.epoch = 1;
-            RecordingSink sink = say(ring, chat, Routes.even(3), instructions);
+            RecordingSink sink = runTurn(ring, chat, Routes.even(3), instructions);
             assertThat(Objects.requireNonNull(sink.end).reusedTokens()).isZero();
         }
         assertThat(ring.worker("w1").stats().rowsReused()).isZero();
     }
 
     @Test
-    void nobodyGoesOnInAnothersSession() {
+    void aCachedSessionIsNotReusedByAnotherAccount() {
         RingSimulation ring = ring(1, 100_000).with(Routes.even(3), 1000, 4);
         Chat chat = new Chat(5);
-        say(ring, chat, Routes.even(3), Routes.prompt(100, 5));
+        runTurn(ring, chat, Routes.even(3), Routes.prompt(100, 5));
         List<Integer> before = computed(ring);
         chat.account = "another";
-        int[] next = joined(chat.tokens, Routes.prompt(7, 6));
-        RecordingSink sink = say(ring, chat, Routes.even(3), next);
+        int[] next = concat(chat.tokens, Routes.prompt(7, 6));
+        RecordingSink sink = runTurn(ring, chat, Routes.even(3), next);
         int all = next.length + sink.tokens.size() - 1;
         assertThat(computed(ring)).isEqualTo(before.stream().map(n -> n + all).toList());
         assertThat(Objects.requireNonNull(sink.end).reusedTokens()).isZero();
@@ -171,24 +172,26 @@ class TurnsFuzzTest {
     }
 
     @Test
-    void whoeverNeedsTheRoomGetsIt() {
+    void aNewSessionEvictsACachedOne() {
         RingSimulation ring =
-                ring(3, 100_000).parking(TOO_LARGE_TO_PARK).with(Routes.even(2), 200, 1);
+                ring(3, 100_000)
+                        .withOffloadBytes(TOO_LARGE_TO_OFFLOAD)
+                        .with(Routes.even(2), 200, 1);
         Chat first = new Chat(1);
-        say(ring, first, Routes.even(2), Routes.prompt(50, 1));
+        runTurn(ring, first, Routes.even(2), Routes.prompt(50, 1));
         assertThat(ring.worker("w0").stats().cachedSessions()).isEqualTo(1);
-        say(ring, new Chat(2), Routes.even(2), Routes.prompt(50, 2));
+        runTurn(ring, new Chat(2), Routes.even(2), Routes.prompt(50, 2));
         assertThat(ring.worker("w0").stats().cachedSessions()).isEqualTo(1);
         assertThat(ring.worker("w0").stage.usedCells()).isLessThan(100);
-        say(ring, first, Routes.even(2), joined(first.tokens, Routes.prompt(3, 3)));
+        runTurn(ring, first, Routes.even(2), concat(first.tokens, Routes.prompt(3, 3)));
     }
 
     @Test
-    void whatRestsIsOutsideTheCacheAndTakesNoSequence() {
+    void offloadedSessionsUseNoKvCellsOrSequences() {
         RingSimulation ring = ring(3, 100_000).with(Routes.even(2), 200, 1);
-        List<Chat> chats = List.of(new Chat(2), new Chat(4), new Chat(6)); // without a refrain
+        List<Chat> chats = List.of(new Chat(2), new Chat(4), new Chat(6)); // non-repeating seeds
         for (Chat chat : chats) {
-            say(ring, chat, Routes.even(2), Routes.prompt(100, chat.session));
+            runTurn(ring, chat, Routes.even(2), Routes.prompt(100, chat.session));
         }
         StageStats stats = ring.worker("w1").stats();
         assertThat(stats.cachedSessions()).isEqualTo(3);
@@ -196,42 +199,46 @@ class TurnsFuzzTest {
         assertThat(stats.cachedBytes()).isEqualTo(stats.cachedCells() * 3L * Long.BYTES);
         assertThat(ring.worker("w1").stage.usedCells()).isZero();
         for (Chat chat : chats) {
-            int[] next = joined(chat.tokens, Routes.prompt(7, 6));
-            RecordingSink sink = say(ring, chat, Routes.even(2), next);
+            int[] next = concat(chat.tokens, Routes.prompt(7, 6));
+            RecordingSink sink = runTurn(ring, chat, Routes.even(2), next);
             assertThat(Objects.requireNonNull(sink.end).reusedTokens()).isEqualTo(next.length - 8);
         }
-        ring.pass(REST_MILLIS + 1_000);
+        ring.advance(CACHE_TTL_MILLIS + 1_000);
         GenerationRingTest.assertAllFree(ring);
     }
 
     @Test
-    void theMemoryOfWhatIsParkedIsBoundedAndTheOldestGoes() {
+    void offloadMemoryIsBoundedAndTheOldestSessionIsEvicted() {
         RingSimulation ring =
-                ring(3, 100_000).parking(PrefixCache.MIN_BYTES / 250).with(Routes.even(2), 1000, 4);
+                ring(3, 100_000)
+                        .withOffloadBytes(PrefixCache.MIN_BYTES / 250)
+                        .with(Routes.even(2), 1000, 4);
         Chat first = new Chat(1);
-        say(ring, first, Routes.even(2), Routes.prompt(100, 1));
+        runTurn(ring, first, Routes.even(2), Routes.prompt(100, 1));
         Chat second = new Chat(2);
-        say(ring, second, Routes.even(2), Routes.prompt(100, 2));
+        runTurn(ring, second, Routes.even(2), Routes.prompt(100, 2));
         assertThat(ring.worker("w0").stats().cachedSessions()).isEqualTo(2);
-        say(ring, new Chat(3), Routes.even(2), Routes.prompt(100, 3));
+        runTurn(ring, new Chat(3), Routes.even(2), Routes.prompt(100, 3));
         assertThat(ring.worker("w0").stats().cachedSessions()).isEqualTo(2);
         assertThat(ring.worker("w0").stats().cachedBytes())
                 .isLessThanOrEqualTo(PrefixCache.MIN_BYTES);
-        int[] next = joined(second.tokens, Routes.prompt(7, 6));
-        RecordingSink sink = say(ring, second, Routes.even(2), next);
+        int[] next = concat(second.tokens, Routes.prompt(7, 6));
+        RecordingSink sink = runTurn(ring, second, Routes.even(2), next);
         assertThat(Objects.requireNonNull(sink.end).reusedTokens()).isEqualTo(next.length - 8);
-        sink = say(ring, first, Routes.even(2), joined(first.tokens, Routes.prompt(7, 6)));
+        sink = runTurn(ring, first, Routes.even(2), concat(first.tokens, Routes.prompt(7, 6)));
         assertThat(Objects.requireNonNull(sink.end).reusedTokens()).isZero();
     }
 
     @Test
-    void memoryThatNoShardNeedsKeepsMoreUntilOneDoes() {
+    void spareMemoryEnlargesThePrefixCacheUntilAShardNeedsIt() {
         RingSimulation ring =
-                ring(3, 100_000).parking(PrefixCache.MIN_BYTES / 250).with(Routes.even(1), 1000, 4);
+                ring(3, 100_000)
+                        .withOffloadBytes(PrefixCache.MIN_BYTES / 250)
+                        .with(Routes.even(1), 1000, 4);
         StageCore core = ring.worker("w0").core;
         core.setSpareBytes(2 * PrefixCache.MIN_BYTES);
         for (int session = 1; session <= 4; session++) {
-            say(ring, new Chat(session), Routes.even(1), Routes.prompt(100, session));
+            runTurn(ring, new Chat(session), Routes.even(1), Routes.prompt(100, session));
         }
         assertThat(ring.worker("w0").stats().cachedSessions()).isEqualTo(4);
         core.setSpareBytes(-1);
@@ -240,14 +247,14 @@ class TurnsFuzzTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"w0", "w1", "w2"})
-    void whatDoesNotFitBackIntoTheCacheIsGivenAgain(String stage) {
+    void aSessionThatCannotBeRestoredIsRecomputed(String stage) {
         RingSimulation ring = ring(2, 100_000).with(Routes.even(3), 1000, 4);
         Chat chat = new Chat(5);
-        say(ring, chat, Routes.even(3), Routes.prompt(100, 5));
+        runTurn(ring, chat, Routes.even(3), Routes.prompt(100, 5));
         Map<String, Integer> before = computedBy(ring);
-        ring.worker(stage).stage.losesWhatWasParked = true;
-        int[] next = joined(chat.tokens, Routes.prompt(7, 6));
-        RecordingSink sink = say(ring, chat, Routes.even(3), next);
+        ring.worker(stage).stage.failsRestore = true;
+        int[] next = concat(chat.tokens, Routes.prompt(7, 6));
+        RecordingSink sink = runTurn(ring, chat, Routes.even(3), next);
         int fed = 1 + 7 + sink.tokens.size() - 1;
         int all = next.length + sink.tokens.size() - 1;
         computedBy(ring)
@@ -257,22 +264,22 @@ class TurnsFuzzTest {
                                 .isBetween(
                                         id.equals(stage) ? all : fed,
                                         id.equals(stage) ? all + 8 : fed + 8));
-        ring.pass(REST_MILLIS + 1_000);
+        ring.advance(CACHE_TTL_MILLIS + 1_000);
         GenerationRingTest.assertAllFree(ring);
     }
 
     @Test
-    void neitherTimeNorALeavingWorkerLetsASessionRestOn() {
+    void cachedSessionsAreDroppedOnDrainAndOnExpiry() {
         RingSimulation ring = ring(4, 100_000).with(Routes.even(2), 200, 4);
-        say(ring, new Chat(1), Routes.even(2), Routes.prompt(50, 1));
+        runTurn(ring, new Chat(1), Routes.even(2), Routes.prompt(50, 1));
         ring.worker("w0").core.drain();
         assertThat(ring.worker("w0").stats().cachedSessions()).isZero();
         assertThat(ring.worker("w1").stats().cachedSessions()).isEqualTo(1);
-        ring.pass(REST_MILLIS + 1_000);
+        ring.advance(CACHE_TTL_MILLIS + 1_000);
         GenerationRingTest.assertAllFree(ring);
     }
 
-    private static void play(int seed) {
+    private static void runScenario(int seed) {
         Random random = new Random(seed);
         List<RouteStage> route = Routes.even(1 + random.nextInt(5));
         List<RouteStage> spares = SpareRouting.spares(route, 1);
@@ -281,9 +288,12 @@ class TurnsFuzzTest {
         int sequences = 1 + random.nextInt(3);
         RingSimulation ring = ring(seed, logBytes);
         ring.recurrent = seed % 4 == 3;
-        List<Long> parked =
-                List.of(8L, PrefixCache.MIN_BYTES / (1 + random.nextInt(200)), TOO_LARGE_TO_PARK);
-        ring.parking(parked.get(random.nextInt(3)));
+        List<Long> offloadSizes =
+                List.of(
+                        8L,
+                        PrefixCache.MIN_BYTES / (1 + random.nextInt(200)),
+                        TOO_LARGE_TO_OFFLOAD);
+        ring.withOffloadBytes(offloadSizes.get(random.nextInt(3)));
         ring.with(route, cells, sequences).with(spares, cells, sequences);
         ring.routing = new SpareRouting(ring, random);
         int deadStage = random.nextInt(route.size());
@@ -292,7 +302,7 @@ class TurnsFuzzTest {
         List<Chat> chats = new ArrayList<>();
         for (int turn = 0; turn < TURNS; turn++) {
             if (chats.size() < 3 || random.nextInt(4) == 0) {
-                chats.add(alike(chats.size(), instructions, random));
+                chats.add(chatWithSharedPrefix(chats.size(), instructions, random));
             }
             Chat chat = chats.get(random.nextInt(chats.size()));
             if (random.nextInt(5) == 0) {
@@ -301,24 +311,25 @@ class TurnsFuzzTest {
             }
             boolean edited = random.nextInt(4) == 0;
             int kept = edited ? random.nextInt(chat.tokens.length + 1) : chat.tokens.length;
-            int[] said = Routes.prompt(1 + random.nextInt(8), random.nextInt(50));
-            int[] prompt = joined(Arrays.copyOf(chat.tokens, kept), said);
-            RecordingSink sink = begin(ring, chat, some(route, spares, random), prompt);
+            int[] message = Routes.prompt(1 + random.nextInt(8), random.nextInt(50));
+            int[] prompt = concat(Arrays.copyOf(chat.tokens, kept), message);
+            RecordingSink sink =
+                    startTurn(ring, chat, routeWithSomeSpares(route, spares, random), prompt);
             if (turn == deadTurn) {
                 for (int steps = random.nextInt(100); steps > 0 && ring.step(); steps--) {}
                 ring.kill(route.get(deadStage).workerId());
             }
-            end(ring, chat, prompt, sink);
+            finishTurn(ring, chat, prompt, sink);
         }
         if (deadTurn < TURNS) {
             ring.workers.remove(route.get(deadStage).workerId());
         }
-        ring.pass(REST_MILLIS + 1_000);
+        ring.advance(CACHE_TTL_MILLIS + 1_000);
         GenerationRingTest.assertAllFree(ring);
     }
 
-    /** A new chat that begins as others do, or nearly. */
-    private static Chat alike(long session, int[] instructions, Random random) {
+    /** Creates a chat that starts with all or half of the shared instructions. */
+    private static Chat chatWithSharedPrefix(long session, int[] instructions, Random random) {
         Chat chat = new Chat(session);
         chat.epoch = random.nextInt(4) == 0 ? 0 : 1;
         chat.account = random.nextInt(8) == 0 ? "another" : "one";
@@ -327,35 +338,35 @@ class TurnsFuzzTest {
         return chat;
     }
 
-    /** Most stages as always, some by a spare. */
-    private static List<RouteStage> some(
+    /** Returns the route with a few stages replaced by spares at random. */
+    private static List<RouteStage> routeWithSomeSpares(
             List<RouteStage> route, List<RouteStage> spares, Random random) {
-        List<RouteStage> some = new ArrayList<>();
+        List<RouteStage> stages = new ArrayList<>();
         for (int i = 0; i < route.size(); i++) {
-            some.add(random.nextInt(6) == 0 ? spares.get(i) : route.get(i));
+            stages.add(random.nextInt(6) == 0 ? spares.get(i) : route.get(i));
         }
-        return some;
+        return stages;
     }
 
-    /** One turn, to its end. */
-    private static RecordingSink say(
+    /** Runs one turn to completion. */
+    private static RecordingSink runTurn(
             RingSimulation ring, Chat chat, List<RouteStage> route, int[] prompt) {
-        RecordingSink sink = begin(ring, chat, route, prompt);
-        end(ring, chat, prompt, sink);
+        RecordingSink sink = startTurn(ring, chat, route, prompt);
+        finishTurn(ring, chat, prompt, sink);
         return sink;
     }
 
-    private static RecordingSink begin(
+    private static RecordingSink startTurn(
             RingSimulation ring, Chat chat, List<RouteStage> route, int[] prompt) {
         chat.epoch++;
         RecordingSink sink = new RecordingSink();
-        int most = prompt.length + MOST_TOKENS;
+        int maxPositions = prompt.length + MAX_TOKENS;
         GenerationStart start =
                 Routes.start(
-                        Routes.ticket(chat.session, chat.epoch, route, most, chat.account),
+                        Routes.ticket(chat.session, chat.epoch, route, maxPositions, chat.account),
                         chat.session,
                         prompt,
-                        MOST_TOKENS,
+                        MAX_TOKENS,
                         sink);
         ring.start(
                 new GenerationStart(
@@ -367,16 +378,17 @@ class TurnsFuzzTest {
                         start.assembler(),
                         start.sink(),
                         chat.epoch,
-                        REST_MILLIS));
+                        CACHE_TTL_MILLIS));
         return sink;
     }
 
-    private static void end(RingSimulation ring, Chat chat, int[] prompt, RecordingSink sink) {
+    private static void finishTurn(
+            RingSimulation ring, Chat chat, int[] prompt, RecordingSink sink) {
         ring.settle();
-        ring.pass(EngineLimits.DEFAULT.stallMillis() * 3 / 4);
+        ring.advance(EngineLimits.DEFAULT.stallMillis() * 3 / 4);
         assertThat(sink.problem).isNull();
-        assertThat(sink.tokens).isEqualTo(Routes.expected(prompt, chat.session, MOST_TOKENS));
-        chat.tokens = joined(prompt, sink.tokens.stream().mapToInt(Integer::intValue).toArray());
+        assertThat(sink.tokens).isEqualTo(Routes.expected(prompt, chat.session, MAX_TOKENS));
+        chat.tokens = concat(prompt, sink.tokens.stream().mapToInt(Integer::intValue).toArray());
         if (!sink.routes.isEmpty()) {
             chat.epoch = sink.routes.getLast().epoch();
         }
@@ -392,7 +404,7 @@ class TurnsFuzzTest {
         return rows;
     }
 
-    private static int[] joined(int[] one, int[] other) {
+    private static int[] concat(int[] one, int[] other) {
         int[] both = Arrays.copyOf(one, one.length + other.length);
         System.arraycopy(other, 0, both, one.length, other.length);
         return both;

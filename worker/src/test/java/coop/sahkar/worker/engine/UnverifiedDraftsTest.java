@@ -9,15 +9,15 @@ import coop.sahkar.worker.engine.StageMessage.Tokens;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
-/** Answers that repeat themselves take fewer trips round the ring, and say the same. */
+/** With draft tokens, repetitive output takes fewer round trips and is unchanged. */
 class UnverifiedDraftsTest {
     private static final int TOKENS = 100;
-    private static final int ODD = 1;
+    private static final int REPETITIVE_SEED = 1;
 
     private final List<RouteStage> route = Routes.even(3);
 
-    private RingSimulation played(int mostDrafts, int session) {
-        BatchPolicy policy = new BatchPolicy(8, 4, 2, 4, mostDrafts);
+    private RingSimulation generate(int maxDrafts, int session) {
+        BatchPolicy policy = new BatchPolicy(8, 4, 2, 4, maxDrafts);
         RingSimulation ring =
                 new RingSimulation(5, EngineLimits.DEFAULT, policy).with(route, 2000, 10);
         int[] prompt = Routes.prompt(20, session);
@@ -37,28 +37,28 @@ class UnverifiedDraftsTest {
         return ring;
     }
 
-    private static long trips(RingSimulation ring) {
+    private static long roundTrips(RingSimulation ring) {
         return ring.sent.stream().filter(Tokens.class::isInstance).count();
     }
 
     @Test
-    void aRefrainComesRoundInFewerTrips() {
-        RingSimulation with = played(7, ODD);
+    void repetitiveOutputTakesFewerRoundTrips() {
+        RingSimulation with = generate(7, REPETITIVE_SEED);
         StageStats head = with.worker(route.getFirst().workerId()).stats();
         assertThat(head.drafts()).isPositive();
         assertThat(head.draftsAccepted()).isPositive().isLessThanOrEqualTo(head.drafts());
-        assertThat(trips(with)).isLessThan(trips(played(0, ODD)) * 4 / 5);
+        assertThat(roundTrips(with)).isLessThan(roundTrips(generate(0, REPETITIVE_SEED)) * 4 / 5);
     }
 
     @Test
-    void aTextWithoutRepetitionHasNone() {
-        RingSimulation ring = played(7, 2);
+    void outputWithoutRepetitionHasNoDraftTokens() {
+        RingSimulation ring = generate(7, 2);
         assertThat(ring.worker(route.getFirst().workerId()).stats().drafts()).isZero();
     }
 
     @Test
-    void noFrameHasMoreThanIsAllowed() {
-        assertThat(played(3, ODD).sent)
+    void noFrameExceedsTheDraftTokenLimit() {
+        assertThat(generate(3, REPETITIVE_SEED).sent)
                 .filteredOn(Frames.class::isInstance)
                 .flatExtracting(message -> ((Frames) message).frames())
                 .extracting(Frame::drafts)

@@ -13,7 +13,7 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.junit.jupiter.api.Test;
 
-/** What docs/models.md says of architectures is what the exactness test runs. */
+/** Checks that the architectures in docs/models.md match those that the exactness test runs. */
 class ArchitectureTableTest {
     private static final Pattern ROW =
             Pattern.compile("\\| (.+) \\| (\\d+) blocks? \\| (any|v0.5 or newer) \\|.*");
@@ -21,15 +21,15 @@ class ArchitectureTableTest {
     private static final Pattern ID = Pattern.compile("`([^`]+)`");
 
     @Test
-    void namesEachArchitectureThatIsCutWithItsCutAndRelease() throws Exception {
-        Map<String, String> said = new TreeMap<>();
+    void listsEachSplittableArchitectureWithItsGranularityAndRelease() throws Exception {
+        Map<String, String> documented = new TreeMap<>();
         for (String line : Files.readAllLines(Path.of("..", "docs", "models.md"))) {
             Matcher row = ROW.matcher(line);
             if (row.matches()) {
                 Matcher ids = ID.matcher(row.group(1));
                 while (ids.find()) {
-                    String cut = "%s, %s".formatted(row.group(2), row.group(3));
-                    assertThat(said.put(ids.group(1), cut)).isNull();
+                    String splitAndRelease = "%s, %s".formatted(row.group(2), row.group(3));
+                    assertThat(documented.put(ids.group(1), splitAndRelease)).isNull();
                 }
             }
         }
@@ -45,14 +45,14 @@ class ArchitectureTableTest {
                                                 one.oldestRelease() == LlamaRelease.B4916
                                                         ? "any"
                                                         : "v0.5 or newer")));
-        assertThat(said).isEqualTo(tested);
+        assertThat(documented).isEqualTo(tested);
     }
 
     @Test
-    void namesThoseThatRunWhole() throws Exception {
+    void listsTheUnsplittableArchitectures() throws Exception {
         String page = Files.readString(Path.of("..", "docs", "models.md"));
         String below = page.substring(page.indexOf("## Models that run whole"));
-        List<String> said =
+        List<String> documented =
                 ID.matcher(
                                 below.lines()
                                         .filter(line -> line.startsWith("`"))
@@ -61,6 +61,6 @@ class ArchitectureTableTest {
                         .results()
                         .map(id -> id.group(1))
                         .toList();
-        assertThat(said).isNotEmpty().allMatch(UnsplittableArchitectures::contains);
+        assertThat(documented).isNotEmpty().allMatch(UnsplittableArchitectures::contains);
     }
 }

@@ -5,7 +5,7 @@ import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.nio.charset.StandardCharsets;
 
-/** Writes the bytes of GGUF files field by field, right or wrong. */
+/** Builds valid or malformed GGUF files field by field. */
 final class GgufBytes {
     private final ByteArrayOutputStream bytes = new ByteArrayOutputStream();
 
@@ -61,7 +61,7 @@ final class GgufBytes {
         return this;
     }
 
-    byte[] done() {
+    byte[] toByteArray() {
         return bytes.toByteArray();
     }
 }

@@ -15,10 +15,13 @@ import java.util.Random;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Damages small files in thousands of ways; whatever comes out is a sentence or a sound file. */
+/**
+ * Corrupts small files in thousands of ways. Each must parse to a consistent header or fail with an
+ * error message.
+ */
 class GgufFuzzTest {
     private static final int ROUNDS = Boolean.getBoolean("sahkar.campaign") ? 80_000 : 3_000;
-    private static final long[] NASTY = {
+    private static final long[] EDGE_VALUES = {
         0, 1, -1, 31, 33, 255, 1L << 31, 1L << 32, 1L << 62, Long.MAX_VALUE, Long.MIN_VALUE
     };
 
@@ -75,7 +78,7 @@ class GgufFuzzTest {
                 .tensor("token_embd.weight", 0, 0, 4, 4)
                 .tensor("blk.0.attn_q.weight", 2, 64, 32, 2)
                 .data(128)
-                .done();
+                .toByteArray();
     }
 
     private byte[] generated(Architecture architecture) throws IOException {
@@ -95,7 +98,7 @@ class GgufFuzzTest {
                 case 2 -> {
                     ByteBuffer buffer = ByteBuffer.wrap(bytes).order(ByteOrder.LITTLE_ENDIAN);
                     int at = random.nextInt(header - Long.BYTES);
-                    buffer.putLong(at, NASTY[random.nextInt(NASTY.length)]);
+                    buffer.putLong(at, EDGE_VALUES[random.nextInt(EDGE_VALUES.length)]);
                 }
                 default -> {
                     return Arrays.copyOf(bytes, random.nextInt(bytes.length));

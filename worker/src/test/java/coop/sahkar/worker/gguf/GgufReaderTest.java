@@ -88,7 +88,7 @@ class GgufReaderTest {
                 .u32(ARRAY)
                 .u32(STRING)
                 .u64(0)
-                .done();
+                .toByteArray();
     }
 
     @ParameterizedTest
@@ -112,12 +112,12 @@ class GgufReaderTest {
         assertThat(metadata.arrayLength("none")).isZero();
         assertThat(metadata.array("nested").orElseThrow().items())
                 .containsExactly(
-                        new MetadataValue.ArrayValue(ValueType.U32, wholes(1, 2)),
+                        new MetadataValue.ArrayValue(ValueType.U32, u32Values(1, 2)),
                         new MetadataValue.ArrayValue(
                                 ValueType.STRING, List.of(new MetadataValue.StringValue("x"))));
     }
 
-    private static List<MetadataValue> wholes(long... values) {
+    private static List<MetadataValue> u32Values(long... values) {
         return java.util.Arrays.stream(values)
                 .mapToObj(value -> (MetadataValue) new MetadataValue.IntValue(ValueType.U32, value))
                 .toList();
@@ -128,7 +128,7 @@ class GgufReaderTest {
         MetadataValue.ArrayValue nested =
                 new MetadataValue.ArrayValue(
                         ValueType.ARRAY,
-                        List.of(new MetadataValue.ArrayValue(ValueType.U32, wholes(7, 8))));
+                        List.of(new MetadataValue.ArrayValue(ValueType.U32, u32Values(7, 8))));
         Metadata built =
                 new MetadataBuilder()
                         .text("a", "über")
@@ -155,7 +155,7 @@ class GgufReaderTest {
                         .tensor("a", F32, 0, 2, 3)
                         .tensor("b", Q4_0, 32, 32, 1)
                         .data(64)
-                        .done());
+                        .toByteArray());
         try (GgufFile file = GgufFile.open(path)) {
             GgufTensor tensor = file.tensor("b").orElseThrow();
             assertThat(tensor.bytes()).isEqualTo(18);
@@ -173,7 +173,7 @@ class GgufReaderTest {
         for (int i = 0; i < tokens; i++) {
             bytes.text("▁" + i);
         }
-        Metadata metadata = read(bytes.done()).metadata();
+        Metadata metadata = read(bytes.toByteArray()).metadata();
         assertThat(metadata.arrayLength("t")).isEqualTo(tokens);
         assertThat(metadata.array("t").orElseThrow().items().getLast())
                 .isEqualTo(new MetadataValue.StringValue("▁259999"));
@@ -274,9 +274,9 @@ class GgufReaderTest {
 
     @ParameterizedTest(name = "{0}")
     @MethodSource({"hostileHeaders", "hostileTensors"})
-    void hostileFilesGetASentence(String sentence, GgufBytes bytes) throws IOException {
+    void malformedFilesGetAnErrorMessage(String message, GgufBytes bytes) throws IOException {
         Path path = folder.resolve("hostile.gguf");
-        Files.write(path, bytes.done());
+        Files.write(path, bytes.toByteArray());
         assertThatThrownBy(
                         () -> {
                             try (GgufFile file = GgufFile.open(path)) {
@@ -285,6 +285,6 @@ class GgufReaderTest {
                         })
                 .isInstanceOf(GgufException.class)
                 .hasMessageContaining("hostile.gguf is not a usable GGUF file")
-                .hasMessageContaining(sentence);
+                .hasMessageContaining(message);
     }
 }

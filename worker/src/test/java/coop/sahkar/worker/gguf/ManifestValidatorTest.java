@@ -21,11 +21,11 @@ import org.junit.jupiter.params.provider.ValueSource;
 class ManifestValidatorTest {
     @TempDir static Path folder;
 
-    private static ModelManifest honest;
+    private static ModelManifest valid;
 
     @BeforeAll
     static void publish() throws Exception {
-        honest = publish(RandomModel.small(Architecture.LLAMA, TensorType.Q4_K, 11));
+        valid = publish(RandomModel.small(Architecture.LLAMA, TensorType.Q4_K, 11));
     }
 
     private static ModelManifest publish(RandomModel model) throws Exception {
@@ -33,37 +33,41 @@ class ManifestValidatorTest {
         model.write(path, ProgressListener.NONE);
         try (GgufFile file = GgufFile.open(path)) {
             AtomicLong last = new AtomicLong();
-            ProgressListener most = (done, total) -> last.accumulateAndGet(done, Math::max);
-            ModelManifest manifest = ManifestBuilder.build(file, "random-1", 3, most);
+            ProgressListener trackMax = (done, total) -> last.accumulateAndGet(done, Math::max);
+            ModelManifest manifest = ManifestBuilder.build(file, "random-1", 3, trackMax);
             assertThat(last)
                     .hasValue(manifest.tensors().stream().mapToLong(TensorEntry::bytes).sum());
             return manifest;
         }
     }
 
-    /** The manifest with its digest made right again, so that only the lie itself is found. */
+    /**
+     * Builds a manifest with a recomputed digest, so that only the change itself can fail
+     * validation.
+     */
     private static ModelManifest with(Metadata metadata, List<TensorEntry> tensors) {
         return new ModelManifest(
-                honest.name(),
-                ModelDigest.of(metadata, honest.keyValues(), tensors),
-                honest.architecture(),
-                honest.blockCount(),
-                honest.width(),
-                honest.vocabulary(),
-                honest.contextLength(),
-                honest.quantization(),
-                honest.granularity(),
-                honest.ggufVersion(),
+                valid.name(),
+                ModelDigest.of(metadata, valid.keyValues(), tensors),
+                valid.architecture(),
+                valid.blockCount(),
+                valid.width(),
+                valid.vocabulary(),
+                valid.contextLength(),
+                valid.quantization(),
+                valid.granularity(),
+                valid.ggufVersion(),
                 metadata,
-                honest.keyValues(),
+                valid.keyValues(),
                 tensors,
-                honest.fileBytes());
+                valid.fileBytes());
     }
 
-    private static ModelManifest lying(String tensor, UnaryOperator<TensorEntry> lie) {
-        List<TensorEntry> tensors = new ArrayList<>(honest.tensors());
-        tensors.replaceAll(one -> one.name().equals(tensor) ? lie.apply(one) : one);
-        return with(honest.metadata(), tensors);
+    private static ModelManifest withChangedTensor(
+            String tensor, UnaryOperator<TensorEntry> change) {
+        List<TensorEntry> tensors = new ArrayList<>(valid.tensors());
+        tensors.replaceAll(one -> one.name().equals(tensor) ? change.apply(one) : one);
+        return with(valid.metadata(), tensors);
     }
 
     private static TensorEntry at(TensorEntry one, long offset) {
@@ -81,69 +85,78 @@ class ManifestValidatorTest {
     }
 
     @Test
-    void honestManifestPasses() throws Exception {
-        ManifestValidator.validate(honest);
-        assertThat(honest.id()).isEqualTo("random-1@" + honest.digest());
-        assertThat(honest.quantization()).isEqualTo("Q4_K");
-        assertThat(honest.vocabulary()).isEqualTo(512);
-        assertThat(honest.digest()).matches("[0-9a-f]{64}");
+    void aValidManifestPasses() throws Exception {
+        ManifestValidator.validate(valid);
+        assertThat(valid.id()).isEqualTo("random-1@" + valid.digest());
+        assertThat(valid.quantization()).isEqualTo("Q4_K");
+        assertThat(valid.vocabulary()).isEqualTo(512);
+        assertThat(valid.digest()).matches("[0-9a-f]{64}");
     }
 
     @Test
-    void sameFileSameDigestAndOtherSeedAnother() throws Exception {
+    void theDigestDependsOnlyOnTheFileContents() throws Exception {
         RandomModel model = RandomModel.small(Architecture.LLAMA, TensorType.Q4_K, 11);
-        assertThat(publish(model)).isEqualTo(honest);
+        assertThat(publish(model)).isEqualTo(valid);
         RandomModel other = RandomModel.small(Architecture.LLAMA, TensorType.Q4_K, 12);
-        assertThat(publish(other).digest()).isNotEqualTo(honest.digest());
+        assertThat(publish(other).digest()).isNotEqualTo(valid.digest());
     }
 
     @Test
-    void rangesThatLieAreRefused() {
+    void invalidTensorRangesAreRejected() {
         String name = "blk.1.attn_q.weight";
-        long size = honest.fileBytes();
-        assertProblem(lying(name, one -> at(one, -32)), "lies outside the published file");
-        assertProblem(lying(name, one -> at(one, size)), "lies outside the published file");
-        assertProblem(lying(name, one -> at(one, Long.MAX_VALUE)), "lies outside");
-        assertProblem(lying(name, one -> at(one, one.offset() - 32)), "overlap");
-        assertProblem(lying(name, one -> shaped(one, one.shape(), 32)), "claims 32 bytes");
+        long size = valid.fileBytes();
+        assertProblem(
+                withChangedTensor(name, one -> at(one, -32)), "lies outside the published file");
+        assertProblem(
+                withChangedTensor(name, one -> at(one, size)), "lies outside the published file");
+        assertProblem(withChangedTensor(name, one -> at(one, Long.MAX_VALUE)), "lies outside");
+        assertProblem(withChangedTensor(name, one -> at(one, one.offset() - 32)), "overlap");
+        assertProblem(
+                withChangedTensor(name, one -> shaped(one, one.shape(), 32)), "claims 32 bytes");
         List<Long> wide = List.of(1L << 40, 1L << 40);
-        assertProblem(lying(name, one -> shaped(one, wide, one.bytes())), "impossible shape");
-        assertProblem(lying(name, one -> shaped(one, List.of(), 0)), "1 to 4 dimensions");
-        assertProblem(lying(name, one -> shaped(one, List.of(-256L), 0)), "impossible shape");
+        assertProblem(
+                withChangedTensor(name, one -> shaped(one, wide, one.bytes())), "impossible shape");
+        assertProblem(
+                withChangedTensor(name, one -> shaped(one, List.of(), 0)), "1 to 4 dimensions");
+        assertProblem(
+                withChangedTensor(name, one -> shaped(one, List.of(-256L), 0)), "impossible shape");
     }
 
     @Test
-    void namesThatLieAreRefused() {
+    void invalidTensorNamesAreRejected() {
         String name = "blk.1.attn_q.weight";
-        assertProblem(lying(name, one -> named(one, "blk.2.attn_q.weight")), "appears twice");
         assertProblem(
-                lying(name, one -> named(one, "blk.6.attn_q.weight")),
+                withChangedTensor(name, one -> named(one, "blk.2.attn_q.weight")), "appears twice");
+        assertProblem(
+                withChangedTensor(name, one -> named(one, "blk.6.attn_q.weight")),
                 "does not belong in a model");
         assertProblem(
-                lying(name, one -> named(one, "blk.01.attn_q.weight")),
+                withChangedTensor(name, one -> named(one, "blk.01.attn_q.weight")),
                 "does not belong in a model");
         assertProblem(
-                lying(name, one -> named(one, "position_embd.weight")),
+                withChangedTensor(name, one -> named(one, "position_embd.weight")),
                 "does not belong in a model");
-        assertProblem(lying(name, one -> named(one, "x".repeat(64))), "longer than ggml allows");
         assertProblem(
-                lying(name, one -> named(one, "blk.1.attn_other.weight")),
+                withChangedTensor(name, one -> named(one, "x".repeat(64))),
+                "longer than ggml allows");
+        assertProblem(
+                withChangedTensor(name, one -> named(one, "blk.1.attn_other.weight")),
                 "layer 1 has no tensor attn_q.weight or attn_qkv.weight");
         assertProblem(
-                lying("output_norm.weight", one -> named(one, "rope_freqs.weight")),
+                withChangedTensor("output_norm.weight", one -> named(one, "rope_freqs.weight")),
                 "output_norm.weight is missing");
     }
 
     @Test
-    void metadataThatLiesIsRefused() {
+    void invalidMetadataIsRejected() {
         assertProblem(
-                with(metadata(keys -> keys.u32("llama.block_count", 2000)), honest.tensors()),
+                with(metadata(keys -> keys.u32("llama.block_count", 2000)), valid.tensors()),
                 "llama.block_count must be present and between 1 and 1024");
         assertProblem(
-                with(metadata(keys -> keys.u32("llama.block_count", 7)), honest.tensors()),
+                with(metadata(keys -> keys.u32("llama.block_count", 7)), valid.tensors()),
                 "layer 6 has no tensor");
         assertProblem(
-                with(metadata(keys -> keys.u32("llama.embedding_length", 512)), honest.tensors()),
+                with(metadata(keys -> keys.u32("llama.embedding_length", 512)), valid.tensors()),
                 "not a matrix of width 512");
         assertProblem(
                 with(
@@ -152,10 +165,10 @@ class ManifestValidatorTest {
                                         "tokenizer.ggml.tokens",
                                         ValueType.STRING,
                                         List.of(new MetadataValue.StringValue("a")))),
-                        honest.tensors()),
+                        valid.tensors()),
                 "its metadata holds keys of the tokenizer");
         assertProblem(
-                with(metadata(keys -> keys.u32("split.count", 2)), honest.tensors()),
+                with(metadata(keys -> keys.u32("split.count", 2)), valid.tensors()),
                 "describes a split model but lists the sizes");
     }
 
@@ -168,80 +181,80 @@ class ManifestValidatorTest {
         KeyValueSection two = new KeyValueSection(24, 100, "0".repeat(64), 2);
         assertProblem(
                 new ModelManifest(
-                        honest.name(),
-                        ModelDigest.of(honest.metadata(), two, honest.tensors()),
-                        honest.architecture(),
-                        honest.blockCount(),
-                        honest.width(),
-                        honest.vocabulary(),
-                        honest.contextLength(),
-                        honest.quantization(),
-                        honest.granularity(),
-                        honest.ggufVersion(),
-                        honest.metadata(),
-                        new KeyValueSection(24, honest.fileBytes(), two.sha256(), 2),
-                        honest.tensors(),
-                        honest.fileBytes()),
+                        valid.name(),
+                        ModelDigest.of(valid.metadata(), two, valid.tensors()),
+                        valid.architecture(),
+                        valid.blockCount(),
+                        valid.width(),
+                        valid.vocabulary(),
+                        valid.contextLength(),
+                        valid.quantization(),
+                        valid.granularity(),
+                        valid.ggufVersion(),
+                        valid.metadata(),
+                        new KeyValueSection(24, valid.fileBytes(), two.sha256(), 2),
+                        valid.tensors(),
+                        valid.fileBytes()),
                 "the key-value section lies outside");
     }
 
-    private static void assertKeyValuesRefused(Metadata whole, String sentence) {
-        assertThatThrownBy(() -> ManifestValidator.validateKeyValues(honest, whole))
+    private static void assertKeyValuesRefused(Metadata whole, String message) {
+        assertThatThrownBy(() -> ManifestValidator.validateKeyValues(valid, whole))
                 .isInstanceOf(GgufException.class)
-                .hasMessageContaining(sentence);
+                .hasMessageContaining(message);
     }
 
     private static Metadata metadata(UnaryOperator<MetadataBuilder> change) {
-        return change.apply(new MetadataBuilder().copy(honest.metadata(), key -> true)).build();
+        return change.apply(new MetadataBuilder().copy(valid.metadata(), key -> true)).build();
     }
 
     @Test
-    void fieldsThatLieAreRefused() {
+    void inconsistentFieldsAreRejected() {
         ModelManifest wrongDigest =
                 new ModelManifest(
-                        honest.name(),
+                        valid.name(),
                         "0".repeat(64),
-                        honest.architecture(),
-                        honest.blockCount(),
-                        honest.width(),
-                        honest.vocabulary(),
-                        honest.contextLength(),
-                        honest.quantization(),
-                        honest.granularity(),
-                        honest.ggufVersion(),
-                        honest.metadata(),
-                        honest.keyValues(),
-                        honest.tensors(),
-                        honest.fileBytes());
+                        valid.architecture(),
+                        valid.blockCount(),
+                        valid.width(),
+                        valid.vocabulary(),
+                        valid.contextLength(),
+                        valid.quantization(),
+                        valid.granularity(),
+                        valid.ggufVersion(),
+                        valid.metadata(),
+                        valid.keyValues(),
+                        valid.tensors(),
+                        valid.fileBytes());
         assertProblem(wrongDigest, "it declares digest 0000");
         ModelManifest wrongName =
                 new ModelManifest(
                         "../x",
-                        honest.digest(),
-                        honest.architecture(),
-                        honest.blockCount(),
-                        honest.width() * 2,
-                        honest.vocabulary(),
-                        honest.contextLength(),
-                        honest.quantization(),
-                        honest.granularity(),
-                        honest.ggufVersion(),
-                        honest.metadata(),
-                        honest.keyValues(),
-                        honest.tensors(),
-                        honest.fileBytes());
+                        valid.digest(),
+                        valid.architecture(),
+                        valid.blockCount(),
+                        valid.width() * 2,
+                        valid.vocabulary(),
+                        valid.contextLength(),
+                        valid.quantization(),
+                        valid.granularity(),
+                        valid.ggufVersion(),
+                        valid.metadata(),
+                        valid.keyValues(),
+                        valid.tensors(),
+                        valid.fileBytes());
         assertProblem(wrongName, "the name must be");
     }
 
-    private static void assertProblem(ModelManifest manifest, String sentence) {
+    private static void assertProblem(ModelManifest manifest, String message) {
         assertThatThrownBy(() -> ManifestValidator.validate(manifest))
                 .isInstanceOf(GgufException.class)
-                .hasMessageContaining(sentence);
+                .hasMessageContaining(message);
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"mamba", "clip", "bert", "flux", "llada", "t5", "never-heard-of"})
-    void unservedArchitecturesAreRefusedByNameWithOthersToTake(String architecture) {
+    void unsupportedArchitecturesAreRejectedWithAnAlternative(String architecture) {
         Metadata metadata =
                 new MetadataBuilder().text("general.architecture", architecture).build();
         assertThatThrownBy(() -> ModelShape.of(metadata, "it.gguf"))
@@ -252,7 +265,7 @@ class ManifestValidatorTest {
                 .hasMessageContaining("; use ");
     }
 
-    /** Where llama.cpp tells models apart by their number of blocks, which a shard changes. */
+    /** llama.cpp identifies some model variants by their layer count, which sharding changes. */
     @ParameterizedTest
     @CsvSource({
         "command-r, 64, 4096, 64",
@@ -268,8 +281,8 @@ class ManifestValidatorTest {
         "deepseek2, 61, 0, 4",
         "deepseek2, 47, 0, 6"
     })
-    void modelsWhosePartsWouldBeTakenForOthersAreCutElsewhereOrNotAtAll(
-            String architecture, int blocks, int window, int grain) throws Exception {
+    void granularityPreventsShardsFromBeingMistakenForOtherVariants(
+            String architecture, int blocks, int window, int granularity) throws Exception {
         Metadata metadata =
                 new MetadataBuilder()
                         .text("general.architecture", architecture)
@@ -279,12 +292,12 @@ class ManifestValidatorTest {
                         .u32(architecture + ".attention.head_count", 4)
                         .u32(architecture + ".attention.sliding_window", window)
                         .build();
-        assertThat(ModelShape.of(metadata, "it.gguf").granularity()).isEqualTo(grain);
+        assertThat(ModelShape.of(metadata, "it.gguf").granularity()).isEqualTo(granularity);
     }
 
-    /** Of 26 and 27 blocks llama.cpp expects other tensors. */
+    /** llama.cpp expects different tensors in models with 26 or 27 layers. */
     @Test
-    void noPartOfALargeDeepseekHasAsManyBlocksAsASmallOne() {
+    void noShardOfALargeDeepseekHasTheLayerCountOfASmallOne() {
         for (int blocks = 28; blocks <= 128; blocks++) {
             Cuts cuts = new Cuts(blocks, DeepseekVariants.grain(blocks));
             for (int first = 0; first + 26 <= blocks; first++) {
@@ -297,7 +310,7 @@ class ManifestValidatorTest {
 
     @ParameterizedTest
     @ValueSource(ints = {0, 1, 2, 3, 4})
-    void onlyEmbeddingsOfTheLastTokenAreServed(int pooling) throws Exception {
+    void onlyLastTokenPoolingIsSupported(int pooling) throws Exception {
         Metadata metadata =
                 new MetadataBuilder()
                         .text("general.architecture", "qwen2")

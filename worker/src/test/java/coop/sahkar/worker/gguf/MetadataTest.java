@@ -8,14 +8,14 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 
 class MetadataTest {
-    /** More than the vocabularies of today's models have, with all that belongs to them. */
+    /** Larger than the tokenizer metadata of any current model. */
     private static final int VOCABULARY_BYTES = 32 << 20;
 
-    private static final long FOR_ALL_ELSE = 1 << 20;
+    private static final long MAX_ALLOCATED_BYTES = 1 << 20;
 
-    /** Of today's models it would fill most of a worker's heap, and each copy once more. */
+    /** Each heap copy of a current model's vocabulary would fill most of a worker's heap. */
     @Test
-    void aVocabularyTakesNoRoomInTheHeap() {
+    void aVocabularyIsNotCopiedOntoTheHeap() {
         Metadata model = new MetadataBuilder().text("tokens", "x".repeat(VOCABULARY_BYTES)).build();
         ThreadMXBean threads = (ThreadMXBean) ManagementFactory.getThreadMXBean();
         long before = threads.getCurrentThreadAllocatedBytes();
@@ -23,8 +23,8 @@ class MetadataTest {
         Metadata shard = new MetadataBuilder().copy(model, _ -> true).u32("blocks", 12).build();
         GgufLayout file = GgufLayout.of(shard, List.of());
 
-        long taken = threads.getCurrentThreadAllocatedBytes() - before;
-        assertThat(taken).isLessThan(FOR_ALL_ELSE);
+        long allocated = threads.getCurrentThreadAllocatedBytes() - before;
+        assertThat(allocated).isLessThan(MAX_ALLOCATED_BYTES);
         assertThat(file.fileBytes()).isGreaterThan(VOCABULARY_BYTES);
         assertThat(shard.text("tokens")).isEqualTo(model.text("tokens"));
     }

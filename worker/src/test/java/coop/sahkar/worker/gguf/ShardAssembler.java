@@ -21,8 +21,8 @@ public final class ShardAssembler implements GgufWriter.TensorData {
     /**
      * Writes the shard.
      *
-     * @param target where the whole shard will stand; while it is written it has another name
-     * @throws IOException if a tensor cannot be had or does not have its digest, or the disk is
+     * @param target the final path; the shard is written under a temporary name first
+     * @throws IOException if a tensor is unavailable or fails its digest check, or the disk is
      *     full; {@code target} is then untouched
      */
     public static void assemble(

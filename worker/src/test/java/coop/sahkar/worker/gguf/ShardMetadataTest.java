@@ -21,11 +21,11 @@ class ShardMetadataTest {
 
     private Metadata published = new MetadataBuilder().build();
 
-    /** A published random model whose metadata or tensors differ from the usual. */
+    /** Publishes a random model with modified metadata or extra tensors. */
     private ModelManifest publish(
             RandomModel model,
             UnaryOperator<MetadataBuilder> change,
-            Map<String, GgufLayout.TensorSpec> more)
+            Map<String, GgufLayout.TensorSpec> extraTensors)
             throws IOException, InterruptedException {
         Path plain = folder.resolve("plain.gguf");
         Path changed = folder.resolve("changed.gguf");
@@ -36,7 +36,7 @@ class ShardMetadataTest {
             for (GgufTensor tensor : file.tensors()) {
                 slots.add(new GgufLayout.TensorSpec(tensor.name(), tensor.type(), tensor.shape()));
             }
-            slots.addAll(more.values());
+            slots.addAll(extraTensors.values());
             GgufLayout layout = GgufLayout.of(change.apply(keys).build(), slots);
             GgufWriter.write(
                     layout, (index, offset, destination) -> false, changed, ProgressListener.NONE);
@@ -47,12 +47,12 @@ class ShardMetadataTest {
         }
     }
 
-    private static List<MetadataValue> wholes(long... values) {
-        List<MetadataValue> wholes = new ArrayList<>();
+    private static List<MetadataValue> u32Values(long... values) {
+        List<MetadataValue> u32Values = new ArrayList<>();
         for (long value : values) {
-            wholes.add(new MetadataValue.IntValue(ValueType.U32, value));
+            u32Values.add(new MetadataValue.IntValue(ValueType.U32, value));
         }
-        return wholes;
+        return u32Values;
     }
 
     @Test
@@ -65,15 +65,15 @@ class ShardMetadataTest {
                                 keys.array(
                                                 "llama.attention.head_count_kv",
                                                 ValueType.U32,
-                                                wholes(2, 4, 2, 8, 2, 1))
+                                                u32Values(2, 4, 2, 8, 2, 1))
                                         .array(
                                                 "llama.rope.dimension_sections",
                                                 ValueType.U32,
-                                                wholes(1, 2, 3, 4, 5, 6)),
+                                                u32Values(1, 2, 3, 4, 5, 6)),
                         Map.of());
         Metadata shard = ShardPlan.of(manifest, new Span(1, 4), published).metadata();
         assertThat(shard.array("llama.attention.head_count_kv").orElseThrow().items())
-                .isEqualTo(wholes(4, 2, 8));
+                .isEqualTo(u32Values(4, 2, 8));
         assertThat(shard.arrayLength("llama.rope.dimension_sections")).isEqualTo(6);
         ModelSizes sizes = ModelSizes.of(manifest);
         long perHead = 4L * model.headLength();
@@ -101,7 +101,7 @@ class ShardMetadataTest {
     }
 
     @Test
-    void everyShardTurnsPositionsByTheSameFactorsWhateverItsRoom() throws Exception {
+    void everyShardUsesTheSameRopeFactorsRegardlessOfContextSize() throws Exception {
         ModelManifest manifest =
                 publish(
                         RandomModel.small(Architecture.PHI3, TensorType.F16, 1),
@@ -114,7 +114,7 @@ class ShardMetadataTest {
     }
 
     @Test
-    void blocksThatOnlyPredictAreLeftOut() throws Exception {
+    void multiTokenPredictionLayersAreOmitted() throws Exception {
         RandomModel model = RandomModel.small(Architecture.GLM4MOE, TensorType.F16, 1);
         ModelManifest manifest = publish(model, keys -> keys, Map.of());
         assertThat(published.integer("glm4moe.block_count")).hasValue(model.blocks() + 1L);
@@ -137,22 +137,22 @@ class ShardMetadataTest {
                         .build();
         assertThat(ShardMetadata.phi3Window(mini, 32)).isEqualTo(OptionalLong.of(2047));
         assertThat(ShardMetadata.phi3Window(mini, 24)).isEmpty();
-        Metadata said =
+        Metadata explicit =
                 new MetadataBuilder()
                         .copy(mini, key -> true)
                         .u32("phi3.attention.sliding_window", 100)
                         .build();
-        assertThat(ShardMetadata.phi3Window(said, 32)).isEqualTo(OptionalLong.of(100));
+        assertThat(ShardMetadata.phi3Window(explicit, 32)).isEqualTo(OptionalLong.of(100));
     }
 
     @Test
     void headCountsThatAreNotOnePerBlockAreRefused() {
         for (MetadataValue wrong :
                 List.of(
-                        new MetadataValue.ArrayValue(ValueType.U32, wholes(2, 2, 2)),
+                        new MetadataValue.ArrayValue(ValueType.U32, u32Values(2, 2, 2)),
                         new MetadataValue.ArrayValue(
                                 ValueType.ARRAY,
-                                List.of(new MetadataValue.ArrayValue(ValueType.U32, wholes(2)))),
+                                List.of(new MetadataValue.ArrayValue(ValueType.U32, u32Values(2)))),
                         new MetadataValue.StringValue("2"),
                         new MetadataValue.IntValue(ValueType.I32, -2))) {
             assertThatThrownBy(() ->
@@ -180,7 +180,7 @@ class ShardMetadataTest {
     }
 
     @Test
-    void partsOfAnotherFileAreForgotten() throws Exception {
+    void splitFileKeysAreRemoved() throws Exception {
         ModelManifest manifest =
                 publish(
                         RandomModel.small(Architecture.LLAMA, TensorType.F16, 1),

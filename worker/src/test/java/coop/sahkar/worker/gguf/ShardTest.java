@@ -66,7 +66,7 @@ class ShardTest {
     }
 
     @Test
-    void middleIsRenumberedAndKnowsNoTokens() throws Exception {
+    void middleIsRenumberedAndHasNoVocabulary() throws Exception {
         RandomModel random = RandomModel.small(Architecture.LLAMA, TensorType.Q4_K, 2);
         try (GgufFile file = model(random);
                 GgufFile middle = shard(file, manifest(file), new Span(2, 5))) {
@@ -131,7 +131,7 @@ class ShardTest {
     }
 
     @Test
-    void gemma3IsCutAtItsWindowPatternOnly() throws Exception {
+    void gemma3IsSplitOnlyAtItsSlidingWindowPattern() throws Exception {
         RandomModel random =
                 RandomModel.small(Architecture.GEMMA3, TensorType.Q8_0, 7).withBlocks(14);
         try (GgufFile file = model(random)) {
@@ -149,7 +149,8 @@ class ShardTest {
 
     @ParameterizedTest
     @EnumSource
-    void everyArchitectureIsGeneratedPublishedAndCut(Architecture architecture) throws Exception {
+    void everyArchitectureIsGeneratedPublishedAndSharded(Architecture architecture)
+            throws Exception {
         try (GgufFile file = model(RandomModel.small(architecture, TensorType.Q8_0, 8))) {
             ModelManifest manifest = manifest(file);
             ModelSizes sizes = ModelSizes.of(manifest);
@@ -174,7 +175,7 @@ class ShardTest {
     }
 
     @Test
-    void aHybridModelHasAsManySequencesAsItsRunningStatesLeaveRoomFor() throws Exception {
+    void recurrentStateSizeLimitsTheSequencesOfAHybridModel() throws Exception {
         try (GgufFile file = model(RandomModel.small(Architecture.QWEN35, TensorType.Q8_0, 8))) {
             ModelManifest manifest = manifest(file);
             int cells = 4096;
@@ -193,10 +194,10 @@ class ShardTest {
     void damagedTensorIsRefusedAndLeavesNoFile() throws Exception {
         try (GgufFile file = model(RandomModel.small(Architecture.LLAMA, TensorType.F16, 9))) {
             ShardPlan plan = ShardPlan.of(manifest(file), new Span(0, 1), file.metadata());
-            TensorSource honest = TensorSource.of(file);
+            TensorSource intact = TensorSource.of(file);
             TensorSource damaging =
                     (tensor, offset, destination) -> {
-                        honest.read(tensor, offset, destination);
+                        intact.read(tensor, offset, destination);
                         if (tensor.name().equals("blk.0.ffn_up.weight")) {
                             destination.put(7, (byte) (destination.get(7) ^ 1));
                         }

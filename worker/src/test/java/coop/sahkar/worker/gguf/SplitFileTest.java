@@ -55,7 +55,7 @@ class SplitFileTest {
     }
 
     @Test
-    void partsUnderOtherNamesAreRefusedInASentence() throws Exception {
+    void renamedPartsAreRejectedWithAnErrorMessage() throws Exception {
         List<Path> parts = SplitFiles.write(whole, directory, "big", 2, false);
         Path renamed = Files.move(parts.get(1), directory.resolve("second.gguf"));
         assertThatThrownBy(() -> GgufFile.open(renamed))
@@ -82,7 +82,7 @@ class SplitFileTest {
     }
 
     @Test
-    void aManifestOfSeveralFilesHoldsTogether() throws Exception {
+    void theManifestOfASplitModelIsConsistent() throws Exception {
         List<Path> parts = SplitFiles.write(whole, directory, "big", 3, false);
         try (GgufFile file = GgufFile.open(parts.get(1))) {
             ModelManifest manifest = ManifestBuilder.build(file, "big", 1, ProgressListener.NONE);

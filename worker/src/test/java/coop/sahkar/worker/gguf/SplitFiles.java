@@ -5,7 +5,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 
-/** Cuts a GGUF file into several, as models above some size are published. */
+/** Splits a GGUF file into parts, the way large models are published. */
 public final class SplitFiles {
     private SplitFiles() {}
 

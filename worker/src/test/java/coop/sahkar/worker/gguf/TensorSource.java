@@ -9,8 +9,8 @@ public interface TensorSource {
     /**
      * Fills {@code destination} to its limit with a part of a tensor. Blocks until it is full.
      *
-     * @param offset where the part begins, counted from the beginning of the tensor's data
-     * @throws IOException if the bytes cannot be had
+     * @param offset the start of the part, relative to the start of the tensor's data
+     * @throws IOException if the bytes cannot be read
      */
     void read(TensorEntry tensor, long offset, ByteBuffer destination) throws IOException;
 

@@ -9,8 +9,8 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Templates written here in the manner of the big model families. */
-@SuppressWarnings("StringConcatToTextBlock") // what the model sees, line break by line break
+/** Tests rendering with handwritten templates in the style of the major model families. */
+@SuppressWarnings("StringConcatToTextBlock") // keeps each line break of the prompt explicit
 final class ChatTemplateTest {
     private static final LocalDateTime NOW = LocalDateTime.of(2026, 7, 4, 9, 5);
     private static final ChatTurn SYSTEM = new ChatTurn("system", " Be kind. ");
@@ -54,7 +54,7 @@ final class ChatTemplateTest {
     }
 
     @Test
-    void messagesInPartsInTheMannerOfModelsThatSee() {
+    void visionModelStyleContentParts() {
         String source =
                 """
                 {% for message in messages %}{{ message.role | capitalize }}: \
@@ -68,7 +68,7 @@ final class ChatTemplateTest {
     }
 
     @Test
-    void systemDefaultInTheMannerOfQwen() {
+    void qwenStyleDefaultSystemMessage() {
         String source =
                 """
                 {%- if messages[0]['role'] == 'system' -%}
@@ -95,7 +95,7 @@ final class ChatTemplateTest {
     }
 
     @Test
-    void bracketsInTheMannerOfLlama2() {
+    void llama2StyleBrackets() {
         String source =
                 "{% if messages[0]['role'] == 'system' %}{% set loop_messages = messages[1:] %}"
                         + "{% set system_message = messages[0]['content'] %}{% else %}"
@@ -123,7 +123,7 @@ final class ChatTemplateTest {
     }
 
     @Test
-    void twoMessagesOfOneSideAreJoinedOnlyForTemplatesThatWantIt() {
+    void consecutiveMessagesOfOneRoleAreMergedOnlyIfTheTemplateRequiresIt() {
         String strict =
                 "{% for m in messages %}{% if (m.role == 'user') != (loop.index0 % 2 == 0) %}"
                         + "{{ raise_exception('take turns') }}{% endif %}[{{ m.content }}]{% endfor %}";
@@ -134,14 +134,14 @@ final class ChatTemplateTest {
     }
 
     @Test
-    void aModelWithoutATemplateSaysSo() {
+    void aMissingTemplateIsReported() {
         assertThat(ChatTemplate.none().check())
                 .hasValueSatisfying(
                         problem -> assertThat(problem.message()).contains("has no chat template"));
     }
 
     @Test
-    void headersInTheMannerOfLlama3() {
+    void llama3StyleHeaders() {
         String source =
                 """
                 {{- bos_token }}
@@ -176,7 +176,7 @@ final class ChatTemplateTest {
     }
 
     @Test
-    void renamedRolesAndNoSystemInTheMannerOfGemma() {
+    void gemmaStyleRenamedRolesWithoutSystemRole() {
         String source =
                 "{{ bos_token }}{% if messages[0]['role'] == 'system' %}"
                         + "{{ raise_exception('System role not supported') }}{% endif %}"
@@ -196,7 +196,7 @@ final class ChatTemplateTest {
     }
 
     @Test
-    void namespacesMacrosAndReversalInTheMannerOfToolTemplates() {
+    void namespacesMacrosAndReversalAsInToolTemplates() {
         String source =
                 """
                 {%- macro turn(role, text='') -%}
@@ -223,7 +223,7 @@ final class ChatTemplateTest {
     }
 
     @Test
-    void pythonsTextMethods() {
+    void pythonStringMethods() {
         String source =
                 "{% set c = messages[0].content %}{{ c.strip().upper() }}|{{ c.split(' ')[1] }}|"
                         + "{{ c.startswith(' H') }}|{{ c.lstrip() }}|{{ c.rstrip() }}|{{ c.strip()[0] }}|"
@@ -251,7 +251,7 @@ final class ChatTemplateTest {
     }
 
     @Test
-    void blanksAreKeptAndDroppedAsInJinja2() {
+    void whitespaceControlMatchesJinja2() {
         assertThat(render("a\n  {% if true %}\n  b\n  {% endif %}\nc\n", USER))
                 .isEqualTo("a\n  b\nc");
         assertThat(render("a\n  {#- gone #}\n  b {# kept blank #} c", USER)).isEqualTo("a  b  c");
@@ -279,7 +279,7 @@ final class ChatTemplateTest {
                 "{% macro f() %}{{ f() }}{% endmacro %}{{ f() }}",
                 "says nothing of what the user says",
             })
-    void whatCannotBeRenderedIsSaid(String source) {
+    void unrenderableTemplatesAreReported(String source) {
         assertThat(ChatTemplate.of(source, "<s>", "</s>").check())
                 .hasValueSatisfying(problem -> assertThat(problem.message()).isNotBlank());
     }
@@ -293,12 +293,12 @@ final class ChatTemplateTest {
                 "{% set x = 'xxxxxxxxxxxxxxxx' %}{% for a in range(99) %}{% set x = x ~ x %}{% endfor %}{{ x }}",
                 "{{ range(999999999) }}",
             })
-    void endlessTemplatesEnd(String source) {
+    void runawayTemplatesAreStopped(String source) {
         assertThat(ChatTemplate.of(source, "<s>", "</s>").check()).isPresent();
     }
 
     @Test
-    void aBeginOfTextThatTheTemplateWritesIsNoticed() {
+    void aBosTokenWrittenByTheTemplateIsDetected() {
         ChatTemplate with = ChatTemplate.of("{{ bos_token }}{{ messages[0].content }}", "<s>", "");
         ChatTemplate without = ChatTemplate.of("{{ messages[0].content }}", "<s>", "");
         assertThat(with.render(List.of(MORE), true, NOW))

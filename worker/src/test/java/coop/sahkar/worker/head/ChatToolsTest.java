@@ -8,7 +8,8 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 
 /**
- * Functions and calls in conversations; templates written here in the manner of the big families.
+ * Tests tools and tool calls in chats, with handwritten templates in the style of the major model
+ * families.
  */
 final class ChatToolsTest {
     private static final LocalDateTime NOW = LocalDateTime.of(2026, 7, 4, 9, 5);
@@ -61,7 +62,7 @@ final class ChatToolsTest {
     }
 
     @Test
-    void aTemplateThatKnowsFunctionsWritesThemItself() {
+    void aTemplateWithToolSupportRendersToolsItself() {
         ChatTemplate template = ChatTemplate.of(TAGGED, "", "");
         assertThat(template.check()).isEmpty();
         assertThat(template.callSyntax()).isEqualTo(CallSyntax.TAGGED);
@@ -87,7 +88,7 @@ final class ChatToolsTest {
     }
 
     @Test
-    void aListBehindAControlTokenInTheMannerOfMistral() {
+    void mistralStyleListAfterAControlToken() {
         String source =
                 "{{ bos_token }}{% if tools %}[AVAILABLE_TOOLS] {{ tools | tojson }}[/AVAILABLE_TOOLS]{% endif %}"
                         + "{% for m in messages %}{% if m.tool_calls is defined and m.tool_calls is not none %}"
@@ -106,7 +107,7 @@ final class ChatToolsTest {
     }
 
     @Test
-    void theCallAloneInTheMannerOfLlama3() {
+    void llama3StyleBareCall() {
         String source =
                 "{% if not tools is defined %}{% set tools = none %}{% endif %}"
                         + "{% if tools is not none %}{% for t in tools %}{{ t | tojson }}{% endfor %}{% endif %}"
@@ -121,9 +122,12 @@ final class ChatToolsTest {
         assertThat(text(template, TURNS.subList(0, 1), List.of())).isEqualTo("<user>1+2?");
     }
 
-    /** A call that was cut off before is no object, and the template takes nothing else. */
+    /**
+     * The arguments of a truncated earlier call are not a JSON object, which this template
+     * requires.
+     */
     @Test
-    void keysAndValuesInTheMannerOfGlm() {
+    void glmStyleKeysAndValues() {
         String source =
                 "{% if tools %}{{ tools | tojson }}{% endif %}{% for m in messages %}"
                         + "<|{{ m.role }}|>{{ m.content }}{% for c in m.tool_calls or [] %}"
@@ -135,15 +139,15 @@ final class ChatToolsTest {
         assertThat(text(template, TURNS, List.of(ADD)))
                 .endsWith(
                         "<|assistant|><tool_call>add<arg_key>a</arg_key><arg_value>1</arg_value></tool_call><|tool|>3");
-        ChatTurn cut =
+        ChatTurn truncated =
                 new ChatTurn("assistant", "", List.of(new ChatTurn.Call("c", "add", "{\"a")), "");
-        assertThat(text(template, List.of(TURNS.getFirst(), cut), List.of(ADD)))
+        assertThat(text(template, List.of(TURNS.getFirst(), truncated), List.of(ADD)))
                 .endsWith("<arg_key>arguments</arg_key><arg_value>{\"a</arg_value></tool_call>");
     }
 
-    /** It takes arguments as text, and says how calls are written but not what there is to call. */
+    /** This template takes arguments as text, and renders tool calls but not tool definitions. */
     @Test
-    void aTemplateThatLeavesOutWhatThereIsToCallInTheMannerOfDeepseek() {
+    void deepseekStyleTemplateThatOmitsToolDefinitions() {
         String source =
                 "{% for m in messages %}<｜{{ m.role }}｜>{{ m.content }}{% for c in m.tool_calls or [] %}"
                         + "{{ '<｜tool▁call▁begin｜>' + c.function.name + '<｜tool▁sep｜>' + c.function.arguments"
@@ -156,7 +160,7 @@ final class ChatToolsTest {
     }
 
     @Test
-    void callsAtOnceAreSaidOneAfterTheOtherForTemplatesThatRefuseSeveral() {
+    void parallelCallsAreSerializedForTemplatesThatRejectThem() {
         String source =
                 TAGGED.replace(
                         "{%- for tool_call in message.tool_calls %}",
@@ -179,11 +183,11 @@ final class ChatToolsTest {
     }
 
     @Test
-    void whatATemplateDoesNotKnowIsSaidInPlainWords() {
+    void toolsAreDescribedInTextIfTheTemplateLacksToolSupport() {
         ChatTemplate template = ChatTemplate.of(null, "", "");
         assertThat(template.callSyntax()).isEqualTo(CallSyntax.TAGGED);
-        String said = text(template, TURNS, List.of(ADD));
-        assertThat(said)
+        String prompt = text(template, TURNS, List.of(ADD));
+        assertThat(prompt)
                 .startsWith("<|im_start|>system\nYou may call functions:\n{\"name\": \"add\"")
                 .contains(
                         "<tool_call>\n{\"name\": \"add\", \"arguments\": {\"a\":1}}\n</tool_call>")
@@ -195,16 +199,16 @@ final class ChatToolsTest {
     }
 
     @Test
-    void aTemplateThatLeavesResultsOutIsNotTrusted() {
+    void aTemplateThatOmitsToolResultsGetsTheTextFallback() {
         String source = TAGGED.replace("message.role == 'tool'", "message.role == 'nobody'");
-        ChatTemplate faithful = ChatTemplate.of(TAGGED, "", "");
-        ChatTemplate forgetful =
+        ChatTemplate complete = ChatTemplate.of(TAGGED, "", "");
+        ChatTemplate withoutResults =
                 ChatTemplate.of(
                         source.replace("{%- else %}", "{%- elif message.role != 'tool' %}"),
                         "",
                         "");
-        assertThat(text(faithful, TURNS, List.of(ADD))).doesNotContain("You may call functions");
-        assertThat(text(forgetful, TURNS, List.of(ADD)))
+        assertThat(text(complete, TURNS, List.of(ADD))).doesNotContain("You may call functions");
+        assertThat(text(withoutResults, TURNS, List.of(ADD)))
                 .contains("You may call functions", "<tool_response>\n3\n");
     }
 }

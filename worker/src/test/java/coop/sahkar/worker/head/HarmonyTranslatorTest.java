@@ -18,12 +18,12 @@ final class HarmonyTranslatorTest {
     private static final List<Tool> TOOLS = List.of(new Tool("home/weather.now", "", ""));
     private static final String NEXT = "<|end|><|start|>assistant";
 
-    private static String text(String answer) {
-        return Responses.text("<|channel|>analysis<|message|>", HARMONY, TOOLS, "", answer);
+    private static String text(String completion) {
+        return Responses.text("<|channel|>analysis<|message|>", HARMONY, TOOLS, "", completion);
     }
 
     @Test
-    void thoughtsComeOutBetweenTagsAndTheAnswerBehindThem() {
+    void reasoningIsWrappedInTagsAndFollowedByTheContent() {
         assertThat(
                         text(
                                 "<|channel|>analysis<|message|>Easy: 4.<|end|>"
@@ -39,48 +39,48 @@ final class HarmonyTranslatorTest {
     }
 
     @Test
-    void anAnswerWhoseFormAllowsNoHeaderIsAllText() {
+    void aResponseWithoutAHeaderIsAllContent() {
         assertThat(text("{\"a\": 1}")).isEqualTo("{\"a\": 1}");
         assertThat(text(" to\u00e9, no header")).isEqualTo(" to\u00e9, no header");
     }
 
     @Test
-    void callsOfFunctionsComeOutAsThoseOfOtherModels() {
-        String thought = "<|channel|>analysis<|message|>Ask.<|end|><|start|>assistant";
+    void toolCallsAreTranslatedToTheTaggedSyntax() {
+        String reasoning = "<|channel|>analysis<|message|>Ask.<|end|><|start|>assistant";
         String arguments = "{\"city\": \"P\u00fane\"}";
         for (String header :
                 List.of(
                         "<|channel|>commentary to=functions.home/weather.now <|constrain|>json",
                         " to=functions.home/weather.now<|channel|>commentary json")) {
-            String answer = text(thought + header + "<|message|>" + arguments + "<|call|>");
-            assertThat(answer).startsWith("<think>Ask.</think><tool_call>");
-            assertThat(called(answer).name(0)).isEqualTo("home/weather.now");
-            assertThat(called(answer).arguments(0)).isEqualTo(arguments);
-            assertThat(called(text(header + "<|message|>" + arguments)).arguments(0))
+            String completion = text(reasoning + header + "<|message|>" + arguments + "<|call|>");
+            assertThat(completion).startsWith("<think>Ask.</think><tool_call>");
+            assertThat(parseCalls(completion).name(0)).isEqualTo("home/weather.now");
+            assertThat(parseCalls(completion).arguments(0)).isEqualTo(arguments);
+            assertThat(parseCalls(text(header + "<|message|>" + arguments)).arguments(0))
                     .as("without the end token")
                     .isEqualTo(arguments);
         }
     }
 
     @Test
-    void aCallWithoutArgumentsIsOneToo() {
-        String answer =
+    void aCallWithoutArgumentsGetsAnEmptyObject() {
+        String completion =
                 text("<|channel|>commentary to=functions.home/weather.now<|message|><|call|>");
-        assertThat(called(answer).arguments(0)).isEqualTo("{}");
+        assertThat(parseCalls(completion).arguments(0)).isEqualTo("{}");
     }
 
-    private static CalledFunctions called(String answer) {
+    private static CalledFunctions parseCalls(String completion) {
         CallReader reader =
                 new CallReader(CallSyntax.TAGGED, new CallRules(Set.of("home/weather.now"), true));
         CalledFunctions found = new CalledFunctions();
-        reader.read(answer).forEach(found::add);
+        reader.read(completion).forEach(found::add);
         reader.end().forEach(found::add);
         assertThat(found.count()).isEqualTo(1);
         return found;
     }
 
     @Test
-    void whatIsSaidBeforeACallIsTextAndThoughtsBehindItAreNot() {
+    void aPreambleIsContentAndLaterReasoningIsDropped() {
         assertThat(
                         text(
                                 "<|channel|>commentary<|message|>I look.<|end|><|start|>assistant"

@@ -48,7 +48,7 @@ class HeadGenerationTest {
         }
     }
 
-    private static String shown(@Nullable Chunk chunk) {
+    private static String describe(@Nullable Chunk chunk) {
         return chunk == null
                 ? "none"
                 : chunk.firstPosition()
@@ -58,33 +58,34 @@ class HeadGenerationTest {
     }
 
     @Test
-    void thePromptGoesInChunksAndTwoAreUnderWayAtMost() {
+    void thePromptIsSentInChunksWithAtMostTwoInFlight() {
         HeadGeneration generation = generation(NONE, 5, List.of());
-        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("0+4");
-        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("4+4");
-        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("none");
+        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("0+4");
+        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("4+4");
+        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("none");
         generation.onProgress(4, 0);
-        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("8+2?");
+        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("8+2?");
         generation.onProgress(8, 0);
         assertThat(sink.prefilled).containsExactly(4, 8);
         onToken(generation, 10, 3, 0);
         assertThat(sink.prefilled).containsExactly(4, 8, 10);
-        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("10+1?");
+        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("10+1?");
     }
 
     @Test
-    void aReaderThatComesBackIsToldWhatItHasNotHeardAndItGoesOnBehindThat() {
+    void aReconnectedClientGetsTheMissedTokensAndGenerationResumes() {
         int[] past = Arrays.copyOf(PROMPT, PROMPT.length + 3);
         past[PROMPT.length] = 1;
         past[PROMPT.length + 1] = 2;
         past[PROMPT.length + 2] = 3;
-        int[] heard = {1};
-        TextAssembler text = new TextAssembler(new LetterVocabulary(), List.of(), heard.length);
-        GenerationStart back =
-                new GenerationStart(TICKET, Routes.sampling(1), PROMPT, heard, 9, text, sink, 1, 0);
+        int[] received = {1};
+        TextAssembler text = new TextAssembler(new LetterVocabulary(), List.of(), received.length);
+        GenerationStart reconnected =
+                new GenerationStart(
+                        TICKET, Routes.sampling(1), PROMPT, received, 9, text, sink, 1, 0);
         HeadGeneration generation =
                 new HeadGeneration(
-                        back.resumeFrom(new PastTurn(past)),
+                        reconnected.resumeFrom(new PastTurn(past)),
                         new LetterVocabulary(),
                         4,
                         2,
@@ -96,26 +97,26 @@ class HeadGenerationTest {
         assertThat(sink.tokens).containsExactly(2, 3);
         assertThat(generation.fixedPositions()).isEqualTo(PROMPT.length + 2);
         past[0]++;
-        assertThat(back.resumeFrom(new PastTurn(past))).isEqualTo(back);
+        assertThat(reconnected.resumeFrom(new PastTurn(past))).isEqualTo(reconnected);
     }
 
     @Test
-    void theNextTurnIsFedAtOnceFromWhatTheHeadHolds() {
+    void theNextTurnStartsAfterTheCachedPrefix() {
         HeadGeneration generation = generation(NONE, 5, List.of());
         generation.onCacheHit(9);
-        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("9+1?");
-        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("none");
+        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("9+1?");
+        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("none");
     }
 
     @Test
-    void whatAllStagesLostIsFedInAWindowTooThoughTheHeadHeldIt() {
+    void aRewindIntoTheCachedPrefixRespectsTheChunkWindow() {
         HeadGeneration generation = generation(NONE, 5, List.of());
         generation.onCacheHit(9);
         generation.nextChunk(0, micros(0));
         generation.rewind(0);
-        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("0+4");
-        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("4+4");
-        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("none");
+        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("0+4");
+        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("4+4");
+        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("none");
     }
 
     @Test
@@ -144,7 +145,7 @@ class HeadGenerationTest {
     }
 
     @Test
-    void aTokenThatTheCallerNamesEndsItToo() {
+    void aStopTokenEndsTheGeneration() {
         TextAssembler text = new TextAssembler(new LetterVocabulary(), List.of(), 0);
         GenerationStart start =
                 new GenerationStart(
@@ -169,7 +170,7 @@ class HeadGenerationTest {
     }
 
     @Test
-    void aStopStringEndsIt() {
+    void aStopStringEndsTheGeneration() {
         HeadGeneration generation = generation(NONE, 9, List.of("BC"));
         feedAll(generation);
         onToken(generation, 10, 2, 0);
@@ -181,7 +182,7 @@ class HeadGenerationTest {
     }
 
     @Test
-    void theMostTokensEndItByLength() {
+    void maxTokensEndsTheGenerationByLength() {
         HeadGeneration generation = generation(NONE, 2, List.of());
         feedAll(generation);
         onToken(generation, 10, 2, 0);
@@ -191,7 +192,7 @@ class HeadGenerationTest {
     }
 
     @Test
-    void theTicketsPositionsEndItByLength() {
+    void theTicketsPositionLimitEndsTheGenerationByLength() {
         HeadGeneration generation = generation(NONE, 1000, List.of());
         for (int position = 10; position < 30; position++) {
             assertThat(generation.isDone()).isFalse();
@@ -204,14 +205,14 @@ class HeadGenerationTest {
     }
 
     @Test
-    void whatIsCommittedAlreadyCanEndIt() {
+    void committedTokensCanAlreadyReachMaxTokens() {
         generation(new int[] {5, 6}, 2, List.of());
         assertThat(sink.end).isEqualTo(new GenerationEnd(true, 10, 2, 0, 0, 0, 0, 0));
         assertThat(sink.tokens).isEmpty();
     }
 
     @Test
-    void whatIsCommittedAlreadyCanHaveEndedWithTheModelsWord() {
+    void committedTokensCanAlreadyEndWithEos() {
         generation(new int[] {5, 0}, 9, List.of());
         assertThat(sink.end).isEqualTo(new GenerationEnd(false, 10, 2, 0, 0, 0, 0, 0));
     }
@@ -221,27 +222,27 @@ class HeadGenerationTest {
         HeadGeneration generation = generation(NONE, 5, List.of());
         feedAll(generation);
         onToken(generation, 10, 7, 0);
-        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("10+1?");
+        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("10+1?");
         generation.rewind(5);
-        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("5+4");
-        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("9+2?");
+        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("5+4");
+        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("9+2?");
         onToken(generation, 11, 8, 0);
         generation.flushDeltas();
         assertThat(sink.tokens).containsExactly(7, 8);
     }
 
     @Test
-    void aStandstillFeedsOnceMoreAndThenFails() {
+    void aStallResendsOnceAndThenFails() {
         HeadGeneration generation = generation(NONE, 5, List.of());
         feedAll(generation);
         onToken(generation, 10, 7, micros(1000));
-        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("10+1?");
+        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("10+1?");
         generation.checkStall(micros(500_000));
-        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("none");
+        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("none");
         generation.checkStall(micros(501_000));
-        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("10+1?");
+        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("10+1?");
         generation.checkStall(micros(700_000));
-        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("none");
+        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("none");
         generation.checkStall(micros(1_001_000));
         assertThat(sink.problem).isNotNull();
         assertThat(sink.problem.kind()).isEqualTo(Problem.Kind.WORKER_LOST);
@@ -253,7 +254,7 @@ class HeadGenerationTest {
         generation.nextChunk(0, micros(0));
         generation.onBatchComputed(micros(100_000));
         generation.checkStall(micros(2_399_000));
-        assertThat(sink.over()).isFalse();
+        assertThat(sink.hasEnded()).isFalse();
         generation.checkStall(micros(2_400_000));
         assertThat(sink.problem).isNotNull();
         assertThat(sink.problem.message()).contains("w0 → w1 → w2 for 2400 ms");
@@ -278,7 +279,10 @@ class HeadGenerationTest {
         return new StageMessage.Token(TICKET.ticket().session(), 1, position, token);
     }
 
-    /** A prompt of twenty tokens that repeats itself, all fed; and its first token. */
+    /**
+     * Creates a generation whose repetitive 20-token prompt is fully fed and whose first token has
+     * arrived.
+     */
     private HeadGeneration repeating(int maxTokens) {
         int[] prompt = {1, 2, 3, 4, 5, 1, 2, 3, 4, 5, 1, 2, 3, 4, 5, 1, 2, 3, 4, 5};
         TextAssembler text = new TextAssembler(new LetterVocabulary(), List.of(), 0);
@@ -289,13 +293,13 @@ class HeadGenerationTest {
                 new HeadGeneration(
                         start, new LetterVocabulary(), 32, 2, STALL_MILLIS, 1, micros(0));
         generation.begin();
-        assertThat(shown(generation.nextChunk(8, micros(0)))).isEqualTo("0+20?");
+        assertThat(describe(generation.nextChunk(8, micros(0)))).isEqualTo("0+20?");
         generation.onToken(token(20, 1), micros(10));
         return generation;
     }
 
     @Test
-    void draftsThatCameTrueAreNotFedAgain() {
+    void acceptedDraftTokensAreNotFedAgain() {
         HeadGeneration generation = repeating(10);
         Chunk drafted = generation.nextChunk(3, micros(0));
         assertThat(drafted).isNotNull();
@@ -303,13 +307,13 @@ class HeadGenerationTest {
         assertThat(drafted.drafts()).isBetween(2, 3);
         generation.onToken(token(21, 2), micros(20));
         generation.onToken(token(22, 9), micros(20));
-        // The token at 21 is in the ring; that at 22 is to take the wrong draft's place.
-        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("22+1?");
+        // The token at 21 is already in the ring; the one at 22 replaces the rejected draft token.
+        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("22+1?");
         assertThat(generation.draftsAccepted()).isEqualTo(1);
     }
 
     @Test
-    void noDraftIsSentForWhatWillNotBeSaid() {
+    void noDraftTokensAreSentBeyondMaxTokens() {
         Chunk drafted = repeating(4).nextChunk(8, micros(0));
         assertThat(drafted).isNotNull();
         assertThat(drafted.drafts()).isLessThanOrEqualTo(2); // positions 21, 22; 23 is the last
@@ -321,6 +325,6 @@ class HeadGenerationTest {
         assertThat(generation.nextChunk(3, micros(0))).isNotNull();
         generation.rewind(20);
         generation.onToken(token(21, 2), micros(20));
-        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("20+2?");
+        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("20+2?");
     }
 }

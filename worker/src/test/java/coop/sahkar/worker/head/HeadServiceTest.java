@@ -60,13 +60,13 @@ final class HeadServiceTest {
 
     private final ManualTime time =
             new ManualTime(Instant.ofEpochMilli(NOW), TestDefaults.TIMEOUT_FACTOR);
-    private final Model model = new Model();
+    private final FakeHeadModel model = new FakeHeadModel();
     private KeyPair keys;
     private Ring ring;
     private ManagedChannel channel;
 
-    /** The engine's place: keeps what it is given, and does what the test says. */
-    private static final class Model implements HeadHost.HeadModel {
+    /** Replaces the engine and records the generations that are started and cancelled. */
+    private static final class FakeHeadModel implements HeadHost.HeadModel {
         final BlockingQueue<GenerationStart> started = new LinkedBlockingQueue<>();
         final List<SessionId> cancelled = new CopyOnWriteArrayList<>();
         volatile boolean full;
@@ -99,7 +99,7 @@ final class HeadServiceTest {
         }
     }
 
-    private static final class Deaf implements StageInbox {
+    private static final class DiscardingInbox implements StageInbox {
         @Override
         public boolean offer(StageMessage message) {
             return true;
@@ -110,12 +110,12 @@ final class HeadServiceTest {
     }
 
     private static final class Events implements StreamObserver<GenerationEvent> {
-        final List<GenerationEvent> got = new CopyOnWriteArrayList<>();
+        final List<GenerationEvent> received = new CopyOnWriteArrayList<>();
         volatile boolean completed;
 
         @Override
         public void onNext(GenerationEvent event) {
-            got.add(event);
+            received.add(event);
         }
 
         @Override
@@ -150,7 +150,10 @@ final class HeadServiceTest {
                                 List.of(new HeadService("w", host, ring.directory(), time)))
                         .port();
         ring.directory()
-                .register(MODEL, new StageShape(new Span(0, 2), 2, 8, 258, 64, 4, 16), new Deaf());
+                .register(
+                        MODEL,
+                        new StageShape(new Span(0, 2), 2, 8, 258, 64, 4, 16),
+                        new DiscardingInbox());
         channel = NettyChannelBuilder.forAddress("127.0.0.1", port).usePlaintext().build();
     }
 
@@ -161,11 +164,11 @@ final class HeadServiceTest {
         time.close();
     }
 
-    private RunRequest order(UnaryOperator<GenerateRequest.Builder> change) {
-        return order(true, change);
+    private RunRequest runRequest(UnaryOperator<GenerateRequest.Builder> change) {
+        return runRequest(true, change);
     }
 
-    private RunRequest order(
+    private RunRequest runRequest(
             boolean extendedSampling, UnaryOperator<GenerateRequest.Builder> change) {
         Ticket ticket =
                 new Ticket(
@@ -195,7 +198,7 @@ final class HeadServiceTest {
     private Problem refusal(RunRequest request) {
         Events events = run(request);
         await().until(() -> events.completed);
-        GenerationEvent last = events.got.getLast();
+        GenerationEvent last = events.received.getLast();
         assertThat(last.hasFailed()).isTrue();
         assertThat(ring.directory().sessionCount()).isZero();
         return Wire.fromWire(last.getFailed().getProblem());
@@ -209,7 +212,7 @@ final class HeadServiceTest {
 
     @Test
     void aGenerationFromStartToFinish() throws Exception {
-        Events events = run(order(r -> r.setPrompt("Hi").setMaxTokens(5).addStop("!")));
+        Events events = run(runRequest(r -> r.setPrompt("Hi").setMaxTokens(5).addStop("!")));
         GenerationStart start = started();
         assertThat(start.prompt()).containsExactly(ByteVocabulary.BEGIN, 'H', 'i');
         assertThat(start.maxTokens()).isEqualTo(5);
@@ -219,41 +222,43 @@ final class HeadServiceTest {
         start.sink().onDelta(3, new int[] {'y', 'o'}, start.assembler().accept('y'));
         start.sink().onFinished(new GenerationEnd(true, 3, 2, 10, 20, 0, 0, 0));
         await().until(() -> events.completed);
-        assertThat(events.got.stream().map(GenerationEvent::getEventCase))
+        assertThat(events.received.stream().map(GenerationEvent::getEventCase))
                 .containsExactly(
                         GenerationEvent.EventCase.STARTED,
                         GenerationEvent.EventCase.PREFILLED,
                         GenerationEvent.EventCase.DELTA,
                         GenerationEvent.EventCase.FINISHED);
-        assertThat(events.got.getFirst().getStarted().getPromptTokens()).isEqualTo(3);
-        assertThat(events.got.get(2).getDelta().getText()).isEqualTo("y");
+        assertThat(events.received.getFirst().getStarted().getPromptTokens()).isEqualTo(3);
+        assertThat(events.received.get(2).getDelta().getText()).isEqualTo("y");
         assertThat(ring.directory().sessionCount()).isZero();
     }
 
     @Test
-    void aChatIsRenderedAndItsBeginOfTextNotDoubled() throws Exception {
+    void aChatIsRenderedWithASingleBosToken() throws Exception {
         ChatMessage message = ChatMessage.newBuilder().setRole("user").setContent("a").build();
-        run(order(r -> r.setChat(Chat.newBuilder().addMessages(message))));
+        run(runRequest(r -> r.setChat(Chat.newBuilder().addMessages(message))));
         assertThat(started().prompt())
                 .containsExactly(ByteVocabulary.BEGIN, 'u', 's', 'e', 'r', ':', 'a', ';');
     }
 
     @Test
-    void anAnswerGoesOnWithWhatItsCallerBegan() throws Exception {
+    void anAssistantPrefillIsContinued() throws Exception {
         ChatMessage user = ChatMessage.newBuilder().setRole("user").setContent("a").build();
-        ChatMessage begun = ChatMessage.newBuilder().setRole("assistant").setContent("b ").build();
+        ChatMessage prefill =
+                ChatMessage.newBuilder().setRole("assistant").setContent("b ").build();
         Chat chat = Chat.newBuilder().addMessages(user).setContinuesLast(true).build();
-        assertThat(refusal(order(r -> r.setChat(chat.toBuilder().addMessages(user)))).field())
+        assertThat(refusal(runRequest(r -> r.setChat(chat.toBuilder().addMessages(user)))).field())
                 .isEqualTo("messages");
-        run(order(r -> r.setChat(chat.toBuilder().addMessages(begun))));
+        run(runRequest(r -> r.setChat(chat.toBuilder().addMessages(prefill))));
         assertThat(started().prompt())
                 .containsExactly(ByteVocabulary.BEGIN, 'u', 's', 'e', 'r', ':', 'a', ';', 'b', ' ');
     }
 
     @Test
-    void theTailIsToldWhatEndsAnAnswerThatMustGoOn() throws Exception {
-        assertThat(refusal(sampled(s -> s.addStopTokens(258))).field()).isEqualTo("stop_token_ids");
-        run(sampled(s -> s.addStopTokens('x').setMinTokens(9)));
+    void minTokensPassesTheStopTokensToTheTail() throws Exception {
+        assertThat(refusal(withSampling(s -> s.addStopTokens(258))).field())
+                .isEqualTo("stop_token_ids");
+        run(withSampling(s -> s.addStopTokens('x').setMinTokens(9)));
         Sampling.Stop ends = started().sampling().stop();
         assertThat(ends.tokens()).containsExactly((int) 'x', ByteVocabulary.END);
         assertThat(ends.minTokens()).isEqualTo(9);
@@ -262,7 +267,7 @@ final class HeadServiceTest {
     @Test
     void aTextBiasAppliesToEachTokenAndABanWins() throws Exception {
         TextBias boost = TextBias.newBuilder().setText("abbc").setBias(2).build();
-        run(sampled(s -> s.putLogitBias('a', 1).putLogitBias('c', -100).addTextBias(boost)));
+        run(withSampling(s -> s.putLogitBias('a', 1).putLogitBias('c', -100).addTextBias(boost)));
         assertThat(started().sampling().logitBias())
                 .isEqualTo(Map.of((int) 'a', 3f, (int) 'b', 4f, (int) 'c', -100f));
     }
@@ -272,7 +277,7 @@ final class HeadServiceTest {
         SamplingMessage.Builder sampling =
                 SamplingMessage.newBuilder()
                         .setExtended(ExtendedSamplingMessage.newBuilder().setTopA(0.5f));
-        Problem problem = refusal(order(false, r -> r.setPrompt("a").setSampling(sampling)));
+        Problem problem = refusal(runRequest(false, r -> r.setPrompt("a").setSampling(sampling)));
         assertThat(problem.field()).isEqualTo("top_a");
         assertThat(problem.message()).contains("coordinator", "upgrade");
     }
@@ -281,58 +286,63 @@ final class HeadServiceTest {
     void extendedSamplingIsChecked() {
         ExtendedSamplingMessage unknown =
                 ExtendedSamplingMessage.newBuilder().addSamplers("mirostat").build();
-        assertThat(refusal(sampled(s -> s.setExtended(unknown))).field()).isEqualTo("samplers");
+        assertThat(refusal(withSampling(s -> s.setExtended(unknown))).field())
+                .isEqualTo("samplers");
         TextBias infinite =
                 TextBias.newBuilder().setText("a").setBias(Float.POSITIVE_INFINITY).build();
-        assertThat(refusal(sampled(s -> s.addTextBias(infinite))).field()).isEqualTo("logit_bias");
+        assertThat(refusal(withSampling(s -> s.addTextBias(infinite))).field())
+                .isEqualTo("logit_bias");
     }
 
     @Test
-    void maxTokensAreCutToTheContext() throws Exception {
-        run(order(r -> r.setPrompt("abc")));
+    void maxTokensIsClampedToTheContext() throws Exception {
+        run(runRequest(r -> r.setPrompt("abc")));
         assertThat(started().maxTokens()).isEqualTo(CONTEXT - 4);
     }
 
     @Test
     void aPromptBeyondTheContextIsRefusedWithNumbers() {
-        Problem problem = refusal(order(r -> r.setPrompt("x".repeat(100))));
+        Problem problem = refusal(runRequest(r -> r.setPrompt("x".repeat(100))));
         assertThat(problem.kind()).isEqualTo(Problem.Kind.CONTEXT_LENGTH_EXCEEDED);
         assertThat(problem.message()).contains("101 tokens").contains("64");
     }
 
     @Test
     void badParametersAreNamed() {
-        assertThat(refusal(order(r -> r)).field()).isEqualTo("prompt");
-        assertThat(refusal(order(r -> r.setChat(Chat.getDefaultInstance()))).field())
+        assertThat(refusal(runRequest(r -> r)).field()).isEqualTo("prompt");
+        assertThat(refusal(runRequest(r -> r.setChat(Chat.getDefaultInstance()))).field())
                 .isEqualTo("messages");
         ChatMessage odd = ChatMessage.newBuilder().setRole("robot").build();
-        assertThat(refusal(order(r -> r.setChat(Chat.newBuilder().addMessages(odd)))).field())
+        assertThat(refusal(runRequest(r -> r.setChat(Chat.newBuilder().addMessages(odd)))).field())
                 .isEqualTo("messages[0].role");
-        assertThat(refusal(order(r -> r.setPrompt("a").addStop(""))).field()).isEqualTo("stop");
-        assertThat(refusal(order(r -> r.setPrompt("a").setMaxTokens(-1))).field())
+        assertThat(refusal(runRequest(r -> r.setPrompt("a").addStop(""))).field())
+                .isEqualTo("stop");
+        assertThat(refusal(runRequest(r -> r.setPrompt("a").setMaxTokens(-1))).field())
                 .isEqualTo("max_tokens");
-        assertThat(refusal(sampled(s -> s.setTemperature(Float.NaN))).field())
+        assertThat(refusal(withSampling(s -> s.setTemperature(Float.NaN))).field())
                 .isEqualTo("temperature");
-        assertThat(refusal(sampled(s -> s.setTopP(1.5f))).field()).isEqualTo("top_p");
-        assertThat(refusal(sampled(s -> s.setTopK(259))).field()).isEqualTo("top_k");
-        assertThat(refusal(sampled(s -> s.setMinP(-1))).field()).isEqualTo("min_p");
-        assertThat(refusal(sampled(s -> s.setTypicalP(-1))).field()).isEqualTo("typical_p");
-        assertThat(refusal(sampled(s -> s.setRepetitionPenalty(11))).field())
+        assertThat(refusal(withSampling(s -> s.setTopP(1.5f))).field()).isEqualTo("top_p");
+        assertThat(refusal(withSampling(s -> s.setTopK(259))).field()).isEqualTo("top_k");
+        assertThat(refusal(withSampling(s -> s.setMinP(-1))).field()).isEqualTo("min_p");
+        assertThat(refusal(withSampling(s -> s.setTypicalP(-1))).field()).isEqualTo("typical_p");
+        assertThat(refusal(withSampling(s -> s.setRepetitionPenalty(11))).field())
                 .isEqualTo("repetition_penalty");
-        assertThat(refusal(sampled(s -> s.setPresencePenalty(-3))).field())
+        assertThat(refusal(withSampling(s -> s.setPresencePenalty(-3))).field())
                 .isEqualTo("presence_penalty");
-        assertThat(refusal(sampled(s -> s.setPenaltyWindow(-2))).field())
+        assertThat(refusal(withSampling(s -> s.setPenaltyWindow(-2))).field())
                 .isEqualTo("penalty_window");
-        assertThat(refusal(sampled(s -> s.putLogitBias(258, 1))).field()).isEqualTo("logit_bias");
+        assertThat(refusal(withSampling(s -> s.putLogitBias(258, 1))).field())
+                .isEqualTo("logit_bias");
     }
 
-    private RunRequest sampled(UnaryOperator<SamplingMessage.Builder> change) {
-        return order(r -> r.setPrompt("a").setSampling(change.apply(SamplingMessage.newBuilder())));
+    private RunRequest withSampling(UnaryOperator<SamplingMessage.Builder> change) {
+        return runRequest(
+                r -> r.setPrompt("a").setSampling(change.apply(SamplingMessage.newBuilder())));
     }
 
     @Test
     void ticketsAreChecked() {
-        RunRequest good = order(r -> r.setPrompt("a"));
+        RunRequest good = runRequest(r -> r.setPrompt("a"));
         RunRequest forged =
                 good.toBuilder().setTicket(good.getTicket().toBuilder().clearSignature()).build();
         assertThat(refusal(forged).kind()).isEqualTo(Problem.Kind.PROTOCOL);
@@ -342,31 +352,33 @@ final class HeadServiceTest {
 
     @Test
     void aTicketRunsOnceAndAReplayDisturbsNothing() throws Exception {
-        Events first = run(order(r -> r.setPrompt("a")));
+        Events first = run(runRequest(r -> r.setPrompt("a")));
         GenerationStart start = started();
-        Events second = run(order(r -> r.setPrompt("a")));
+        Events second = run(runRequest(r -> r.setPrompt("a")));
         await().until(() -> second.completed);
-        assertThat(second.got.getLast().getFailed().getProblem().getMessage()).contains("already");
+        assertThat(second.received.getLast().getFailed().getProblem().getMessage())
+                .contains("already");
         assertThat(ring.directory().sessionCount()).isEqualTo(1);
         start.sink().onFinished(new GenerationEnd(false, 2, 1, 1, 1, 0, 0, 0));
         await().until(() -> first.completed);
-        assertThat(first.got.getLast().hasFinished()).isTrue();
+        assertThat(first.received.getLast().hasFinished()).isTrue();
     }
 
     @Test
     void aFullEngineIsOverloaded() {
         model.full = true;
-        assertThat(refusal(order(r -> r.setPrompt("a"))).kind()).isEqualTo(Problem.Kind.OVERLOADED);
+        assertThat(refusal(runRequest(r -> r.setPrompt("a"))).kind())
+                .isEqualTo(Problem.Kind.OVERLOADED);
     }
 
     @Test
     void aGenerationOutlivesItsGatewayForTheRequestedTime() throws Exception {
         Context.CancellableContext context = Context.current().withCancellation();
-        context.run(
-                () -> run(order(r -> r.setPrompt("a")).toBuilder().setOrphanMillis(3_000).build()));
+        context.run(() ->
+                run(runRequest(r -> r.setPrompt("a")).toBuilder().setOrphanMillis(3_000).build()));
         started();
         context.cancel(null);
-        time.awaitScheduled(2); // beside the ring's sweep
+        time.awaitScheduled(2); // in addition to the ring's idle-session sweep
 
         time.advance(Duration.ofMillis(2_999));
         assertThat(model.cancelled).isEmpty();
@@ -375,9 +387,9 @@ final class HeadServiceTest {
     }
 
     @Test
-    void hangingUpCancels() throws Exception {
+    void disconnectingCancelsTheGeneration() throws Exception {
         Context.CancellableContext context = Context.current().withCancellation();
-        context.run(() -> run(order(r -> r.setPrompt("a"))));
+        context.run(() -> run(runRequest(r -> r.setPrompt("a"))));
         started();
         context.cancel(null);
         await().until(() -> !model.cancelled.isEmpty());
@@ -385,8 +397,8 @@ final class HeadServiceTest {
     }
 
     @Test
-    void aSlowReaderGetsEverythingJoined() throws Exception {
-        Events events = run(order(r -> r.setPrompt("a")));
+    void aSlowClientGetsAllTokensInCoalescedDeltas() throws Exception {
+        Events events = run(runRequest(r -> r.setPrompt("a")));
         GenerationStart start = started();
         String piece = "text that fills the pipe ".repeat(40);
         int count = 2000;
@@ -397,7 +409,7 @@ final class HeadServiceTest {
         await().until(() -> events.completed);
         int tokens = 0;
         int bytes = 0;
-        for (GenerationEvent event : events.got) {
+        for (GenerationEvent event : events.received) {
             if (event.hasDelta()) {
                 assertThat(event.getDelta().getPosition()).isEqualTo(2 + tokens);
                 tokens += event.getDelta().getTokensCount();
@@ -406,6 +418,6 @@ final class HeadServiceTest {
         }
         assertThat(tokens).isEqualTo(count);
         assertThat(bytes).isEqualTo(count * piece.length());
-        assertThat(events.got.getLast().hasFinished()).isTrue();
+        assertThat(events.received.getLast().hasFinished()).isTrue();
     }
 }

@@ -15,27 +15,27 @@ final class ReasoningTagsTest {
                     List.of("<s>", "</s>", "[THINK]", "[/THINK]", "[/INST]"),
                     List.of("<think>", "</think>", "<|channel>", "<channel|>"));
 
-    private static ThoughtMarks marks(String template, String prompt) {
+    private static ThoughtMarks tags(String template, String prompt) {
         return ReasoningTags.fromTemplateSource(template)
                 .orElseThrow()
                 .toWire(VOCABULARY.tokenize(prompt, false, true), VOCABULARY);
     }
 
     @Test
-    void aTemplateKnowsWhatItsModelWritesAroundThoughts() {
+    void reasoningTagsAreDetectedInTheTemplate() {
         assertThat(ReasoningTags.fromTemplateSource("{{ messages }}")).isEmpty();
-        assertThat(marks("{% if '</think>' in content %}", "x").getBegin()).isEqualTo("<think>");
-        assertThat(marks("[THINK]a[/THINK]", "x").getEnd()).isEqualTo("[/THINK]");
+        assertThat(tags("{% if '</think>' in content %}", "x").getBegin()).isEqualTo("<think>");
+        assertThat(tags("[THINK]a[/THINK]", "x").getEnd()).isEqualTo("[/THINK]");
     }
 
     @Test
-    void aPromptMayEndWithinThoughts() {
-        assertThat(marks("</think>", "assistant\n").getBegun()).isFalse();
-        assertThat(marks("</think>", "assistant\n<think>\n").getBegun()).isTrue();
-        assertThat(marks("</think>", "<think>\n\n</think>\n\n").getBegun()).isFalse();
-        assertThat(marks("[/THINK]", "a[THINK]").getBegun()).isTrue();
-        assertThat(marks("[/THINK]", "a[THINK][/INST]").getBegun()).isFalse();
-        assertThat(marks("<channel|>", "model\n<|channel>thought\n").getBegun()).isTrue();
+    void aPromptMayEndInsideReasoning() {
+        assertThat(tags("</think>", "assistant\n").getBegun()).isFalse();
+        assertThat(tags("</think>", "assistant\n<think>\n").getBegun()).isTrue();
+        assertThat(tags("</think>", "<think>\n\n</think>\n\n").getBegun()).isFalse();
+        assertThat(tags("[/THINK]", "a[THINK]").getBegun()).isTrue();
+        assertThat(tags("[/THINK]", "a[THINK][/INST]").getBegun()).isFalse();
+        assertThat(tags("<channel|>", "model\n<|channel>thought\n").getBegun()).isTrue();
     }
 
     @Test
@@ -47,7 +47,7 @@ final class ReasoningTagsTest {
     }
 
     @Test
-    void whatACallerSaysOfThinkingReachesTheTemplateAndNothingElseDoes() {
+    void enableThinkingReachesTheTemplateButMessagesCannotBeOverridden() {
         ChatTemplate template =
                 ChatTemplate.of(
                         "{{ messages[0].content }}{% if enable_thinking is defined and not"

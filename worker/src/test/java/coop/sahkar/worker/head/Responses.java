@@ -16,13 +16,13 @@ final class Responses {
             List<Tool> tools,
             String prompt,
             String response) {
-        Detokenizer spelling =
+        Detokenizer detokenizer =
                 ChatDetokenizers.of(
                         ChatTemplate.of(template, "", ""),
                         vocabulary,
                         tools,
                         vocabulary.tokenize(prompt, false, true));
-        TextAssembler assembler = new TextAssembler(spelling, List.of(), 0);
+        TextAssembler assembler = new TextAssembler(detokenizer, List.of(), 0);
         StringBuilder text = new StringBuilder();
         for (int token : vocabulary.tokenize(response, false, true)) {
             // b4916 loads no gpt-oss, and would stop at Harmony's <|end|>.

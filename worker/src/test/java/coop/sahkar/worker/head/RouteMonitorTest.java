@@ -19,104 +19,104 @@ class RouteMonitorTest {
     private static final SessionId SESSION = new SessionId(1, 2);
     private static final long BATCH = millis(2);
 
-    private RouteMonitor watch = new RouteMonitor(3, 1, millis(1));
+    private RouteMonitor monitor = new RouteMonitor(3, 1, millis(1));
     private long now = millis(1);
 
     private static long millis(long millis) {
         return TimeUnit.MILLISECONDS.toNanos(millis);
     }
 
-    private void trips(int count, long millis) {
+    private void roundTrips(int count, long millis) {
         for (int i = 0; i < count; i++) {
             now += millis(millis);
-            watch.onProgress(now);
+            monitor.onProgress(now);
         }
     }
 
-    private Verdict after(long millis) {
+    private Verdict tickAfter(long millis) {
         now += millis(millis);
-        return watch.tick(now, BATCH);
+        return monitor.tick(now, BATCH);
     }
 
-    /** A stage that holds, has queued and has sent so much. */
-    private void answers(int round, int stage, int held, int queued, int sent) {
-        watch.onProbeReply(
+    /** Delivers a stage's probe reply with its computed, queued and sent positions. */
+    private void replyToProbe(int round, int stage, int held, int queued, int sent) {
+        monitor.onProbeReply(
                 new ProbeResponse(
                         SESSION, 1, stage, round, true, held, queued, true, sent, 1000, 1000));
     }
 
     @ParameterizedTest
     @CsvSource({"0, 2000", "10, 300", "40, 300", "60, 360", "500, 3000", "5000, 10000"})
-    void theDeadlineIsLearntFromTheTrips(long tripMillis, long deadlineMillis) {
+    void theSilenceTimeoutAdaptsToRoundTripTimes(long tripMillis, long deadlineMillis) {
         if (tripMillis > 0) {
-            trips(5, tripMillis);
+            roundTrips(5, tripMillis);
         }
-        assertThat(watch.silenceTimeoutNanos()).isEqualTo(millis(deadlineMillis));
-        assertThat(after(deadlineMillis - 1)).isEqualTo(new Healthy());
-        assertThat(after(1)).isEqualTo(new ProbeAll(1));
+        assertThat(monitor.silenceTimeoutNanos()).isEqualTo(millis(deadlineMillis));
+        assertThat(tickAfter(deadlineMillis - 1)).isEqualTo(new Healthy());
+        assertThat(tickAfter(1)).isEqualTo(new ProbeAll(1));
     }
 
     @Test
-    void oneSlowTripDoesNotMakeItWaitLong() {
-        trips(4, 10);
-        trips(1, 1000);
-        trips(2, 10);
-        assertThat(watch.silenceTimeoutNanos()).isEqualTo(millis(2000));
-        after(2000);
-        answers(1, 0, 9, 9, 9);
-        answers(1, 1, 9, 9, 9);
-        assertThat(after(400)).isInstanceOf(Lost.class);
+    void oneSlowRoundTripDoesNotInflateTheTimeouts() {
+        roundTrips(4, 10);
+        roundTrips(1, 1000);
+        roundTrips(2, 10);
+        assertThat(monitor.silenceTimeoutNanos()).isEqualTo(millis(2000));
+        tickAfter(2000);
+        replyToProbe(1, 0, 9, 9, 9);
+        replyToProbe(1, 1, 9, 9, 9);
+        assertThat(tickAfter(400)).isInstanceOf(Lost.class);
     }
 
     @Test
-    void whoDoesNotAnswerIsLost() {
-        trips(5, 10);
-        assertThat(after(300)).isEqualTo(new ProbeAll(1));
-        answers(1, 0, 9, 9, 9);
-        answers(1, 1, 9, 9, 9);
-        assertThat(after(399)).isEqualTo(new Healthy());
-        assertThat(after(1))
+    void aStageThatMissesAProbeIsLost() {
+        roundTrips(5, 10);
+        assertThat(tickAfter(300)).isEqualTo(new ProbeAll(1));
+        replyToProbe(1, 0, 9, 9, 9);
+        replyToProbe(1, 1, 9, 9, 9);
+        assertThat(tickAfter(399)).isEqualTo(new Healthy());
+        assertThat(tickAfter(1))
                 .isEqualTo(new Lost(List.of(2), "did not answer a probe within 400 ms"));
     }
 
     @Test
-    void aStageThatMayBeComputingIsGivenTimeToAnswer() {
-        trips(5, 10);
-        after(300);
-        answers(1, 0, 9, 9, 9);
-        answers(1, 1, 9, 9, 9);
+    void aStageThatMayBeComputingGetsALongerProbeTimeout() {
+        roundTrips(5, 10);
+        tickAfter(300);
+        replyToProbe(1, 0, 9, 9, 9);
+        replyToProbe(1, 1, 9, 9, 9);
         now += millis(500);
-        assertThat(watch.tick(now, millis(200))).isEqualTo(new Healthy());
+        assertThat(monitor.tick(now, millis(200))).isEqualTo(new Healthy());
         now += millis(300);
-        assertThat(watch.tick(now, millis(200))).isInstanceOf(Lost.class);
+        assertThat(monitor.tick(now, millis(200))).isInstanceOf(Lost.class);
     }
 
-    /** Another thread of its worker says so, however long the batch takes. */
+    /** Another thread of the worker replies to probes, however long the batch takes. */
     @Test
-    void aStageThatSaysThatItComputesIsNotLost() {
-        trips(5, 10);
+    void aStageThatReportsComputingIsNotLost() {
+        roundTrips(5, 10);
         for (int round = 1; round <= 3; round++) {
-            assertThat(after(10_000)).isEqualTo(new ProbeAll(round));
-            answers(round, 0, 9, 9, 9);
-            answers(round, 1, 9, 9, 9);
-            watch.onProbeReply(computing(2, round));
-            assertThat(after(5000)).isEqualTo(new Healthy());
+            assertThat(tickAfter(10_000)).isEqualTo(new ProbeAll(round));
+            replyToProbe(round, 0, 9, 9, 9);
+            replyToProbe(round, 1, 9, 9, 9);
+            monitor.onProbeReply(computing(2, round));
+            assertThat(tickAfter(5000)).isEqualTo(new Healthy());
         }
     }
 
-    /** What it holds comes behind the batch, and counts. */
+    /** The reply with the stage's positions follows the batch and replaces the early reply. */
     @Test
-    void whatAStageHoldsIsHeardWhenItsBatchIsDone() {
-        trips(5, 10);
+    void theFullReplyAfterABatchIsEvaluated() {
+        roundTrips(5, 10);
         for (int round = 1; round <= 2; round++) {
-            assertThat(after(300)).isEqualTo(new ProbeAll(round));
-            answers(round, 0, 9, 9, 9);
-            watch.onProbeReply(computing(2, round));
-            answers(round, 2, 8, 8, 8);
-            watch.onProbeReply(computing(2, round));
-            answers(round, 1, 9, 9, 9);
-            Verdict cut = new Lost(List.of(2), "receives nothing from the upstream stage");
-            assertThat(after(0)).isEqualTo(round == 1 ? new Retransmit() : cut);
+            assertThat(tickAfter(300)).isEqualTo(new ProbeAll(round));
+            replyToProbe(round, 0, 9, 9, 9);
+            monitor.onProbeReply(computing(2, round));
+            replyToProbe(round, 2, 8, 8, 8);
+            monitor.onProbeReply(computing(2, round));
+            replyToProbe(round, 1, 9, 9, 9);
+            Verdict linkLost = new Lost(List.of(2), "receives nothing from the upstream stage");
+            assertThat(tickAfter(0)).isEqualTo(round == 1 ? new Retransmit() : linkLost);
         }
     }
 
@@ -125,46 +125,46 @@ class RouteMonitorTest {
     }
 
     @Test
-    void whereTripsTakeLongAnswersMayToo() {
-        trips(5, 900);
-        after(5400);
-        answers(1, 0, 9, 9, 9);
-        answers(1, 1, 9, 9, 9);
-        assertThat(after(1799)).isEqualTo(new Healthy());
-        assertThat(after(1)).isInstanceOf(Lost.class);
+    void slowRoundTripsExtendTheProbeTimeout() {
+        roundTrips(5, 900);
+        tickAfter(5400);
+        replyToProbe(1, 0, 9, 9, 9);
+        replyToProbe(1, 1, 9, 9, 9);
+        assertThat(tickAfter(1799)).isEqualTo(new Healthy());
+        assertThat(tickAfter(1)).isInstanceOf(Lost.class);
     }
 
     @Test
-    void whenNobodyAnswersTheyAreAskedTwice() {
-        trips(5, 10);
-        after(300);
-        answers(1, 0, 9, 9, 9);
-        assertThat(after(400)).isEqualTo(new ProbeAll(2));
-        answers(1, 1, 9, 9, 9);
-        answers(2, 0, 9, 9, 9);
-        assertThat(after(400))
+    void ifNoDownstreamStageRepliesAllAreProbedAgain() {
+        roundTrips(5, 10);
+        tickAfter(300);
+        replyToProbe(1, 0, 9, 9, 9);
+        assertThat(tickAfter(400)).isEqualTo(new ProbeAll(2));
+        replyToProbe(1, 1, 9, 9, 9);
+        replyToProbe(2, 0, 9, 9, 9);
+        assertThat(tickAfter(400))
                 .isInstanceOfSatisfying(
                         Lost.class, lost -> assertThat(lost.stages()).containsExactly(1, 2));
     }
 
     @ParameterizedTest
     @CsvSource({
-        "true, true, 9, 8, true, 9", // sent by stage 1, not come to stage 2
-        "false, true, 9, 9, true, 9", // stage 2 has not heard of the session
-        "true, false, 9, 9, true, 9" // stage 1 has not heard what stage 2 holds
+        "true, true, 9, 8, true, 9", // sent by stage 1, not received by stage 2
+        "false, true, 9, 9, true, 9", // stage 2 has not opened the session
+        "true, false, 9, 9, true, 9" // stage 1 has not received stage 2's position
     })
-    void whatDoesNotComeThroughIsSentOnceMoreAndThenTheLinkCountsAsCut(
+    void aLinkCountsAsBrokenAfterOneFailedRetransmission(
             boolean open, boolean flowing, int sent, int queued, boolean tail, int end) {
-        trips(5, 10);
+        roundTrips(5, 10);
         Verdict last = new Healthy();
         for (int round = 1; round <= 2; round++) {
-            assertThat(after(300)).isEqualTo(new ProbeAll(round));
-            answers(round, 0, 9, 9, 9);
-            watch.onProbeReply(
+            assertThat(tickAfter(300)).isEqualTo(new ProbeAll(round));
+            replyToProbe(round, 0, 9, 9, 9);
+            monitor.onProbeReply(
                     new ProbeResponse(SESSION, 1, 1, round, true, 9, 9, flowing, sent, 0, 0));
-            watch.onProbeReply(
+            monitor.onProbeReply(
                     new ProbeResponse(SESSION, 1, 2, round, open, queued, queued, tail, end, 0, 0));
-            last = after(0);
+            last = tickAfter(0);
             if (round == 1) {
                 assertThat(last).isEqualTo(new Retransmit());
             }
@@ -174,116 +174,119 @@ class RouteMonitorTest {
     }
 
     @Test
-    void ifNothingComesToItsSuccessorEitherTheStageBeforeIsToBlame() {
-        trips(5, 10);
-        assertThat(cutBetween(1, 2)).isEqualTo(List.of(2));
-        assertThat(cutBetween(1, 2)).isEqualTo(List.of(1));
-        assertThat(cutBetween(1, 2)).isEqualTo(List.of(2));
-        watch.onProgress(now);
-        assertThat(cutBetween(1, 2)).isEqualTo(List.of(2));
-        assertThat(cutBetween(0, 1)).isEqualTo(List.of(1));
-        assertThat(cutBetween(0, 1)).isEqualTo(List.of(1));
+    void ifTheReplacementReceivesNothingEitherTheUpstreamStageIsBlamed() {
+        roundTrips(5, 10);
+        assertThat(blamedForBrokenLink(1, 2)).isEqualTo(List.of(2));
+        assertThat(blamedForBrokenLink(1, 2)).isEqualTo(List.of(1));
+        assertThat(blamedForBrokenLink(1, 2)).isEqualTo(List.of(2));
+        monitor.onProgress(now);
+        assertThat(blamedForBrokenLink(1, 2)).isEqualTo(List.of(2));
+        assertThat(blamedForBrokenLink(0, 1)).isEqualTo(List.of(1));
+        assertThat(blamedForBrokenLink(0, 1)).isEqualTo(List.of(1));
     }
 
-    /** Whom it blames when nothing comes from one stage to the next; then the route is renewed. */
-    private List<Integer> cutBetween(int from, int to) {
+    /**
+     * Returns the stages that are blamed when the link between two stages drops everything, and
+     * then renews the route.
+     */
+    private List<Integer> blamedForBrokenLink(int from, int to) {
         Verdict last = new Healthy();
         while (!(last instanceof Lost)) {
-            last = after(100);
+            last = tickAfter(100);
             if (last instanceof ProbeAll(int round)) {
                 for (int stage = 0; stage < 3; stage++) {
                     int queued = stage < to ? 9 : 8;
-                    answers(round, stage, queued, queued, stage <= from ? 9 : 8);
+                    replyToProbe(round, stage, queued, queued, stage <= from ? 9 : 8);
                 }
             }
         }
-        watch.onRerouted(3, now);
+        monitor.onRerouted(3, now);
         return ((Lost) last).stages();
     }
 
     @Test
-    void aStageThatGetsOnIsWaitedFor() {
-        trips(5, 10);
+    void aStageThatMakesProgressIsNotLost() {
+        roundTrips(5, 10);
         for (int round = 1; round <= 20; round++) {
-            assertThat(after(300)).isEqualTo(new ProbeAll(round));
-            answers(round, 0, 500, 500, 500);
-            answers(round, 1, 10 * round, 500, 10 * round);
-            answers(round, 2, 400, 400, 400);
-            assertThat(after(0)).isEqualTo(new Healthy());
+            assertThat(tickAfter(300)).isEqualTo(new ProbeAll(round));
+            replyToProbe(round, 0, 500, 500, 500);
+            replyToProbe(round, 1, 10 * round, 500, 10 * round);
+            replyToProbe(round, 2, 400, 400, 400);
+            assertThat(tickAfter(0)).isEqualTo(new Healthy());
         }
     }
 
     @Test
-    void aRouteThatIsOnlySlowIsAskedLessAndLess() {
-        trips(5, 10);
+    void aSlowButHealthyRouteIsProbedWithBackoff() {
+        roundTrips(5, 10);
         long[] waits = {300, 300, 600, 1200, 2400, 4800, 9600, 10_000, 10_000};
         int round = 0;
         for (long wait : waits) {
-            assertThat(after(wait - 1)).isEqualTo(new Healthy());
-            assertThat(after(1)).isEqualTo(new ProbeAll(++round));
+            assertThat(tickAfter(wait - 1)).isEqualTo(new Healthy());
+            assertThat(tickAfter(1)).isEqualTo(new ProbeAll(++round));
             for (int stage = 0; stage < 3; stage++) {
-                answers(round, stage, 9, 9, 9);
+                replyToProbe(round, stage, 9, 9, 9);
             }
-            assertThat(after(0)).isEqualTo(new Healthy());
+            assertThat(tickAfter(0)).isEqualTo(new Healthy());
         }
-        watch.onProgress(now);
-        assertThat(watch.silenceTimeoutNanos()).isEqualTo(millis(10_000));
+        monitor.onProgress(now);
+        assertThat(monitor.silenceTimeoutNanos()).isEqualTo(millis(10_000));
     }
 
     @Test
     void aWorkerFarSlowerThanItUsedToBeIsReplaced() {
-        trips(RouteMonitor.ROUND_TRIP_WINDOW, 40);
-        trips(RouteMonitor.ROUND_TRIP_WINDOW - 1, 400);
-        assertThat(after(0)).isEqualTo(new Healthy());
-        trips(1, 400);
-        assertThat(after(0)).isEqualTo(new ProbeAll(1));
-        answers(1, 0, 9, 9, 9);
-        trips(1, 400);
-        watch.onProbeReply(
+        roundTrips(RouteMonitor.ROUND_TRIP_WINDOW, 40);
+        roundTrips(RouteMonitor.ROUND_TRIP_WINDOW - 1, 400);
+        assertThat(tickAfter(0)).isEqualTo(new Healthy());
+        roundTrips(1, 400);
+        assertThat(tickAfter(0)).isEqualTo(new ProbeAll(1));
+        replyToProbe(1, 0, 9, 9, 9);
+        roundTrips(1, 400);
+        monitor.onProbeReply(
                 new ProbeResponse(SESSION, 1, 1, 1, true, 9, 9, true, 9, 370_000, 15_000));
-        watch.onProbeReply(
+        monitor.onProbeReply(
                 new ProbeResponse(SESSION, 1, 2, 1, true, 9, 9, true, 9, 11_000, 10_000));
-        assertThat(after(0)).isEqualTo(new Lost(List.of(1), "is 25 times slower than usual"));
+        assertThat(tickAfter(0)).isEqualTo(new Lost(List.of(1), "is 25 times slower than usual"));
     }
 
     @Test
     void aRouteThatIsSlowForAnotherReasonIsKept() {
-        trips(RouteMonitor.ROUND_TRIP_WINDOW, 40);
-        trips(RouteMonitor.ROUND_TRIP_WINDOW, 400);
-        assertThat(after(0)).isEqualTo(new ProbeAll(1));
+        roundTrips(RouteMonitor.ROUND_TRIP_WINDOW, 40);
+        roundTrips(RouteMonitor.ROUND_TRIP_WINDOW, 400);
+        assertThat(tickAfter(0)).isEqualTo(new ProbeAll(1));
         for (int stage = 0; stage < 3; stage++) {
-            answers(1, stage, 9, 9, 9);
+            replyToProbe(1, stage, 9, 9, 9);
         }
-        assertThat(after(0)).isEqualTo(new Healthy());
-        assertThat(after(0)).isEqualTo(new Healthy());
+        assertThat(tickAfter(0)).isEqualTo(new Healthy());
+        assertThat(tickAfter(0)).isEqualTo(new Healthy());
     }
 
     @Test
-    void aHeadThatIsTheWholeRouteWatchesNobody() {
+    void aSingleStageRouteIsNeverProbed() {
         RouteMonitor alone = new RouteMonitor(1, 1, 0);
         assertThat(alone.tick(millis(100_000), BATCH)).isEqualTo(new Healthy());
     }
 
     @Test
     void theFactorStretchesTheDeadlineAndTheProbeTimeout() {
-        watch = new RouteMonitor(3, 100, now);
-        trips(5, 10);
-        assertThat(after(29_999)).isEqualTo(new Healthy());
-        assertThat(after(1)).isEqualTo(new ProbeAll(1));
-        answers(1, 0, 9, 9, 9);
-        answers(1, 1, 9, 9, 9);
-        assertThat(after(39_999)).isEqualTo(new Healthy());
-        assertThat(after(1))
+        monitor = new RouteMonitor(3, 100, now);
+        roundTrips(5, 10);
+        assertThat(tickAfter(29_999)).isEqualTo(new Healthy());
+        assertThat(tickAfter(1)).isEqualTo(new ProbeAll(1));
+        replyToProbe(1, 0, 9, 9, 9);
+        replyToProbe(1, 1, 9, 9, 9);
+        assertThat(tickAfter(39_999)).isEqualTo(new Healthy());
+        assertThat(tickAfter(1))
                 .isEqualTo(new Lost(List.of(2), "did not answer a probe within 40000 ms"));
     }
 
     @Test
     void theFactorStretchesTheTripTimeThatCountsAsSlow() {
-        watch = new RouteMonitor(3, 100, now);
-        trips(RouteMonitor.ROUND_TRIP_WINDOW + 1, 40);
-        trips(RouteMonitor.ROUND_TRIP_WINDOW, 32_000);
-        assertThat(after(0)).isEqualTo(new Healthy());
-        trips(RouteMonitor.ROUND_TRIP_WINDOW, 32_001);
-        assertThat(after(0)).isEqualTo(new ProbeAll(1));
+        monitor = new RouteMonitor(3, 100, now);
+        roundTrips(RouteMonitor.ROUND_TRIP_WINDOW + 1, 40);
+        roundTrips(RouteMonitor.ROUND_TRIP_WINDOW, 32_000);
+        assertThat(tickAfter(0)).isEqualTo(new Healthy());
+        roundTrips(RouteMonitor.ROUND_TRIP_WINDOW, 32_001);
+        assertThat(tickAfter(0)).isEqualTo(new ProbeAll(1));
     }
 }

@@ -12,7 +12,10 @@ import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 
-/** Every arrow of the drawing in {@link RouteRepair}, and what does not move it. */
+/**
+ * Tests every transition of the state diagram in {@link RouteRepair}, and the events that cause
+ * none.
+ */
 class RouteRepairTest {
     private static final SealedTicket FIRST = route(1, "w1", "w2");
     private static final Problem LOST = Problem.of(Problem.Kind.WORKER_LOST, "Worker w1 is gone.");
@@ -31,27 +34,29 @@ class RouteRepairTest {
         return TimeUnit.MILLISECONDS.toNanos(millis);
     }
 
-    private static RouteRepair.RequestRoute ask(RouteRepair.Action step) {
-        assertThat(step).isInstanceOf(RouteRepair.RequestRoute.class);
-        return (RouteRepair.RequestRoute) step;
+    private static RouteRepair.RequestRoute assertRouteRequest(RouteRepair.Action action) {
+        assertThat(action).isInstanceOf(RouteRepair.RequestRoute.class);
+        return (RouteRepair.RequestRoute) action;
     }
 
     @Test
-    void aLossIsAskedAboutAtOnceAndTheRouteFoundIsOpened() {
-        RouteRepair.RequestRoute asked = ask(repair.onWorkerLost("w1", LOST, millis(5)));
-        assertThat(asked.newest()).isEqualTo(FIRST);
-        assertThat(asked.lost()).containsExactly("w1");
-        assertThat(asked.cause()).isEqualTo(LOST);
+    void aLossRequestsARouteImmediatelyAndOpensIt() {
+        RouteRepair.RequestRoute request =
+                assertRouteRequest(repair.onWorkerLost("w1", LOST, millis(5)));
+        assertThat(request.newest()).isEqualTo(FIRST);
+        assertThat(request.lost()).containsExactly("w1");
+        assertThat(request.cause()).isEqualTo(LOST);
         assertThat(repair.isInProgress()).isTrue();
         SealedTicket next = route(2, "s1", "w2");
         assertThat(repair.onReply(new RerouteResult.Found(next), millis(9)))
                 .isEqualTo(new RouteRepair.Reopen(next, millis(4), Set.of()));
         assertThat(repair.isInProgress()).isFalse();
-        assertThat(ask(repair.onWorkerLost("s1", LOST, millis(20))).newest()).isEqualTo(next);
+        assertThat(assertRouteRequest(repair.onWorkerLost("s1", LOST, millis(20))).newest())
+                .isEqualTo(next);
     }
 
     @Test
-    void whatIsNotOfTheRouteMovesNothing() {
+    void irrelevantEventsCauseNoTransition() {
         assertThat(repair.onWorkerLost("w9", LOST, 1)).isEqualTo(new RouteRepair.NoAction());
         assertThat(repair.onReply(new RerouteResult.Found(route(2, "s1", "w2")), 1))
                 .isEqualTo(new RouteRepair.NoAction());
@@ -69,7 +74,7 @@ class RouteRepairTest {
                 .isEqualTo(new RouteRepair.NoAction());
         SealedTicket stale = route(2, "s1", "w2");
         RouteRepair.RequestRoute again =
-                ask(repair.onReply(new RerouteResult.Found(stale), millis(7)));
+                assertRouteRequest(repair.onReply(new RerouteResult.Found(stale), millis(7)));
         assertThat(again.newest()).isEqualTo(stale);
         assertThat(again.lost()).containsExactly("w1", "w2");
         SealedTicket next = route(3, "s1", "s2");
@@ -78,7 +83,7 @@ class RouteRepairTest {
     }
 
     @Test
-    void withoutARouteItAsksAgainAfterPausesThatGrow() {
+    void retriesWithBackoffWhileNoRouteIsAvailable() {
         long now = 0;
         repair.onWorkerLost("w1", LOST, now);
         List<Long> pauses = new ArrayList<>();
@@ -95,13 +100,13 @@ class RouteRepairTest {
     }
 
     @Test
-    void whenTheSearchHasTakenTooLongItGivesUpAndSaysBoth() {
+    void givesUpAfterTheSearchTimeoutAndReportsBothCauses() {
         repair.onWorkerLost("w1", LOST, 0);
-        RouteRepair.Action step =
+        RouteRepair.Action action =
                 repair.onReply(
                         new RerouteResult.Unavailable(NONE), RouteRepair.SEARCH_TIMEOUT_NANOS);
-        assertThat(step).isInstanceOf(RouteRepair.GiveUp.class);
-        RouteRepair.GiveUp end = (RouteRepair.GiveUp) step;
+        assertThat(action).isInstanceOf(RouteRepair.GiveUp.class);
+        RouteRepair.GiveUp end = (RouteRepair.GiveUp) action;
         assertThat(end.noSpareRoute()).isTrue();
         assertThat(end.workerId()).isEqualTo("w1");
         assertThat(end.problem().kind()).isEqualTo(Problem.Kind.WORKER_LOST);
@@ -110,7 +115,7 @@ class RouteRepairTest {
     }
 
     @Test
-    void whereThereWillBeNoneItGivesUpAtOnce() {
+    void givesUpImmediatelyIfTheRequestIsRejected() {
         repair.onWorkerLost("w1", LOST, 0);
         assertThat(repair.onReply(new RerouteResult.Rejected(NONE), 1))
                 .isInstanceOfSatisfying(
@@ -118,7 +123,7 @@ class RouteRepairTest {
     }
 
     @Test
-    void whereAnotherHeadWouldDoTheSessionIsGivenBackAtOnce() {
+    void returnsTheSessionImmediatelyIfANewHeadIsNeeded() {
         repair.onWorkerLost("w1", LOST, 0);
         assertThat(repair.onReply(new RerouteResult.NeedsNewHead(NONE), 1))
                 .isInstanceOfSatisfying(
@@ -133,45 +138,52 @@ class RouteRepairTest {
     }
 
     @Test
-    void aCoordinatorThatDoesNotAnswerKnowsOfNone() {
+    void aReplyTimeoutCountsAsNoRouteAvailable() {
         repair.onWorkerLost("w1", LOST, 0);
         assertThat(repair.tick(RouteRepair.REPLY_TIMEOUT_NANOS - 1))
                 .isEqualTo(new RouteRepair.NoAction());
         assertThat(repair.tick(RouteRepair.REPLY_TIMEOUT_NANOS))
                 .isEqualTo(new RouteRepair.NoAction());
-        ask(repair.tick(RouteRepair.REPLY_TIMEOUT_NANOS + RouteRepair.INITIAL_BACKOFF_NANOS));
+        assertRouteRequest(
+                repair.tick(RouteRepair.REPLY_TIMEOUT_NANOS + RouteRepair.INITIAL_BACKOFF_NANOS));
     }
 
     @Test
-    void aLostWorkerMayHaveComeBackAfterAWhile() {
+    void theExclusionOfALostWorkerExpires() {
         repair.onWorkerLost("w1", LOST, 0);
         SealedTicket next = route(2, "s1", "w2");
         repair.onReply(new RerouteResult.Found(next), millis(1));
         long soon = RouteRepair.EXCLUSION_NANOS - 1;
-        assertThat(ask(repair.onWorkerLost("w2", LOST, soon)).lost()).containsExactly("w1", "w2");
+        assertThat(assertRouteRequest(repair.onWorkerLost("w2", LOST, soon)).lost())
+                .containsExactly("w1", "w2");
         repair.onReply(new RerouteResult.Found(route(3, "s1", "s2")), soon);
-        assertThat(ask(repair.onWorkerLost("s1", LOST, soon + 1)).lost())
+        assertThat(assertRouteRequest(repair.onWorkerLost("s1", LOST, soon + 1)).lost())
                 .containsExactly("s1", "w2");
     }
 
     @Test
-    void whereThereIsNoRouteWithoutItALostWorkerIsTakenAgainBefore() {
+    void theExclusionExpiresEarlierIfThereIsNoOtherRoute() {
         repair.onWorkerLost("w1", LOST, 0);
         repair.onReply(
                 new RerouteResult.Unavailable(NONE),
                 RouteRepair.SHORT_EXCLUSION_NANOS - millis(60));
         long soon = RouteRepair.SHORT_EXCLUSION_NANOS - millis(1);
-        assertThat(ask(repair.tick(soon)).lost()).containsExactly("w1");
+        assertThat(assertRouteRequest(repair.tick(soon)).lost()).containsExactly("w1");
         repair.onReply(new RerouteResult.Unavailable(NONE), RouteRepair.SHORT_EXCLUSION_NANOS);
-        assertThat(ask(repair.tick(RouteRepair.SHORT_EXCLUSION_NANOS + millis(200))).lost())
+        assertThat(
+                        assertRouteRequest(
+                                        repair.tick(
+                                                RouteRepair.SHORT_EXCLUSION_NANOS + millis(200)))
+                                .lost())
                 .isEmpty();
     }
 
     @Test
-    void aWorkerThatLeavesIsRoutedAroundWhileTheRouteIsWhole() {
-        RouteRepair.RequestRoute asked = ask(repair.onWorkerLeaving("w1", millis(5)));
-        assertThat(asked.lost()).containsExactly("w1");
-        assertThat(asked.cause().message()).contains("w1 is leaving");
+    void aLeavingWorkerIsReplacedWhileTheRouteKeepsRunning() {
+        RouteRepair.RequestRoute request =
+                assertRouteRequest(repair.onWorkerLeaving("w1", millis(5)));
+        assertThat(request.lost()).containsExactly("w1");
+        assertThat(request.cause().message()).contains("w1 is leaving");
         assertThat(repair.isInProgress()).isFalse();
         assertThat(repair.onWorkerLeaving("w1", millis(6))).isEqualTo(new RouteRepair.NoAction());
         SealedTicket next = route(2, "s1", "w2");
@@ -188,38 +200,39 @@ class RouteRepairTest {
                         new RerouteResult.Rejected(NONE),
                         new RerouteResult.Found(route(2, "w1", "s2")));
         long now = 0;
-        for (RerouteResult answer : none) {
+        for (RerouteResult result : none) {
             now += 2 * RouteRepair.SEARCH_TIMEOUT_NANOS;
-            ask(repair.onWorkerLeaving("w1", now));
-            assertThat(repair.onReply(answer, now + 1)).isEqualTo(new RouteRepair.NoAction());
+            assertRouteRequest(repair.onWorkerLeaving("w1", now));
+            assertThat(repair.onReply(result, now + 1)).isEqualTo(new RouteRepair.NoAction());
             assertThat(repair.tick(now + RouteRepair.SEARCH_TIMEOUT_NANOS))
                     .isEqualTo(new RouteRepair.NoAction());
         }
         now += 2 * RouteRepair.SEARCH_TIMEOUT_NANOS;
-        ask(repair.onWorkerLeaving("w1", now));
+        assertRouteRequest(repair.onWorkerLeaving("w1", now));
         assertThat(repair.tick(now + RouteRepair.REPLY_TIMEOUT_NANOS))
                 .isEqualTo(new RouteRepair.NoAction());
-        ask(repair.onWorkerLeaving("w1", now + RouteRepair.REPLY_TIMEOUT_NANOS + 1));
+        assertRouteRequest(repair.onWorkerLeaving("w1", now + RouteRepair.REPLY_TIMEOUT_NANOS + 1));
     }
 
     @Test
     void aLossWhileAWorkerLeavesIsRepairedAndMayKeepIt() {
-        ask(repair.onWorkerLeaving("w1", millis(5)));
+        assertRouteRequest(repair.onWorkerLeaving("w1", millis(5)));
         assertThat(repair.onWorkerLost("w2", LOST, millis(6)))
                 .isEqualTo(new RouteRepair.NoAction());
         assertThat(repair.isInProgress()).isTrue();
-        RouteRepair.RequestRoute asked =
-                ask(repair.onReply(new RerouteResult.Found(route(2, "s1", "w2")), millis(7)));
-        assertThat(asked.lost()).containsExactly("w2");
+        RouteRepair.RequestRoute request =
+                assertRouteRequest(
+                        repair.onReply(new RerouteResult.Found(route(2, "s1", "w2")), millis(7)));
+        assertThat(request.lost()).containsExactly("w2");
         SealedTicket next = route(3, "w1", "s2");
         assertThat(repair.onReply(new RerouteResult.Found(next), millis(8)))
                 .isEqualTo(new RouteRepair.Reopen(next, millis(2), Set.of()));
-        assertThat(ask(repair.onWorkerLeaving("w1", millis(500))).lost())
+        assertThat(assertRouteRequest(repair.onWorkerLeaving("w1", millis(500))).lost())
                 .containsExactly("w1", "w2");
     }
 
     @Test
-    void repairsFromWhichNothingComesEndAndThoseThatHelpDoNot() {
+    void onlyRepairsWithoutProgressCountTowardTheLimit() {
         long now = millis(1);
         for (int i = 1; i <= 3 * RouteRepair.MAX_REPAIRS_WITHOUT_PROGRESS; i++) {
             repair.onProgress();
@@ -243,7 +256,7 @@ class RouteRepairTest {
                         : i == 101
                                 ? "s" + 3 * RouteRepair.MAX_REPAIRS_WITHOUT_PROGRESS
                                 : "s" + (i - 1);
-        ask(repair.onWorkerLost(middle, LOST, now));
+        assertRouteRequest(repair.onWorkerLost(middle, LOST, now));
         assertThat(repair.onReply(new RerouteResult.Found(route(i + 1, "s" + i, "w2")), now))
                 .isInstanceOf(RouteRepair.Reopen.class);
         return now + millis(10);
@@ -252,7 +265,7 @@ class RouteRepairTest {
     @Test
     void theFactorStretchesTheWaitForACoordinator() {
         RouteRepair stretched = new RouteRepair(FIRST, 100);
-        ask(stretched.onWorkerLost("w1", LOST, 0));
+        assertRouteRequest(stretched.onWorkerLost("w1", LOST, 0));
         assertThat(stretched.tick(100 * RouteRepair.REPLY_TIMEOUT_NANOS - 1))
                 .isInstanceOf(RouteRepair.NoAction.class);
         assertThat(stretched.tick(100 * RouteRepair.REPLY_TIMEOUT_NANOS))

@@ -25,17 +25,19 @@ final class TextAssemblerTest {
         return pieces;
     }
 
-    private static String randomText(Random random, int most) {
+    private static String randomText(Random random, int maxLength) {
         int[] points = ALPHABET.codePoints().toArray();
         StringBuilder text = new StringBuilder();
-        for (int n = random.nextInt(most + 1); n > 0; n--) {
+        for (int n = random.nextInt(maxLength + 1); n > 0; n--) {
             text.appendCodePoint(points[random.nextInt(points.length)]);
         }
         return text.toString();
     }
 
-    /** What a reader who looks at the whole text would show: up to the stop complete first. */
-    private static String cut(String text, List<String> stops) {
+    /**
+     * Reference implementation: truncates the whole text at the first stop string that completes.
+     */
+    private static String truncateAtStop(String text, List<String> stops) {
         for (int end = 1; end <= text.length(); end++) {
             String head = text.substring(0, end);
             int longest = 0;
@@ -62,18 +64,18 @@ final class TextAssemblerTest {
                     stops.add(stop);
                 }
             }
-            String expected = cut(text, stops);
+            String expected = truncateAtStop(text, stops);
             List<byte[]> pieces = split(text.getBytes(UTF_8), random);
-            StringBuilder shown = new StringBuilder();
+            StringBuilder emitted = new StringBuilder();
             TextAssembler assembler = new TextAssembler(pieces::get, stops, 0);
             for (int token = 0; token < pieces.size() && !assembler.isStopped(); token++) {
                 String delta = assembler.accept(token);
                 assertThat(delta).doesNotContain("\ufffd");
-                shown.append(delta);
-                assertThat(expected).startsWith(shown.toString());
+                emitted.append(delta);
+                assertThat(expected).startsWith(emitted.toString());
             }
-            shown.append(assembler.finish());
-            assertThat(shown.toString()).as("%s without %s", text, stops).isEqualTo(expected);
+            emitted.append(assembler.finish());
+            assertThat(emitted.toString()).as("%s without %s", text, stops).isEqualTo(expected);
             assertThat(assembler.isStopped()).isEqualTo(!expected.equals(text));
             assertThat(text).startsWith(expected + assembler.matchedStop());
             assertThat(assembler.matchedStop().isEmpty()).isEqualTo(!assembler.isStopped());
@@ -90,11 +92,11 @@ final class TextAssemblerTest {
     private static String resumed(List<byte[]> pieces, List<String> stops, String delivered) {
         TextAssembler assembler =
                 new TextAssembler(pieces::get, stops, delivered.getBytes(UTF_8).length);
-        StringBuilder shown = new StringBuilder();
+        StringBuilder emitted = new StringBuilder();
         for (int token = 0; token < pieces.size(); token++) {
-            shown.append(assembler.accept(token));
+            emitted.append(assembler.accept(token));
         }
-        return shown.append(assembler.finish()).toString();
+        return emitted.append(assembler.finish()).toString();
     }
 
     @ParameterizedTest
@@ -125,7 +127,7 @@ final class TextAssemblerTest {
     }
 
     @Test
-    void aStopAcrossTokensIsNeverShownNotEvenItsBeginning() {
+    void noPartOfAStopStringAcrossTokensIsEmitted() {
         List<byte[]> pieces =
                 List.of("Hi <".getBytes(UTF_8), "|en".getBytes(UTF_8), "d|> more".getBytes(UTF_8));
         TextAssembler assembler = new TextAssembler(pieces::get, List.of("<|end|>"), 0);
@@ -138,7 +140,7 @@ final class TextAssemblerTest {
     }
 
     @Test
-    void whatOnlyLookedLikeAStopIsShownAfterAll() {
+    void aPartialStopMatchIsEmittedOnceItFails() {
         List<byte[]> pieces = List.of("aaa".getBytes(UTF_8), "ac".getBytes(UTF_8));
         TextAssembler assembler = new TextAssembler(pieces::get, List.of("aab!"), 0);
         assertThat(assembler.accept(0)).isEqualTo("a");

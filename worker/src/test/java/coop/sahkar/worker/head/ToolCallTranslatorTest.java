@@ -16,7 +16,9 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** Answers in the manner of the big families, cut into pieces at any byte. */
+/**
+ * Tests completions in the tool call formats of the major model families, split at arbitrary bytes.
+ */
 final class ToolCallTranslatorTest {
     private static final String SCHEMA =
             """
@@ -28,10 +30,10 @@ final class ToolCallTranslatorTest {
     private static final List<Tool> TOOLS =
             List.of(new Tool("weather", "", SCHEMA), new Tool("ping", "", ""));
 
-    /** What comes out of an answer that comes in pieces of up to {@code most} bytes. */
+    /** Translates a completion that arrives in pieces of up to {@code maxBytes} bytes. */
     private static String translated(
-            ToolCallFormat format, String answer, int most, Random random) {
-        ByteBuffer rest = ByteBuffer.wrap(answer.getBytes(UTF_8));
+            ToolCallFormat format, String completion, int maxBytes, Random random) {
+        ByteBuffer rest = ByteBuffer.wrap(completion.getBytes(UTF_8));
         ToolCallTranslator translator =
                 new ToolCallTranslator(
                         length -> {
@@ -43,24 +45,24 @@ final class ToolCallTranslatorTest {
                         TOOLS);
         ByteArrayOutputStream translated = new ByteArrayOutputStream();
         while (rest.hasRemaining()) {
-            translated.writeBytes(translator.next(1 + random.nextInt(most)));
+            translated.writeBytes(translator.next(1 + random.nextInt(maxBytes)));
         }
         translated.writeBytes(translator.flush());
         return translated.toString(UTF_8);
     }
 
-    /** Text, then each call as name and arguments. */
-    private static String told(String translated) {
+    /** Returns the content, followed by the name and arguments of each call. */
+    private static String summarize(String translated) {
         CallReader reader =
                 new CallReader(CallSyntax.TAGGED, new CallRules(Set.of("weather", "ping"), true));
         CalledFunctions called = new CalledFunctions();
         reader.read(translated).forEach(called::add);
         reader.end().forEach(called::add);
-        StringBuilder told = new StringBuilder(called.text());
+        StringBuilder summary = new StringBuilder(called.text());
         for (int i = 0; i < called.count(); i++) {
-            told.append('/').append(called.name(i)).append(' ').append(called.arguments(i));
+            summary.append('/').append(called.name(i)).append(' ').append(called.arguments(i));
         }
-        return told.toString();
+        return summary.toString();
     }
 
     @ParameterizedTest
@@ -110,18 +112,19 @@ final class ToolCallTranslatorTest {
                 "PYTHON => <|tool_call_start|>[weather(city='it's \\'so\\' \\d', days=-1, more={\"a\": None}), ping()]<|tool_call_end|>Ok"
                         + " => Ok/weather {\"city\": \"it's 'so' \\\\d\", \"days\": -1, \"more\": {\"a\": null}}/ping {}",
             })
-    void callsOfEachFamilyAreRead(ToolCallFormat format, String answer, String expected) {
-        String written = answer.replace('~', '\n');
-        assertThat(told(translated(format, written, 9_999, new Random(0)))).isEqualTo(expected);
+    void callsOfEachFamilyAreParsed(ToolCallFormat format, String completion, String expected) {
+        String written = completion.replace('~', '\n');
+        assertThat(summarize(translated(format, written, 9_999, new Random(0))))
+                .isEqualTo(expected);
         for (int seed = 0; seed < 50; seed++) {
-            assertThat(told(translated(format, written, 1 + seed % 9, new Random(seed))))
+            assertThat(summarize(translated(format, written, 1 + seed % 9, new Random(seed))))
                     .as("split with seed %d", seed)
                     .isEqualTo(expected);
         }
     }
 
     @Test
-    void aLongTextComesWhileItIsWritten() {
+    void aLongStringArgumentIsStreamed() {
         String begin = "<tool_call>\n<function=weather>\n<parameter=city>\n";
         ToolCallTranslator translator =
                 new ToolCallTranslator(
@@ -135,11 +138,17 @@ final class ToolCallTranslatorTest {
 
     @Test
     void aCallThatIsCutOffIsNotCompleted() {
-        String cut = "<tool_call>weather<arg_key>city</arg_key><arg_value>Pu";
-        assertThat(told(translated(ToolCallFormat.KEYS_AND_VALUES, cut, 3, new Random(1))))
+        String truncated = "<tool_call>weather<arg_key>city</arg_key><arg_value>Pu";
+        assertThat(
+                        summarize(
+                                translated(
+                                        ToolCallFormat.KEYS_AND_VALUES,
+                                        truncated,
+                                        3,
+                                        new Random(1))))
                 .isEqualTo("/weather {\"city\": \"Pu");
-        String between = cut + "ne</arg_value>";
-        assertThat(told(translated(ToolCallFormat.KEYS_AND_VALUES, between, 3, new Random(1))))
+        String between = truncated + "ne</arg_value>";
+        assertThat(summarize(translated(ToolCallFormat.KEYS_AND_VALUES, between, 3, new Random(1))))
                 .doesNotContain("}");
     }
 }

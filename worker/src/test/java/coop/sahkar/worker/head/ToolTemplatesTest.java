@@ -20,9 +20,9 @@ import org.junit.jupiter.api.TestFactory;
 import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 
 /**
- * Calls of functions with the templates of real models, whose texts are not ours to ship: any
- * folder with files called {@code *.jinja}. What a template writes of a call, the model writes too,
- * and that has to be read as the same call.
+ * Tests tool calls with the templates of real models, which cannot be shipped here and are read
+ * from any folder of {@code *.jinja} files. A model writes a call the way its template renders it,
+ * so the rendered call must parse back to the same call.
  */
 final class ToolTemplatesTest {
     private static final LocalDateTime NOW = LocalDateTime.of(2026, 12, 21, 10, 30);
@@ -55,7 +55,7 @@ final class ToolTemplatesTest {
             named = "sahkar.test.chatTemplates",
             matches = ".+",
             disabledReason = "name real templates with -Dsahkar.test.chatTemplates=DIR")
-    Stream<DynamicTest> whatATemplateWritesOfACallIsReadAsThatCall() throws IOException {
+    Stream<DynamicTest> aCallRenderedByATemplateParsesBackToTheSameCall() throws IOException {
         Path folder = Path.of(System.getProperty("sahkar.test.chatTemplates"));
         try (Stream<Path> files = Files.list(folder)) {
             return files
@@ -80,17 +80,16 @@ final class ToolTemplatesTest {
                             assertThat(text).contains("Finds trains.", VALUE, "the-result");
                             if (template.reasoningTags()
                                     .filter(ReasoningTags::usesChannels)
-                                    .isEmpty()) { // its test has the tokens that it takes
-                                assertThat(TemplateValues.parse(called(template, text)))
+                                    .isEmpty()) { // channel formats need special tokens; see
+                                                  // HarmonyTranslatorTest
+                                assertThat(TemplateValues.parse(parsedArguments(template, text)))
                                         .isEqualTo(TemplateValues.parse(ARGUMENTS));
                             }
                         });
     }
 
-    /**
-     * The arguments of the call in a rendered conversation, read as if the model had written it.
-     */
-    private static String called(ChatTemplate template, String text) {
+    /** Parses the arguments of the call in a rendered chat, as if the model had generated it. */
+    private static String parsedArguments(ChatTemplate template, String text) {
         CallSyntax syntax = template.callSyntax();
         String written =
                 switch (syntax) {
@@ -103,13 +102,13 @@ final class ToolTemplatesTest {
                         ChatDetokenizers.of(template, BYTES, List.of(TOOL), new int[0]),
                         List.of(),
                         0);
-        StringBuilder answer = new StringBuilder();
+        StringBuilder completion = new StringBuilder();
         for (int token : BYTES.tokenize(written, false, true)) {
-            answer.append(assembler.accept(token));
+            completion.append(assembler.accept(token));
         }
         CallReader reader = new CallReader(syntax, new CallRules(Set.of(TOOL.name()), true));
         CalledFunctions called = new CalledFunctions();
-        reader.read(answer + assembler.finish()).forEach(called::add);
+        reader.read(completion + assembler.finish()).forEach(called::add);
         reader.end().forEach(called::add);
         assertThat(called.count()).isEqualTo(1);
         return called.arguments(0);

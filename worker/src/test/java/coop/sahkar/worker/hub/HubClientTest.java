@@ -20,11 +20,11 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 class HubClientTest {
     @TempDir Path folder;
-    private SmallHub hub;
+    private FakeHub hub;
 
     @BeforeEach
     void start() throws IOException {
-        hub = new SmallHub();
+        hub = new FakeHub();
         for (String file :
                 new String[] {
                     "README.md",
@@ -81,7 +81,7 @@ class HubClientTest {
         "user/tiny:bf16, tiny-BF16-00001-of-00002.gguf",
         "user/tiny/BF16/tiny-BF16-00002-of-00002.gguf, tiny-BF16-00001-of-00002.gguf"
     })
-    void findsTheModelThatIsMeant(String typed, String file) throws Exception {
+    void resolvesNamesToFiles(String typed, String file) throws Exception {
         HubModel found = find(typed);
         assertThat(found.fileName()).isEqualTo(file);
         assertThat(found.licence()).isEqualTo("apache-2.0");
@@ -102,10 +102,10 @@ class HubClientTest {
                 "user/wrong | hf.co/user/wrong does not exist or is not accessible without an account; check the name",
                 "other/tiny | try hf.co/user/tiny, or set HF_TOKEN"
             })
-    void saysWhatThereIsInstead(String typed, String sentence) {
+    void errorsSuggestAlternatives(String typed, String message) {
         assertThatThrownBy(() -> find(typed))
                 .isInstanceOf(HubException.class)
-                .hasMessageContaining(sentence);
+                .hasMessageContaining(message);
     }
 
     @ParameterizedTest
@@ -119,12 +119,12 @@ class HubClientTest {
                 "a/b:",
                 ""
             })
-    void otherThingsAreNoNames(String typed) {
+    void rejectsInvalidNames(String typed) {
         assertThat(HubName.of(typed, "127.0.0.1")).isEmpty();
     }
 
     @Test
-    void aHubThatIsNoneIsNamed() {
+    void anInvalidEndpointIsReported() {
         assertThatThrownBy(() -> WebClient.of(Map.of("HF_ENDPOINT", "hub"), TestDefaults.HANG))
                 .hasMessageContaining("HF_ENDPOINT is \"hub\"");
     }
@@ -139,7 +139,7 @@ class HubClientTest {
         "model-fp16.gguf, F16",
         "ggml-model.gguf, ''"
     })
-    void readsTheQuantizationOfANameAsPeopleWriteIt(String path, String quantization) {
+    void parsesTheQuantizationFromCommonFileNames(String path, String quantization) {
         assertThat(GgufFileName.quantization(path)).isEqualTo(quantization);
     }
 }

@@ -38,12 +38,12 @@ class BundledReleaseTest {
         "Windows 11,amd64,windows-x64",
         "Linux,riscv64,linux-riscv64"
     })
-    void isLookedForUnderTheNameOfTheBuild(String os, String arch, String name) {
+    void platformNamesMatchTheBuild(String os, String arch, String name) {
         assertThat(BundledRelease.platformName(os, arch)).isEqualTo(name);
     }
 
     @Test
-    void theOldLibraryComputesWhereThereIsNoReleaseOrABrokenOne(@TempDir Path home)
+    void fallsBackToTheLegacyLibraryIfTheReleaseIsMissingOrBroken(@TempDir Path home)
             throws IOException, StageException {
         assertThat(BundledRelease.find(home)).isEmpty();
         assertThat(LlamaLibrary.bundled(home, TestModels.CACHE).release()).isEqualTo("b4916");
@@ -86,17 +86,17 @@ class BundledReleaseTest {
      */
     @ParameterizedTest(allowZeroInvocations = true)
     @MethodSource("ownRelease")
-    void everyReleaseThatComesAlongIsKnownAndHasWhatIsCalled(Path own)
+    void everyBundledReleaseIsSupportedAndExportsTheRequiredSymbols(Path own)
             throws IOException, StageException {
-        Set<String> called = called(own);
-        assertThat(called).contains("llama_decode", "llama_memory_seq_rm", "ggml_get_name");
+        Set<String> required = requiredSymbols(own);
+        assertThat(required).contains("llama_decode", "llama_memory_seq_rm", "ggml_get_name");
         for (Path release : releases()) {
             assertThat(release.resolve("LICENSE")).isNotEmptyFile();
             Matcher version = RELEASE.matcher(metadata(release));
             assertThat(version.find()).isTrue();
             assertThat(ParameterLayout.of(LlamaVersion.parse(version.group(1)))).isNotEmpty();
             String symbols = symbols(release);
-            assertThat(called)
+            assertThat(required)
                     .as("functions that %s has", release.getFileName())
                     .allMatch(name -> symbols.contains(name + "\0"));
         }
@@ -124,8 +124,8 @@ class BundledReleaseTest {
         return all.toString();
     }
 
-    /** The functions that are looked up in a release with a version. */
-    private static Set<String> called(Path own) throws StageException {
+    /** Returns the functions that the bindings look up in a release of v0.5 or later. */
+    private static Set<String> requiredSymbols(Path own) throws StageException {
         Set<String> names = new TreeSet<>();
         try (Arena arena = Arena.ofShared()) {
             List<SymbolLookup> parts = new ArrayList<>();

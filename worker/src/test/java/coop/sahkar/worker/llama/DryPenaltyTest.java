@@ -56,7 +56,7 @@ class DryPenaltyTest {
 
     @Test
     void penaltiesEqualThoseOfLlamaCpp() throws Throwable {
-        LlamaLibrary library = TestModels.old();
+        LlamaLibrary library = TestModels.legacy();
         Random random = new Random(1);
         int penalized = 0;
         try (Arena arena = Arena.ofConfined();

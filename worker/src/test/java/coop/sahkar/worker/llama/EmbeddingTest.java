@@ -15,15 +15,15 @@ import java.lang.foreign.SymbolLookup;
 import java.nio.file.Path;
 import org.junit.jupiter.api.Test;
 
-/** What a tail tells of the output norm is what llama.cpp itself gives as an embedding. */
+/** The output norm result that a tail captures equals llama.cpp's own embedding. */
 class EmbeddingTest {
     private static final int[] PROMPT = {7, 300, 12, 5, 900, 44};
     private static final StageOptions OPTIONS = TestModels.options(64, 1, 16);
 
     @Test
-    void theLastTokensStateIsLlamasOwnEmbedding() throws Throwable {
+    void theLastTokensStateEqualsLlamaCppsEmbedding() throws Throwable {
         try (Arena arena = Arena.ofConfined();
-                LlamaModel model = LlamaModel.load(TestModels.old(), TestModels.tiny(), 0)) {
+                LlamaModel model = LlamaModel.load(TestModels.legacy(), TestModels.tiny(), 0)) {
             float[] own;
             BatchInput rows = rows(arena, model.width());
             try (LlamaStage stage = model.openUnsplit(OPTIONS)) {
@@ -44,7 +44,7 @@ class EmbeddingTest {
         return rows;
     }
 
-    /** From a context that is opened for embeddings and nothing else. */
+    /** Computes the reference embedding in an embeddings-only context. */
     private float[] embedding(Arena arena, LlamaModel model, BatchInput rows) throws Throwable {
         LlamaLibrary library = model.library();
         MemorySegment context =
@@ -78,9 +78,9 @@ class EmbeddingTest {
     }
 
     @Test
-    void nobodyGetsWhatNobodyAskedFor() throws Exception {
+    void anEmbeddingThatWasNotRequestedIsUnavailable() throws Exception {
         try (Arena arena = Arena.ofConfined();
-                LlamaModel model = LlamaModel.load(TestModels.old(), TestModels.tiny(), 0);
+                LlamaModel model = LlamaModel.load(TestModels.legacy(), TestModels.tiny(), 0);
                 LlamaStage stage = model.openUnsplit(OPTIONS)) {
             stage.compute(rows(arena, model.width()));
             assertThatThrownBy(() -> stage.embedding(PROMPT.length - 1))

@@ -38,7 +38,10 @@ import org.junit.jupiter.api.io.TempDir;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
 
-/** Sahkar Tiny in three engines, all golden prompts at once, against their golden answers. */
+/**
+ * Runs all golden prompts concurrently through Sahkar Tiny in three engines, and compares the
+ * golden outputs.
+ */
 class GoldenRingTest {
     private static final int POSITIONS = 300;
 
@@ -55,7 +58,7 @@ class GoldenRingTest {
     }
 
     @Test
-    void allTwelveAnswersComeRoundTheRingAtOnce() throws Exception {
+    void twelveConcurrentGenerationsMatchTheGoldenOutputs() throws Exception {
         launch();
         JsonNode prompts =
                 JsonMapper.shared()
@@ -68,7 +71,7 @@ class GoldenRingTest {
             assertThat(engine("w0").start(start(i, ints(prompts.get(i).get("prompt_ids")), sink)))
                     .isTrue();
         }
-        await().until(() -> sinks.stream().allMatch(s -> s.over()));
+        await().until(() -> sinks.stream().allMatch(s -> s.hasEnded()));
         for (int i = 0; i < prompts.size(); i++) {
             int[] output = sinks.get(i).tokens.stream().mapToInt(Integer::intValue).toArray();
             assertThat(output).isEqualTo(ints(prompts.get(i).get("output_ids")));
@@ -84,21 +87,21 @@ class GoldenRingTest {
                 Path shard = folder.resolve("shard-" + i + ".gguf");
                 ShardPlan plan = ShardPlan.of(manifest, span, file.metadata());
                 ShardAssembler.assemble(plan, TensorSource.of(file), shard, ProgressListener.NONE);
-                models.add(LlamaModel.load(TestModels.usual(), shard, 0));
+                models.add(LlamaModel.load(TestModels.preferred(), shard, 0));
                 route.add(new RouteStage("w" + i, "host" + i + ":1", span));
             }
         }
         for (int i = 0; i < 3; i++) {
             LlamaModel model = models.get(i);
-            RouteStage place = route.get(i);
+            RouteStage routeStage = route.get(i);
             StageOptions options = TestModels.options(12 * POSITIONS, 12, 64);
             StageEngine engine =
                     new StageEngine(
-                            place.workerId(),
+                            routeStage.workerId(),
                             () ->
                                     new LoadedStage(
-                                            model.openStage(place.span(), 6, options),
-                                            place.span().isHead() ? model.vocabulary() : null),
+                                            model.openStage(routeStage.span(), 6, options),
+                                            routeStage.span().isHead() ? model.vocabulary() : null),
                             (to, message) ->
                                     assertThat(engine(to.workerId()).offer(message)).isTrue(),
                             EngineLimits.DEFAULT,
@@ -107,7 +110,7 @@ class GoldenRingTest {
                             (_, _) -> {},
                             RouteProvider.NONE,
                             TestDefaults.TIME);
-            engines.put(place.workerId(), engine);
+            engines.put(routeStage.workerId(), engine);
         }
         engines.values().forEach(StageEngine::launch);
         engines.values().forEach(engine -> engine.shape().join());

@@ -48,7 +48,7 @@ class GoldenTest {
         return IntStream.range(0, array.size()).map(i -> array.get(i).asInt()).toArray();
     }
 
-    /** Prefills in chunks, then takes the likeliest token until the model ends its answer. */
+    /** Prefills in chunks, then decodes greedily until the end-of-generation token. */
     private static int[] generate(LlamaStage stage, LlamaVocabulary vocabulary, int[] prompt)
             throws StageException {
         List<Integer> output = new ArrayList<>();

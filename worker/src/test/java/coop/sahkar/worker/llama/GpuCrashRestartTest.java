@@ -6,7 +6,7 @@ import org.junit.jupiter.api.Test;
 
 class GpuCrashRestartTest {
     @Test
-    void theNewProcessHasTheSameArgumentsAndAMark() {
+    void theRestartCommandKeepsTheArgumentsAndAddsAMarker() {
         assertThat(GpuCrashRestart.restartCommand("/usr/bin/java\0-Xmx60m\0\0--data\0my data\0"))
                 .containsExactly(
                         "/usr/bin/java",

@@ -21,11 +21,11 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
-/** A model that keeps a running state beside its KV. */
+/** Tests a model that has a recurrent state in addition to its KV cache. */
 class HybridStageTest {
     private static final int ROWS = 16;
     private static final int SEQUENCES = 3;
-    private static final int MOST = 100;
+    private static final int MAX_POSITIONS = 100;
     private static final int STEPS = Boolean.getBoolean("sahkar.campaign") ? 20_000 : 400;
 
     @TempDir private Path folder;
@@ -40,7 +40,7 @@ class HybridStageTest {
 
     @ParameterizedTest(allowZeroInvocations = true)
     @MethodSource("coop.sahkar.worker.llama.TestModels#currentLibraries")
-    void goesBackToWhereItsLastRowOrChunkBeganAndElseToTheBeginning(LlamaLibrary library)
+    void rollsBackToTheStartOfTheLastRowOrChunkOrElseToZero(LlamaLibrary library)
             throws StageException {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, file, 0);
@@ -65,33 +65,38 @@ class HybridStageTest {
             assertThat(stage.offload(0, Long.MAX_VALUE)).isNull();
             assertThat(stage.copyPrefix(0, 1, 10)).isFalse();
             assertThat(stage.copyPrefix(0, 1, 11)).isTrue();
-            assertSame(feed(stage, rows, 1, 11, 12), feed(stage, rows, 0, 11, 12));
+            assertClose(feed(stage, rows, 1, 11, 12), feed(stage, rows, 0, 11, 12));
         }
     }
 
-    /** What sequences hold after any number of steps is what one alone has of the same tokens. */
+    /**
+     * After any number of steps, each sequence gives the same logits as a single sequence with the
+     * same tokens.
+     */
     @ParameterizedTest(allowZeroInvocations = true)
     @MethodSource("coop.sahkar.worker.llama.TestModels#currentLibraries")
-    void sequencesThatGoBackAndForthHoldWhatTheyShould(LlamaLibrary library) throws StageException {
+    void randomRollbacksAndCopiesPreserveTheLogits(LlamaLibrary library) throws StageException {
         Random random = new Random(7);
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, file, 0);
-                LlamaStage alone = model.openUnsplit(TestModels.options(MOST, 1, MOST));
+                LlamaStage alone =
+                        model.openUnsplit(TestModels.options(MAX_POSITIONS, 1, MAX_POSITIONS));
                 LlamaStage stage =
-                        model.openUnsplit(TestModels.options(SEQUENCES * MOST, SEQUENCES, ROWS))) {
-            BatchInput rows = new BatchInput(arena, MOST, stage.shape().width());
-            float[][] right = new float[MOST][];
-            for (int at = 0; at < MOST; at++) {
-                right[at] = feed(alone, rows, 0, at, at + 1);
+                        model.openUnsplit(
+                                TestModels.options(SEQUENCES * MAX_POSITIONS, SEQUENCES, ROWS))) {
+            BatchInput rows = new BatchInput(arena, MAX_POSITIONS, stage.shape().width());
+            float[][] expected = new float[MAX_POSITIONS][];
+            for (int at = 0; at < MAX_POSITIONS; at++) {
+                expected[at] = feed(alone, rows, 0, at, at + 1);
             }
             int[] held = new int[SEQUENCES];
             for (int step = 0; step < STEPS; step++) {
                 int one = random.nextInt(SEQUENCES);
                 switch (random.nextInt(5)) {
                     case 0 -> {
-                        int end = Math.min(MOST, held[one] + 2 + random.nextInt(ROWS - 1));
+                        int end = Math.min(MAX_POSITIONS, held[one] + 2 + random.nextInt(ROWS - 1));
                         if (end > held[one]) {
-                            assertSame(feed(stage, rows, one, held[one], end), right[end - 1]);
+                            assertClose(feed(stage, rows, one, held[one], end), expected[end - 1]);
                             held[one] = end;
                         }
                     }
@@ -106,18 +111,19 @@ class HybridStageTest {
                         assertThat(stage.copyPrefix(one, other, held[one])).isTrue();
                         held[other] = held[one];
                     }
-                    default -> together(stage, rows, held, right);
+                    default -> decodeAllSequences(stage, rows, held, expected);
                 }
             }
         }
     }
 
-    /** One more position of every sequence that has room. */
-    private static void together(LlamaStage stage, BatchInput rows, int[] held, float[][] right)
+    /** Decodes one more position of every sequence that is not full, in one batch. */
+    private static void decodeAllSequences(
+            LlamaStage stage, BatchInput rows, int[] held, float[][] expected)
             throws StageException {
         rows.clear();
         for (int sequence = SEQUENCES - 1; sequence >= 0; sequence--) {
-            if (held[sequence] < MOST) {
+            if (held[sequence] < MAX_POSITIONS) {
                 rows.add(token(held[sequence]), held[sequence]++, sequence, true);
             }
         }
@@ -126,11 +132,11 @@ class HybridStageTest {
         }
         for (int row = 0; row < rows.count(); row++) {
             float[] logits = stage.logits(row).toArray(ValueLayout.JAVA_FLOAT);
-            assertSame(logits, right[rows.position[row]]);
+            assertClose(logits, expected[rows.position[row]]);
         }
     }
 
-    private static void assertSame(float[] logits, float[] right) {
-        assertThat(logits).containsExactly(right, within(1e-2f));
+    private static void assertClose(float[] logits, float[] expected) {
+        assertThat(logits).containsExactly(expected, within(1e-2f));
     }
 }

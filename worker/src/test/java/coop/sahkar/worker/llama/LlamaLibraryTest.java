@@ -19,12 +19,12 @@ import org.junit.jupiter.params.provider.ValueSource;
 class LlamaLibraryTest {
     @Test
     void theBundledLibraryIsKnown() {
-        assertThat(TestModels.old().release()).isEqualTo("b4916");
-        assertThat(TestModels.old().maxSequences()).isEqualTo(64);
+        assertThat(TestModels.legacy().release()).isEqualTo("b4916");
+        assertThat(TestModels.legacy().maxSequences()).isEqualTo(64);
     }
 
     @Test
-    void aNamedDirectorySaysItsVersion() {
+    void aLibraryFromADirectoryReportsItsVersion() {
         assertThat(TestModels.libraries().skip(1))
                 .allSatisfy(library -> assertThat(library.release()).matches("v[0-9.]+"));
     }
@@ -58,7 +58,7 @@ class LlamaLibraryTest {
     }
 
     @Test
-    void aCacheThatCannotBeWrittenGetsASentence(@TempDir Path folder) throws IOException {
+    void anUnwritableCacheGetsAnErrorMessage(@TempDir Path folder) throws IOException {
         Path notAFolder = Files.writeString(folder.resolve("file"), "");
         assertThatThrownBy(() -> LlamaLibrary.legacy(notAFolder.resolve("cache")))
                 .isInstanceOf(StageException.class)
@@ -79,7 +79,7 @@ class LlamaLibraryTest {
     }
 
     @Test
-    void otherPlatformsAreToldWhatToDo() {
+    void unsupportedPlatformsGetInstructions() {
         for (List<String> platform :
                 List.of(List.of("Windows 11", "amd64"), List.of("Linux", "riscv64"))) {
             assertThatThrownBy(
@@ -91,7 +91,7 @@ class LlamaLibraryTest {
     }
 
     @Test
-    void aFolderWithoutTheLibraryGetsASentence(@TempDir Path folder) {
+    void aFolderWithoutTheLibraryGetsAnErrorMessage(@TempDir Path folder) {
         assertThatThrownBy(() -> LlamaLibrary.inDirectory(folder))
                 .isInstanceOf(StageException.class)
                 .hasMessageContaining("no llama.cpp library");
@@ -101,7 +101,7 @@ class LlamaLibraryTest {
     }
 
     @Test
-    void aDamagedLibraryGetsASentence(@TempDir Path folder) throws IOException {
+    void aDamagedLibraryGetsAnErrorMessage(@TempDir Path folder) throws IOException {
         Files.writeString(folder.resolve("libllama.so"), "this is no library");
         assertThatThrownBy(() -> LlamaLibrary.inDirectory(folder))
                 .isInstanceOf(StageException.class)
@@ -110,7 +110,7 @@ class LlamaLibraryTest {
     }
 
     @Test
-    void anotherLibraryUnderThatNameGetsASentence(@TempDir Path folder) throws IOException {
+    void anUnrelatedLibraryGetsAnErrorMessage(@TempDir Path folder) throws IOException {
         Path other = Path.of(System.getProperty("java.home"), "lib", System.mapLibraryName("zip"));
         Files.copy(other, folder.resolve(System.mapLibraryName("llama")));
         assertThatThrownBy(() -> LlamaLibrary.inDirectory(folder))

@@ -21,13 +21,13 @@ class LlamaLogTest {
     }
 
     @Test
-    void cutsTextAtItsLineEnds() {
+    void splitsTextIntoLines() {
         log.append(ERROR, "one\ntwo\n\nthree");
         assertThat(log.errors()).isEqualTo("one; two; three");
     }
 
     @Test
-    void keepsErrorsUntilTheyAreForgottenAndNotWithoutBound() {
+    void keepsABoundedAmountOfErrorsUntilCleared() {
         for (int i = 0; i < 1000; i++) {
             log.append(ERROR, "again and again and again\n");
         }
@@ -37,7 +37,7 @@ class LlamaLogTest {
     }
 
     @Test
-    void informationIsNoError() {
+    void infoLinesAreNotErrors() {
         log.append(INFO, "loaded\n");
         assertThat(log.errors()).isEmpty();
     }

@@ -22,7 +22,7 @@ class LlamaModelTest {
 
     @ParameterizedTest
     @MethodSource("libraries")
-    void saysWhatTheFileHolds(LlamaLibrary library) throws StageException {
+    void reportsTheShapeAndMetadata(LlamaLibrary library) throws StageException {
         try (LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0)) {
             assertThat(model.blocks()).isEqualTo(6);
             assertThat(model.width()).isEqualTo(256);
@@ -36,7 +36,8 @@ class LlamaModelTest {
 
     @ParameterizedTest
     @MethodSource("libraries")
-    void damagedFilesGetASentence(LlamaLibrary library, @TempDir Path folder) throws IOException {
+    void damagedFilesGetAnErrorMessage(LlamaLibrary library, @TempDir Path folder)
+            throws IOException {
         byte[] whole = Files.readAllBytes(TestModels.tiny());
         byte[] flipped = whole.clone();
         Arrays.fill(flipped, 8, 24, (byte) 0xFF);
@@ -59,23 +60,23 @@ class LlamaModelTest {
     }
 
     @Test
-    void whatIsNotAModelGetsASentence(@TempDir Path folder) throws IOException {
+    void filesThatAreNotModelsGetAnErrorMessage(@TempDir Path folder) throws IOException {
         Path text = Files.writeString(folder.resolve("readme.gguf"), "<html>not found</html>");
-        assertThatThrownBy(() -> LlamaModel.load(TestModels.usual(), text, 0))
+        assertThatThrownBy(() -> LlamaModel.load(TestModels.preferred(), text, 0))
                 .isInstanceOf(StageException.class)
                 .hasMessageContaining("is not a GGUF file");
-        assertThatThrownBy(
-                        () -> LlamaModel.load(TestModels.usual(), folder.resolve("none.gguf"), 0))
+        assertThatThrownBy(() ->
+                        LlamaModel.load(TestModels.preferred(), folder.resolve("none.gguf"), 0))
                 .isInstanceOf(StageException.class)
                 .hasMessageContaining("cannot be read");
-        assertThatThrownBy(() -> LlamaModel.load(TestModels.usual(), folder, 0))
+        assertThatThrownBy(() -> LlamaModel.load(TestModels.preferred(), folder, 0))
                 .isInstanceOf(StageException.class)
                 .hasMessageContaining("cannot be read");
     }
 
     @Test
     void afterCloseEverythingThrowsAndNothingCrashes() throws StageException {
-        LlamaModel model = LlamaModel.load(TestModels.usual(), TestModels.tiny(), 0);
+        LlamaModel model = LlamaModel.load(TestModels.preferred(), TestModels.tiny(), 0);
         LlamaVocabulary vocabulary = model.vocabulary();
         model.close();
         model.close();
@@ -91,7 +92,7 @@ class LlamaModelTest {
 
     @Test
     void closesOnlyAfterItsStages() throws StageException {
-        LlamaModel model = LlamaModel.load(TestModels.usual(), TestModels.tiny(), 0);
+        LlamaModel model = LlamaModel.load(TestModels.preferred(), TestModels.tiny(), 0);
         LlamaStage stage = model.openUnsplit(TestModels.options(64, 1, 8));
         assertThatThrownBy(model::close)
                 .isInstanceOf(IllegalStateException.class)
@@ -104,7 +105,7 @@ class LlamaModelTest {
 
     @Test
     void aStageOfAnotherShapeIsRefused() throws StageException {
-        try (LlamaModel model = LlamaModel.load(TestModels.old(), TestModels.tiny(), 0)) {
+        try (LlamaModel model = LlamaModel.load(TestModels.legacy(), TestModels.tiny(), 0)) {
             StageOptions options = TestModels.options(64, 1, 8);
             assertThatThrownBy(() -> model.openStage(new Span(0, 3), 6, options))
                     .isInstanceOf(StageException.class)

@@ -22,8 +22,8 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
 class LlamaSamplerTest {
-    private static final int DRAWS = 20_000;
-    private static final int[] NO_HISTORY = new int[DRAWS];
+    private static final int SAMPLES = 20_000;
+    private static final int[] NO_HISTORY = new int[SAMPLES];
     private static final float[] LOGITS = {1f, 2f, 0.5f, 3f, -1f, 2.5f, 0f, 1.5f};
 
     private final Arena arena = Arena.ofConfined();
@@ -37,8 +37,10 @@ class LlamaSamplerTest {
         return TestModels.libraries();
     }
 
-    /** A {@link Sampling} by parts; starts as plain sampling at temperature 1. */
-    private record Choice(
+    /**
+     * An immutable builder for {@link Sampling}; {@code PLAIN} is plain sampling at temperature 1.
+     */
+    private record Parameters(
             float temperature,
             int topK,
             float topP,
@@ -50,7 +52,8 @@ class LlamaSamplerTest {
             int window,
             SortedMap<Integer, Float> bias,
             long seed) {
-        static final Choice PLAIN = new Choice(1, 0, 1, 0, 1, 1, 0, 0, 64, new TreeMap<>(), 42);
+        static final Parameters PLAIN =
+                new Parameters(1, 0, 1, 0, 1, 1, 0, 0, 64, new TreeMap<>(), 42);
 
         Sampling sampling() {
             return new Sampling(
@@ -67,8 +70,8 @@ class LlamaSamplerTest {
                     seed);
         }
 
-        Choice temperature(float value) {
-            return new Choice(
+        Parameters temperature(float value) {
+            return new Parameters(
                     value,
                     topK,
                     topP,
@@ -82,8 +85,8 @@ class LlamaSamplerTest {
                     seed);
         }
 
-        Choice filters(int k, float p, float min, float typical) {
-            return new Choice(
+        Parameters filters(int k, float p, float min, float typical) {
+            return new Parameters(
                     temperature,
                     k,
                     p,
@@ -97,15 +100,26 @@ class LlamaSamplerTest {
                     seed);
         }
 
-        Choice penalties(float repeat, float often, float ever, int last) {
-            return new Choice(
-                    temperature, topK, topP, minP, typicalP, repeat, often, ever, last, bias, seed);
+        Parameters penalties(
+                float repeat, float frequencyPenalty, float presencePenalty, int last) {
+            return new Parameters(
+                    temperature,
+                    topK,
+                    topP,
+                    minP,
+                    typicalP,
+                    repeat,
+                    frequencyPenalty,
+                    presencePenalty,
+                    last,
+                    bias,
+                    seed);
         }
 
-        Choice bias(int token, float value) {
+        Parameters bias(int token, float value) {
             TreeMap<Integer, Float> more = new TreeMap<>(bias);
             more.put(token, value);
-            return new Choice(
+            return new Parameters(
                     temperature,
                     topK,
                     topP,
@@ -119,8 +133,8 @@ class LlamaSamplerTest {
                     seed);
         }
 
-        Choice seed(long value) {
-            return new Choice(
+        Parameters seed(long value) {
+            return new Parameters(
                     temperature,
                     topK,
                     topP,
@@ -137,7 +151,7 @@ class LlamaSamplerTest {
 
     @ParameterizedTest
     @MethodSource("libraries")
-    void whatEndsAnAnswerIsNotChosenAmongItsFirstTokens(LlamaLibrary library) {
+    void stopTokensAreSuppressedUntilMinTokens(LlamaLibrary library) {
         Sampling sampling =
                 SamplingAdapter.fromWire(
                                 SamplingMessage.newBuilder()
@@ -158,13 +172,13 @@ class LlamaSamplerTest {
         }
     }
 
-    private TokenSampler sampler(LlamaLibrary library, Choice choice) {
+    private TokenSampler sampler(LlamaLibrary library, Parameters parameters) {
         return new LlamaSampler(
                 library.samplers(),
                 new Candidates(LOGITS.length, arena),
                 MemorySegment.NULL,
                 _ -> new byte[0],
-                choice.sampling());
+                parameters.sampling());
     }
 
     private MemorySegment logits(float... values) {
@@ -184,11 +198,11 @@ class LlamaSamplerTest {
         return weights;
     }
 
-    private int[] counts(LlamaLibrary library, Choice choice) {
+    private int[] counts(LlamaLibrary library, Parameters parameters) {
         MemorySegment logits = logits(LOGITS);
         int[] counts = new int[LOGITS.length];
-        try (TokenSampler sampler = sampler(library, choice)) {
-            for (int position = 0; position < DRAWS; position++) {
+        try (TokenSampler sampler = sampler(library, parameters)) {
+            for (int position = 0; position < SAMPLES; position++) {
                 counts[sampler.sample(logits, position, NO_HISTORY)]++;
             }
         }
@@ -198,13 +212,13 @@ class LlamaSamplerTest {
     /** 24.3 is the 0.1 % point of chi-square with 7 degrees of freedom. */
     @ParameterizedTest
     @MethodSource("libraries")
-    void drawsFollowTheDistribution(LlamaLibrary library) {
+    void samplesFollowTheDistribution(LlamaLibrary library) {
         for (double temperature : new double[] {1, 0.7, 2}) {
-            int[] counts = counts(library, Choice.PLAIN.temperature((float) temperature));
+            int[] counts = counts(library, Parameters.PLAIN.temperature((float) temperature));
             double[] expected = softmax(temperature);
             double chiSquare = 0;
             for (int i = 0; i < counts.length; i++) {
-                double mean = expected[i] * DRAWS;
+                double mean = expected[i] * SAMPLES;
                 chiSquare += (counts[i] - mean) * (counts[i] - mean) / mean;
             }
             assertThat(chiSquare).as("temperature " + temperature).isLessThan(24.3);
@@ -213,25 +227,25 @@ class LlamaSamplerTest {
 
     @ParameterizedTest
     @MethodSource("libraries")
-    void drawsAreAFunctionOfSeedAndPosition(LlamaLibrary library) {
+    void samplesAreAFunctionOfSeedAndPosition(LlamaLibrary library) {
         MemorySegment logits = logits(LOGITS);
         int[] positions = IntStream.range(0, 500).toArray();
         int[] forward;
         int[] backward = new int[positions.length];
-        try (TokenSampler one = sampler(library, Choice.PLAIN);
-                TokenSampler other = sampler(library, Choice.PLAIN)) {
+        try (TokenSampler one = sampler(library, Parameters.PLAIN);
+                TokenSampler other = sampler(library, Parameters.PLAIN)) {
             forward = IntStream.of(positions).map(p -> one.sample(logits, p, NO_HISTORY)).toArray();
             for (int p = positions.length - 1; p >= 0; p--) {
                 backward[p] = other.sample(logits, p, NO_HISTORY);
             }
         }
         assertThat(backward).isEqualTo(forward);
-        assertThat(counts(library, Choice.PLAIN.seed(43)))
-                .isNotEqualTo(counts(library, Choice.PLAIN));
+        assertThat(counts(library, Parameters.PLAIN.seed(43)))
+                .isNotEqualTo(counts(library, Parameters.PLAIN));
     }
 
     @Test
-    void randomnessIsTheOneThatTheProtocolFixes() {
+    void randomNumbersMatchTheProtocolSpecification() {
         assertThat(PositionRandom.uniform(0, 0)).isEqualTo(unitBySpecification(0, 0));
         assertThat(PositionRandom.uniform(-7, 123_456)).isEqualTo(unitBySpecification(-7, 123_456));
         double mean =
@@ -253,9 +267,10 @@ class LlamaSamplerTest {
     @ParameterizedTest
     @MethodSource("libraries")
     void greedyTakesTheLikeliestAndTheFirstOfEquals(LlamaLibrary library) {
-        UnaryOperator<Choice> greedy = c -> c.temperature(0);
-        try (TokenSampler plain = sampler(library, greedy.apply(Choice.PLAIN));
-                TokenSampler biased = sampler(library, greedy.apply(Choice.PLAIN.bias(0, 1f)))) {
+        UnaryOperator<Parameters> greedy = c -> c.temperature(0);
+        try (TokenSampler plain = sampler(library, greedy.apply(Parameters.PLAIN));
+                TokenSampler biased =
+                        sampler(library, greedy.apply(Parameters.PLAIN.bias(0, 1f)))) {
             assertThat(plain.sample(logits(LOGITS), 0, NO_HISTORY)).isEqualTo(3);
             assertThat(plain.sample(logits(0, 5, 1, 5, 5, 0, 0, 0), 0, NO_HISTORY)).isEqualTo(1);
             assertThat(biased.sample(logits(4, 5, 1, 5, 5, 0, 0, 0), 0, NO_HISTORY)).isZero();
@@ -266,20 +281,21 @@ class LlamaSamplerTest {
     @MethodSource("libraries")
     void filtersKeepTheLikelyTokens(LlamaLibrary library) {
         // By likelihood: 3, 5, 1, 7, 0, 2, 6, 4.
-        assertThat(counts(library, Choice.PLAIN.filters(3, 1, 0, 1)))
-                .satisfies(c -> onlyThese(c, 3, 5, 1));
-        assertThat(counts(library, Choice.PLAIN.filters(1, 1, 0, 1)))
-                .satisfies(c -> onlyThese(c, 3));
+        assertThat(counts(library, Parameters.PLAIN.filters(3, 1, 0, 1)))
+                .satisfies(c -> assertOnlySampled(c, 3, 5, 1));
+        assertThat(counts(library, Parameters.PLAIN.filters(1, 1, 0, 1)))
+                .satisfies(c -> assertOnlySampled(c, 3));
         // Probabilities: 3 has 0.40, with 5 it is 0.65, with 1 it is 0.79.
-        assertThat(counts(library, Choice.PLAIN.filters(0, 0.7f, 0, 1)))
-                .satisfies(c -> onlyThese(c, 3, 5, 1));
+        assertThat(counts(library, Parameters.PLAIN.filters(0, 0.7f, 0, 1)))
+                .satisfies(c -> assertOnlySampled(c, 3, 5, 1));
         // exp(-0.5) is 0.61 of the likeliest, exp(-1) is 0.37.
-        assertThat(counts(library, Choice.PLAIN.filters(0, 1, 0.5f, 1)))
-                .satisfies(c -> onlyThese(c, 3, 5));
-        assertThat(IntStream.of(counts(library, Choice.PLAIN.filters(0, 1, 0, 0.5f)))).contains(0);
+        assertThat(counts(library, Parameters.PLAIN.filters(0, 1, 0.5f, 1)))
+                .satisfies(c -> assertOnlySampled(c, 3, 5));
+        assertThat(IntStream.of(counts(library, Parameters.PLAIN.filters(0, 1, 0, 0.5f))))
+                .contains(0);
     }
 
-    private static void onlyThese(int[] counts, int... tokens) {
+    private static void assertOnlySampled(int[] counts, int... tokens) {
         assertThat(IntStream.range(0, counts.length).filter(t -> counts[t] > 0).toArray())
                 .containsExactlyInAnyOrder(tokens);
     }
@@ -287,9 +303,10 @@ class LlamaSamplerTest {
     @ParameterizedTest
     @MethodSource("libraries")
     void logitBiasMovesAndBans(LlamaLibrary library) {
-        assertThat(counts(library, Choice.PLAIN.bias(3, -100).bias(5, -100)))
-                .satisfies(c -> onlyThese(c, 0, 1, 2, 4, 6, 7));
-        assertThat(counts(library, Choice.PLAIN.bias(4, 100))).satisfies(c -> onlyThese(c, 4));
+        assertThat(counts(library, Parameters.PLAIN.bias(3, -100).bias(5, -100)))
+                .satisfies(c -> assertOnlySampled(c, 0, 1, 2, 4, 6, 7));
+        assertThat(counts(library, Parameters.PLAIN.bias(4, 100)))
+                .satisfies(c -> assertOnlySampled(c, 4));
     }
 
     @ParameterizedTest
@@ -297,7 +314,7 @@ class LlamaSamplerTest {
     void penaltiesLookAtTheRecentTokens(LlamaLibrary library) {
         MemorySegment logits = logits(1, 1, 1, 3, 1, 2.9f, 1, 1);
         int[] history = {3, 5, 5, 0, 0, 0, 0, 0, 0, 0};
-        Choice greedy = Choice.PLAIN.temperature(0);
+        Parameters greedy = Parameters.PLAIN.temperature(0);
         try (TokenSampler presence = sampler(library, greedy.penalties(1, 0, 0.5f, 64));
                 TokenSampler frequency = sampler(library, greedy.penalties(1, 0.3f, 0, 64));
                 TokenSampler repetition = sampler(library, greedy.penalties(2, 0, 0, 64));
@@ -317,8 +334,8 @@ class LlamaSamplerTest {
 
     @ParameterizedTest
     @MethodSource("libraries")
-    void aHistoryOfOtherTokensIsRefused(LlamaLibrary library) {
-        try (TokenSampler sampler = sampler(library, Choice.PLAIN.penalties(1, 0, 0.5f, 64))) {
+    void aHistoryWithOutOfRangeTokensIsRejected(LlamaLibrary library) {
+        try (TokenSampler sampler = sampler(library, Parameters.PLAIN.penalties(1, 0, 0.5f, 64))) {
             for (int token : new int[] {-1, LOGITS.length}) {
                 assertThatThrownBy(() -> sampler.sample(logits(LOGITS), 1, new int[] {token}))
                         .isInstanceOf(IndexOutOfBoundsException.class);
@@ -328,11 +345,11 @@ class LlamaSamplerTest {
 
     @ParameterizedTest
     @MethodSource("libraries")
-    void theWholeSessionMayBeLong(LlamaLibrary library) {
+    void thePenaltyWindowMayCoverALongSession(LlamaLibrary library) {
         MemorySegment logits = logits(1, 1, 1, 3, 1, 2.9f, 1, 1);
         int[] history = new int[10_000];
         history[0] = 3;
-        Choice greedy = Choice.PLAIN.temperature(0);
+        Parameters greedy = Parameters.PLAIN.temperature(0);
         try (TokenSampler whole = sampler(library, greedy.penalties(1, 0, 0.5f, -1))) {
             for (int position : new int[] {0, 1, 1023, 1024, 1025, 2048, 10_000, 5}) {
                 assertThat(whole.sample(logits, position, history))
@@ -344,10 +361,11 @@ class LlamaSamplerTest {
 
     @ParameterizedTest
     @MethodSource("libraries")
-    void logitsThatAreNoNumbersGetASentence(LlamaLibrary library) {
+    void nonFiniteLogitsGetAnErrorMessage(LlamaLibrary library) {
         float infinity = Float.POSITIVE_INFINITY;
-        for (Choice choice : new Choice[] {Choice.PLAIN, Choice.PLAIN.temperature(0)}) {
-            try (TokenSampler sampler = sampler(library, choice)) {
+        for (Parameters parameters :
+                new Parameters[] {Parameters.PLAIN, Parameters.PLAIN.temperature(0)}) {
+            try (TokenSampler sampler = sampler(library, parameters)) {
                 for (MemorySegment bad :
                         new MemorySegment[] {
                             logits(0, 1, Float.NaN, 0, 0, 0, 0, 0),
@@ -368,20 +386,20 @@ class LlamaSamplerTest {
 
     @Test
     void parametersOutOfRangeAreRefused() {
-        LlamaLibrary library = TestModels.usual();
-        for (Choice choice :
-                new Choice[] {
-                    Choice.PLAIN.temperature(-1),
-                    Choice.PLAIN.temperature(Float.NaN),
-                    Choice.PLAIN.filters(0, Float.NaN, 0, 1),
-                    Choice.PLAIN.penalties(0, 0, 0, 64),
-                    Choice.PLAIN.penalties(1, Float.POSITIVE_INFINITY, 0, 64),
-                    Choice.PLAIN.penalties(1, 0, 0, -2),
-                    Choice.PLAIN.bias(LOGITS.length, 1),
-                    Choice.PLAIN.bias(-1, 1),
-                    Choice.PLAIN.bias(1, Float.NEGATIVE_INFINITY)
+        LlamaLibrary library = TestModels.preferred();
+        for (Parameters parameters :
+                new Parameters[] {
+                    Parameters.PLAIN.temperature(-1),
+                    Parameters.PLAIN.temperature(Float.NaN),
+                    Parameters.PLAIN.filters(0, Float.NaN, 0, 1),
+                    Parameters.PLAIN.penalties(0, 0, 0, 64),
+                    Parameters.PLAIN.penalties(1, Float.POSITIVE_INFINITY, 0, 64),
+                    Parameters.PLAIN.penalties(1, 0, 0, -2),
+                    Parameters.PLAIN.bias(LOGITS.length, 1),
+                    Parameters.PLAIN.bias(-1, 1),
+                    Parameters.PLAIN.bias(1, Float.NEGATIVE_INFINITY)
                 }) {
-            assertThatThrownBy(() -> sampler(library, choice))
+            assertThatThrownBy(() -> sampler(library, parameters))
                     .isInstanceOf(IllegalArgumentException.class);
         }
     }

@@ -32,7 +32,9 @@ class LlamaStageTest {
         return new BatchInput(arena, ROWS, stage.shape().width());
     }
 
-    /** Appends positions {@code [from, end)} of a fixed text and answers the last one's logits. */
+    /**
+     * Appends positions {@code [from, end)} of a fixed text and returns the logits of the last one.
+     */
     private static float[] feed(LlamaStage stage, BatchInput rows, int sequence, int from, int end)
             throws StageException {
         int last = -1;
@@ -64,20 +66,20 @@ class LlamaStageTest {
         }
     }
 
-    /** Other processors have other kernels, which may round alike for all batch sizes. */
+    /** Other processors have other kernels, which may round identically for all batch sizes. */
     static Stream<LlamaLibrary> x86Libraries() {
         return System.getProperty("os.arch").equals("amd64") ? libraries() : Stream.empty();
     }
 
     /**
-     * Why an answer may turn after a repair: what one stage computed token by token its successor
-     * computes in wide batches, whose kernels add up in another order. The same widths give the
-     * same bits; others give logits that differ by rounding, which turns an even choice.
+     * Shows why a completion may diverge after a repair: the replacement recomputes in large
+     * batches what the lost stage decoded token by token, and those kernels sum in a different
+     * order. Equal batch sizes give identical bits; different sizes give logits that differ by
+     * rounding, which can flip a near tie.
      */
     @ParameterizedTest(allowZeroInvocations = true)
     @MethodSource("x86Libraries")
-    void theWidthOfBatchesRoundsLogitsAndNothingElseDoes(LlamaLibrary library)
-            throws StageException {
+    void onlyTheBatchSizeChangesLogitRounding(LlamaLibrary library) throws StageException {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
                 LlamaStage stage = model.openUnsplit(TestModels.options(128, 1, ROWS))) {
@@ -104,7 +106,7 @@ class LlamaStageTest {
 
     @ParameterizedTest
     @MethodSource("libraries")
-    void aSharedPrefixIsAsGoodAsAnOwnOne(LlamaLibrary library) throws StageException {
+    void aCopiedPrefixGivesTheSameLogits(LlamaLibrary library) throws StageException {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
                 LlamaStage stage = model.openUnsplit(TestModels.options(256, 3, ROWS))) {
@@ -126,7 +128,7 @@ class LlamaStageTest {
 
     @ParameterizedTest
     @MethodSource("libraries")
-    void aRowThatDoesNotComeLeavesEverythingAsItWas(LlamaLibrary library) throws StageException {
+    void anAbortedEarlyDecodeLeavesTheStateUnchanged(LlamaLibrary library) throws StageException {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
                 LlamaStage stage = model.openUnsplit(TestModels.options(128, 2, ROWS))) {
@@ -136,10 +138,12 @@ class LlamaStageTest {
             stage.truncate(0, 10);
 
             assertThat(stage.computeEarly(0, _ -> false, _ -> {})).isFalse();
-            assertThatThrownBy(() -> stage.computeEarly(0, LlamaStageTest::noToken, _ -> {}))
+            assertThatThrownBy(() ->
+                            stage.computeEarly(0, LlamaStageTest::fillWithInvalidToken, _ -> {}))
                     .isInstanceOf(StageException.class)
                     .hasMessageContaining("token -1");
-            assertThatThrownBy(() -> stage.computeEarly(0, _ -> touches(stage), _ -> {}))
+            assertThatThrownBy(
+                            () -> stage.computeEarly(0, _ -> truncateDuringBatch(stage), _ -> {}))
                     .isInstanceOf(IllegalStateException.class)
                     .hasMessageContaining("while a batch is in progress");
             assertThat(feed(stage, rows, 0, 10, 11)).isEqualTo(next);
@@ -147,12 +151,12 @@ class LlamaStageTest {
         }
     }
 
-    private static boolean noToken(BatchInput row) {
+    private static boolean fillWithInvalidToken(BatchInput row) {
         row.token[0] = -1;
         return true;
     }
 
-    private static boolean touches(LlamaStage stage) {
+    private static boolean truncateDuringBatch(LlamaStage stage) {
         stage.truncate(0, 5);
         return true;
     }
@@ -160,7 +164,8 @@ class LlamaStageTest {
     /** Another stage of the process computes while one waits for its input. */
     @ParameterizedTest
     @MethodSource("libraries")
-    void whoeverWaitsForARowHoldsNobodyUp(LlamaLibrary library) throws StageException {
+    void aStageThatWaitsForInputDoesNotBlockOtherStages(LlamaLibrary library)
+            throws StageException {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
                 LlamaStage stage = model.openUnsplit(TestModels.options(128, 1, ROWS))) {
@@ -172,7 +177,10 @@ class LlamaStageTest {
                             0,
                             row -> {
                                 row.token[0] = token(0);
-                                other[0] = CompletableFuture.supplyAsync(() -> first(model)).join();
+                                other[0] =
+                                        CompletableFuture.supplyAsync(
+                                                        () -> firstLogitsOfANewStage(model))
+                                                .join();
                                 return true;
                             },
                             _ -> {});
@@ -183,7 +191,7 @@ class LlamaStageTest {
         }
     }
 
-    private static float[] first(LlamaModel model) {
+    private static float[] firstLogitsOfANewStage(LlamaModel model) {
         try (Arena arena = Arena.ofConfined();
                 LlamaStage other = model.openUnsplit(TestModels.options(128, 1, ROWS))) {
             return feed(other, rows(arena, other), 0, 0, 1);
@@ -192,10 +200,10 @@ class LlamaStageTest {
         }
     }
 
-    /** Into another sequence, and after others were where it was. */
+    /** Restores into a different sequence, after other sequences have reused the cells. */
     @ParameterizedTest
     @MethodSource("libraries")
-    void whatWasParkedComesBackToTheLastBit(LlamaLibrary library) throws StageException {
+    void anOffloadedSequenceIsRestoredExactly(LlamaLibrary library) throws StageException {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
                 LlamaStage stage = model.openUnsplit(TestModels.options(128, 3, ROWS))) {
@@ -203,14 +211,14 @@ class LlamaStageTest {
             feed(stage, rows, 0, 0, 30);
             float[] own = feed(stage, rows, 0, 30, 31);
             stage.truncate(0, 30);
-            try (OffloadedKv parked = parked(stage, 0)) {
-                assertThat(parked.positions()).isEqualTo(30);
+            try (OffloadedKv offloaded = offload(stage, 0)) {
+                assertThat(offloaded.positions()).isEqualTo(30);
                 assertThat(feed(stage, rows, 1, 0, 40)).doesNotContain(Float.NaN);
                 stage.truncate(1, 0);
-                assertThat(stage.restore(parked, 2)).isTrue();
+                assertThat(stage.restore(offloaded, 2)).isTrue();
                 assertThat(feed(stage, rows, 2, 30, 31)).isEqualTo(own);
                 stage.truncate(2, 20);
-                assertThat(stage.restore(parked, 0)).isTrue();
+                assertThat(stage.restore(offloaded, 0)).isTrue();
             }
             assertThat(feed(stage, rows, 0, 30, 31)).containsExactly(own, within(0.01f));
         }
@@ -218,7 +226,7 @@ class LlamaStageTest {
 
     @ParameterizedTest
     @MethodSource("libraries")
-    void whatIsParkedTakesNoRoomAndComesBackOnlyWhereThereIsSome(LlamaLibrary library)
+    void offloadingFreesCellsAndRestoringNeedsFreeCells(LlamaLibrary library)
             throws StageException {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
@@ -228,25 +236,25 @@ class LlamaStageTest {
             assertThat(stage.offload(0, Long.MAX_VALUE)).as("an empty sequence").isNull();
             feed(stage, rows, 0, 0, 30);
             assertThat(stage.offload(0, 1000)).as("with too little memory").isNull();
-            try (OffloadedKv parked = parked(stage, 0)) {
+            try (OffloadedKv offloaded = offload(stage, 0)) {
                 feed(stage, rows, 1, 0, cells);
-                assertThat(stage.restore(parked, 0)).isFalse();
+                assertThat(stage.restore(offloaded, 0)).isFalse();
                 stage.truncate(1, cells - 20);
-                assertThat(stage.restore(parked, 0)).isFalse();
+                assertThat(stage.restore(offloaded, 0)).isFalse();
                 assertThat(feed(stage, rows, 0, 0, 20)).doesNotContain(Float.NaN);
-                assertThatThrownBy(() -> stage.restore(parked, 0))
+                assertThatThrownBy(() -> stage.restore(offloaded, 0))
                         .isInstanceOf(IllegalArgumentException.class);
                 stage.truncate(0, 0);
                 stage.truncate(1, 0);
-                assertThat(stage.restore(parked, 0)).isTrue();
+                assertThat(stage.restore(offloaded, 0)).isTrue();
             }
         }
     }
 
-    /** As a worker that leaves hands it to the one that takes its place. */
+    /** This is how a leaving worker transfers its KV cache to its replacement. */
     @ParameterizedTest
     @MethodSource("libraries")
-    void whatAnotherStageParkedIsTakenToTheLastBitAndNothingElse(LlamaLibrary library)
+    void transferredKvIsImportedExactlyAndCorruptKvIsRejected(LlamaLibrary library)
             throws StageException {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
@@ -259,11 +267,11 @@ class LlamaStageTest {
             from.truncate(1, 30);
             assertThat(to.kvFormat()).isEqualTo(from.kvFormat()).contains(library.release());
             byte[] state;
-            try (OffloadedKv parked = parked(from, 1)) {
-                state = new byte[(int) parked.bytes()];
+            try (OffloadedKv offloaded = offload(from, 1)) {
+                state = new byte[(int) offloaded.bytes()];
                 int half = state.length / 2;
-                parked.read(0, half).get(state, 0, half);
-                parked.read(half, state.length - half).get(state, half, state.length - half);
+                offloaded.read(0, half).get(state, 0, half);
+                offloaded.read(half, state.length - half).get(state, half, state.length - half);
             }
             for (int cut : new int[] {1, 1000, state.length - 1}) {
                 assertRefused(to, 30, Arrays.copyOf(state, cut));
@@ -273,38 +281,41 @@ class LlamaStageTest {
             assertRefused(to, 31, state);
             Random random = new Random(6);
             for (int at = 0; at < 3 * Integer.BYTES; at++) {
-                byte[] lie = state.clone();
-                lie[at] ^= (byte) (1 + random.nextInt(255));
-                assertRefused(to, 30, lie);
+                byte[] corrupted = state.clone();
+                corrupted[at] ^= (byte) (1 + random.nextInt(255));
+                assertRefused(to, 30, corrupted);
             }
-            try (OffloadedKv adopted = adopted(to, 30, state)) {
-                assertThat(to.restore(adopted, 2)).isTrue();
+            try (OffloadedKv imported = importState(to, 30, state)) {
+                assertThat(to.restore(imported, 2)).isTrue();
             }
             assertThat(feed(to, rows(arena, to), 2, 30, 31)).isEqualTo(own);
         }
     }
 
-    /** It is refused before or after llama.cpp has looked at it, and leaves nothing behind. */
+    /**
+     * Asserts that the state is rejected, on import or by llama.cpp on restore, and that the
+     * sequence stays empty.
+     */
     private static void assertRefused(LlamaStage stage, int positions, byte[] state) {
-        try (OffloadedKv adopted = stage.importKv(positions, List.of(ByteBuffer.wrap(state)))) {
-            assertThat(adopted != null && stage.restore(adopted, 2)).isFalse();
+        try (OffloadedKv imported = stage.importKv(positions, List.of(ByteBuffer.wrap(state)))) {
+            assertThat(imported != null && stage.restore(imported, 2)).isFalse();
         }
         assertThat(stage.offload(2, Long.MAX_VALUE)).isNull();
     }
 
-    private static OffloadedKv adopted(LlamaStage stage, int positions, byte[] state) {
+    private static OffloadedKv importState(LlamaStage stage, int positions, byte[] state) {
         ByteBuffer one = ByteBuffer.wrap(state, 0, 100).slice();
         ByteBuffer two = ByteBuffer.wrap(state, 100, state.length - 100).slice();
         return Objects.requireNonNull(stage.importKv(positions, List.of(one, two)));
     }
 
-    private static OffloadedKv parked(LlamaStage stage, int sequence) {
+    private static OffloadedKv offload(LlamaStage stage, int sequence) {
         return Objects.requireNonNull(stage.offload(sequence, Long.MAX_VALUE));
     }
 
     @ParameterizedTest
     @MethodSource("libraries")
-    void aFullCacheGetsASentenceAndSpoilsNothing(LlamaLibrary library) throws StageException {
+    void aFullCacheGetsAnErrorMessageAndStaysIntact(LlamaLibrary library) throws StageException {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
                 LlamaStage stage = model.openUnsplit(TestModels.options(ROWS, 2, ROWS))) {
@@ -322,7 +333,7 @@ class LlamaStageTest {
 
     @ParameterizedTest
     @MethodSource("libraries")
-    void aFragmentedCacheTakesALongBatchAllTheSame(LlamaLibrary library) throws StageException {
+    void aFragmentedCacheStillAcceptsALongBatch(LlamaLibrary library) throws StageException {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
                 LlamaStage stage = model.openUnsplit(TestModels.options(256, 64, ROWS))) {
@@ -372,53 +383,53 @@ class LlamaStageTest {
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
                 LlamaStage stage = model.openUnsplit(TestModels.options(128, 2, 8))) {
             BatchInput rows = rows(arena, stage);
-            refused(stage, rows, "a batch of 0 rows");
+            assertBatchRejected(stage, rows, "a batch of 0 rows");
             rows.add(1536, 0, 0, true);
-            refused(stage, rows, "token 1536");
+            assertBatchRejected(stage, rows, "token 1536");
             rows.clear();
             rows.add(-1, 0, 0, true);
-            refused(stage, rows, "token -1");
+            assertBatchRejected(stage, rows, "token -1");
             rows.clear();
             rows.add(1, 0, 2, true);
-            refused(stage, rows, "sequence 2");
+            assertBatchRejected(stage, rows, "sequence 2");
             rows.clear();
             rows.add(1, 0, -1, true);
-            refused(stage, rows, "sequence -1");
+            assertBatchRejected(stage, rows, "sequence -1");
             rows.clear();
             rows.add(1, 1, 0, true);
-            refused(stage, rows, "position 0 comes next");
+            assertBatchRejected(stage, rows, "position 0 comes next");
             rows.clear();
             rows.add(1, 0, 0, true);
             rows.add(1, 0, 0, true);
-            refused(stage, rows, "position 1 comes next");
+            assertBatchRejected(stage, rows, "position 1 comes next");
             rows.clear();
             for (int at = 0; at < 9; at++) {
                 rows.add(1, at, 0, true);
             }
-            refused(stage, rows, "a batch of 9 rows");
+            assertBatchRejected(stage, rows, "a batch of 9 rows");
             assertThat(feed(stage, new BatchInput(arena, 8, 256), 0, 0, 3))
                     .doesNotContain(Float.NaN);
         }
     }
 
-    private static void refused(LlamaStage stage, BatchInput rows, String sentence) {
+    private static void assertBatchRejected(LlamaStage stage, BatchInput rows, String message) {
         assertThatThrownBy(() -> stage.compute(rows))
                 .isInstanceOf(StageException.class)
-                .hasMessageContaining(sentence);
+                .hasMessageContaining(message);
     }
 
     @Test
     void anotherThreadIsRefused() throws StageException {
         try (Arena arena = Arena.ofShared();
-                LlamaModel model = LlamaModel.load(TestModels.usual(), TestModels.tiny(), 0);
+                LlamaModel model = LlamaModel.load(TestModels.preferred(), TestModels.tiny(), 0);
                 LlamaStage stage = model.openUnsplit(TestModels.options(128, 2, ROWS))) {
             BatchInput rows = rows(arena, stage);
             rows.add(1, 0, 0, true);
-            assertThatThrownBy(() -> elsewhere(() -> stage.compute(rows)))
+            assertThatThrownBy(() -> onAnotherThread(() -> stage.compute(rows)))
                     .isInstanceOf(WrongThreadException.class);
-            assertThatThrownBy(() -> elsewhere(() -> stage.truncate(0, 0)))
+            assertThatThrownBy(() -> onAnotherThread(() -> stage.truncate(0, 0)))
                     .isInstanceOf(WrongThreadException.class);
-            assertThatThrownBy(() -> elsewhere(stage::close))
+            assertThatThrownBy(() -> onAnotherThread(stage::close))
                     .isInstanceOf(WrongThreadException.class);
             stage.compute(rows);
         }
@@ -428,7 +439,7 @@ class LlamaStageTest {
         void run() throws StageException;
     }
 
-    private static void elsewhere(Action action) {
+    private static void onAnotherThread(Action action) {
         try {
             CompletableFuture.runAsync(
                             () -> {
@@ -450,7 +461,7 @@ class LlamaStageTest {
     @Test
     void afterCloseEverythingThrowsAndNothingCrashes() throws StageException {
         try (Arena arena = Arena.ofConfined();
-                LlamaModel model = LlamaModel.load(TestModels.usual(), TestModels.tiny(), 0)) {
+                LlamaModel model = LlamaModel.load(TestModels.preferred(), TestModels.tiny(), 0)) {
             LlamaStage stage = model.openUnsplit(TestModels.options(128, 2, ROWS));
             BatchInput rows = rows(arena, stage);
             rows.add(1, 0, 0, true);
@@ -471,7 +482,7 @@ class LlamaStageTest {
     }
 
     @Test
-    void optionsThatMakeNoSenseAreRefused() {
+    void invalidOptionsAreRejected() {
         assertThatThrownBy(() -> TestModels.options(0, 1, 1))
                 .isInstanceOf(IllegalArgumentException.class);
         assertThatThrownBy(() -> TestModels.options(8, 1, 9))

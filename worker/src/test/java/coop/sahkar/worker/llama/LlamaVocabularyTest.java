@@ -38,7 +38,7 @@ class LlamaVocabularyTest {
 
     @ParameterizedTest
     @MethodSource("libraries")
-    void textComesBackAsItWent(LlamaLibrary library) throws StageException {
+    void textSurvivesARoundTrip(LlamaLibrary library) throws StageException {
         try (LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0)) {
             LlamaVocabulary vocabulary = model.vocabulary();
             for (String text :
@@ -80,7 +80,8 @@ class LlamaVocabularyTest {
 
     @ParameterizedTest
     @MethodSource("libraries")
-    void controlTokensAreReadAndWrittenOnlyWhenAsked(LlamaLibrary library) throws StageException {
+    void controlTokensAreParsedAndRenderedOnlyOnRequest(LlamaLibrary library)
+            throws StageException {
         try (LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0)) {
             LlamaVocabulary vocabulary = model.vocabulary();
             assertThat(vocabulary.tokenize("<|end|>", false, true)).containsExactly(END_OF_TURN);
@@ -143,8 +144,8 @@ class LlamaVocabularyTest {
     }
 
     @Test
-    void everyTokenHasAPieceThatItsReaderMayChange() throws StageException {
-        try (LlamaModel model = LlamaModel.load(TestModels.usual(), TestModels.tiny(), 0)) {
+    void piecesAreDefensiveCopies() throws StageException {
+        try (LlamaModel model = LlamaModel.load(TestModels.preferred(), TestModels.tiny(), 0)) {
             LlamaVocabulary vocabulary = model.vocabulary();
             for (int token = 0; token < vocabulary.size(); token++) {
                 byte[] piece = vocabulary.piece(token);
@@ -159,7 +160,7 @@ class LlamaVocabularyTest {
 
     @Test
     void tokensOutOfRangeAreRefused() throws StageException {
-        try (LlamaModel model = LlamaModel.load(TestModels.usual(), TestModels.tiny(), 0)) {
+        try (LlamaModel model = LlamaModel.load(TestModels.preferred(), TestModels.tiny(), 0)) {
             LlamaVocabulary vocabulary = model.vocabulary();
             for (int token : new int[] {-1, vocabulary.size(), Integer.MIN_VALUE}) {
                 assertThatThrownBy(() -> vocabulary.piece(token))
@@ -171,8 +172,8 @@ class LlamaVocabularyTest {
     }
 
     @Test
-    void manyThreadsMayUseIt() throws Exception {
-        try (LlamaModel model = LlamaModel.load(TestModels.usual(), TestModels.tiny(), 0);
+    void isThreadSafe() throws Exception {
+        try (LlamaModel model = LlamaModel.load(TestModels.preferred(), TestModels.tiny(), 0);
                 ExecutorService threads = Executors.newFixedThreadPool(4)) {
             LlamaVocabulary vocabulary = model.vocabulary();
             Callable<String> roundTrips =

@@ -10,7 +10,10 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
 
-/** Words as no language has them: without care they would overflow a stack inside llama.cpp. */
+/**
+ * Tests extremely long words, which would overflow a stack inside llama.cpp unless they are split
+ * first.
+ */
 class LongTextTest {
     static Stream<Arguments> tokenizers() {
         return TestModels.libraries()
@@ -21,8 +24,7 @@ class LongTextTest {
 
     @ParameterizedTest
     @MethodSource("tokenizers")
-    void wordsOfAnyLengthAreCutIntoTokens(LlamaLibrary library, String preTokenizer)
-            throws Exception {
+    void wordsOfAnyLengthAreTokenized(LlamaLibrary library, String preTokenizer) throws Exception {
         Metadata keys =
                 TestVocabularies.bytePairKeys(preTokenizer, List.of("<s>", "</s>"), List.of());
         try (LlamaModel model = TestVocabularies.load(library, keys)) {
@@ -39,7 +41,7 @@ class LongTextTest {
     }
 
     @Test
-    void stretchesEndWhereEveryPatternEndsAWord() {
+    void runsEndAtBoundariesCommonToAllPreTokenizers() {
         assertThat(LongWords.maxLength("")).isZero();
         assertThat(LongWords.maxLength("four word text")).isEqualTo(4);
         assertThat(LongWords.maxLength("12345678ab")).isEqualTo(8);
@@ -48,7 +50,7 @@ class LongTextTest {
     }
 
     @Test
-    void onlyLongStretchesAreCutAndNoCharacterIsHalved() {
+    void onlyLongRunsAreSplitAndSurrogatePairsStayIntact() {
         assertThat(LongWords.split("", 3)).containsExactly("");
         assertThat(LongWords.split("one two", 3)).containsExactly("one two");
         assertThat(LongWords.split("a bcdefgh i", 3)).containsExactly("a bcd", "efg", "h i");

@@ -17,10 +17,12 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 class ParameterLayoutTest {
-    /** The numbers are a C compiler's, or were read from what the library fills in. */
+    /**
+     * The expected offsets come from a C compiler or from the defaults that the library fills in.
+     */
     @ParameterizedTest
     @CsvSource({"0.5.0,128,136,160", "0.7.0,136,144,168", "1.0.0,144,152,176"})
-    void liesAsItsReleaseHasIt(String version, long embeddings, long samplers, long bytes) {
+    void offsetsMatchTheRelease(String version, long embeddings, long samplers, long bytes) {
         ParameterLayout layout = layouts(version).getFirst();
         assertThat(layout.model().byteSize()).isEqualTo(80);
         assertThat(layout.context().byteOffset(groupElement("cb_eval"))).isEqualTo(88);
@@ -31,7 +33,7 @@ class ParameterLayoutTest {
     }
 
     @Test
-    void followsFromTheVersion() {
+    void theLayoutIsSelectedByVersion() {
         assertThat(layouts("0.5.0-dev")).containsExactly(ParameterLayout.V0_5);
         assertThat(layouts("0.6.2")).containsExactly(ParameterLayout.V0_5, ParameterLayout.V0_7);
         assertThat(layouts("v0.9.0")).containsExactly(ParameterLayout.V0_7);
@@ -56,11 +58,11 @@ class ParameterLayoutTest {
                 .hasMessageContaining("\"tomorrow's\"");
     }
 
-    /** Of a library that has a version and, were it called any further, nothing. */
+    /** Opens a fake library that reports a version and implements no other function. */
     private static void open(String version) throws ReflectiveOperationException {
         try (Arena arena = Arena.ofConfined()) {
             MemorySegment text = arena.allocateFrom(version);
-            MemorySegment tell =
+            MemorySegment versionStub =
                     Linker.nativeLinker()
                             .upcallStub(
                                     MethodHandles.constant(MemorySegment.class, text),
@@ -70,7 +72,7 @@ class ParameterLayoutTest {
                     new Symbols(
                             name ->
                                     switch (name) {
-                                        case "llama_version" -> Optional.of(tell);
+                                        case "llama_version" -> Optional.of(versionStub);
                                         case "llama_memory_seq_rm" -> Optional.of(text);
                                         default -> Optional.empty();
                                     },

@@ -22,7 +22,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 @ParameterizedClass
 @MethodSource("libraries")
 class SamplerChainTest {
-    private static final int DRAWS = 4_000;
+    private static final int SAMPLES = 4_000;
     private static final double[] PROBABILITIES = {0.4, 0.25, 0.15, 0.1, 0.06, 0.04};
     private static final double[] LOGITS = Arrays.stream(PROBABILITIES).map(Math::log).toArray();
 
@@ -52,8 +52,8 @@ class SamplerChainTest {
                 logits.setAtIndex(ValueLayout.JAVA_FLOAT, id, (float) values[id]);
             }
             int start = 10;
-            int[] history = new int[start + DRAWS];
-            return IntStream.range(start, start + DRAWS)
+            int[] history = new int[start + SAMPLES];
+            return IntStream.range(start, start + SAMPLES)
                     .map(position -> sampler.sample(logits, position, history))
                     .toArray();
         }
@@ -69,7 +69,7 @@ class SamplerChainTest {
 
     private double share(String parameters, int token) throws Exception {
         return IntStream.of(sample(parameters, LOGITS)).filter(t -> t == token).count()
-                / (double) DRAWS;
+                / (double) SAMPLES;
     }
 
     /** The logits lie 0, 0.59, 1.24, 1.75, 2.39 and 2.90 standard deviations below the highest. */

@@ -39,8 +39,8 @@ import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /**
- * The promise the whole of Sahkar rests on: a chain of stages that pass F32 hidden states gives the
- * same logits and embeddings as the unsharded model, to the last bit, in prefill and in decode.
+ * Tests Sahkar's core guarantee: a chain of stages that pass F32 hidden states gives bit-identical
+ * logits and embeddings to the unsharded model, in prefill and in decode.
  */
 @Order(1)
 class ShardExactnessTest {
@@ -49,25 +49,31 @@ class ShardExactnessTest {
     private static final int DECODE = 8;
     private static final int SEQUENCES = 2;
 
-    /** No divisor of how many models there are of a type: the next type is tried with others. */
+    /**
+     * The sampling stride. It must not divide the number of models per tensor type, so that each
+     * type is tested with different architectures.
+     */
     private static final int DEFAULT_ONE_OF = 5;
 
     private static final int ONE_OF = Integer.getInteger("sahkar.test.oneOf", DEFAULT_ONE_OF);
 
-    /** Models at the end of the list that are cut in ways of their own: all are tried. */
-    private static final int RARE = 3;
+    /**
+     * The number of models at the end of the list that have special split rules; these are always
+     * tested.
+     */
+    private static final int SPECIAL_CASES = 3;
 
-    /** As many as most of these models have blocks. */
-    private static final int MOST_STAGES = 6;
+    /** The layer count of most of these models. */
+    private static final int MAX_STAGES = 6;
 
     @TempDir private Path folder;
 
-    private static final StageOptions AS_WORKERS_HAVE_IT =
+    private static final StageOptions WORKER_OPTIONS =
             new StageOptions(1, 256, SEQUENCES, CHUNK, StageOptions.KvType.F16);
 
     /**
-     * Every architecture and every type; the campaign tries each with each, and so does whoever
-     * names some architectures.
+     * A sample that covers every architecture and every tensor type. All combinations run in a
+     * campaign, or when {@code sahkar.test.architectures} is set.
      */
     static Stream<Arguments> models() {
         List<String> named =
@@ -91,7 +97,7 @@ class ShardExactnessTest {
 
     private static List<RandomModel> sample(List<RandomModel> all, int oneOf) {
         return IntStream.range(0, all.size())
-                .filter(i -> i % oneOf == 0 || i >= all.size() - RARE)
+                .filter(i -> i % oneOf == 0 || i >= all.size() - SPECIAL_CASES)
                 .mapToObj(all::get)
                 .toList();
     }
@@ -120,7 +126,7 @@ class ShardExactnessTest {
                         "olmo2",
                         "stablelm",
                         "starcoder2");
-        assertThat(release(TestModels.old())).isEqualTo(LlamaRelease.B4916);
+        assertThat(release(TestModels.legacy())).isEqualTo(LlamaRelease.B4916);
         assertThat(TestModels.currentLibraries())
                 .allMatch(library -> release(library) == LlamaRelease.V0_5);
     }
@@ -142,11 +148,11 @@ class ShardExactnessTest {
             models.add(RandomModel.small(Architecture.LLAMA, type, seed++).withTied(true));
             models.add(RandomModel.small(Architecture.DEEPSEEK2, type, seed++).withBlocks(27));
         }
-        // Not a multiple of its grain: the last span is longer.
+        // Not a multiple of the granularity, so the last span is longer.
         models.add(RandomModel.small(Architecture.GEMMA3, TensorType.Q8_0, seed).withBlocks(14));
-        // Its blocks take keys and values of others, so it is not cut.
+        // Its layers share the KV cache of earlier layers, so it is not split.
         models.add(RandomModel.small(Architecture.GEMMA4, TensorType.Q8_0, seed).withBlocks(35));
-        // Of more than 20 blocks the last have no keys and values of their own.
+        // With more than 20 layers, the last ones have no KV cache of their own.
         models.add(RandomModel.small(Architecture.WHOLE, TensorType.Q8_0, seed).withBlocks(22));
         return models;
     }
@@ -166,15 +172,16 @@ class ShardExactnessTest {
                 whole = unsharded.run(random.vocabulary(), false);
             }
             assertThat(whole).hasSize(2 * SEQUENCES * (PREFILL + DECODE) + DECODE);
-            int grains = Math.min(grains(manifest), MOST_STAGES);
+            int maxSpans = Math.min(maxSpans(manifest), MAX_STAGES);
             for (int stages :
-                    new TreeSet<>(List.of(1, Math.min(2, grains), Math.min(3, grains), grains))) {
-                List<Path> shards = cut(file, manifest, stages);
+                    new TreeSet<>(
+                            List.of(1, Math.min(2, maxSpans), Math.min(3, maxSpans), maxSpans))) {
+                List<Path> shards = writeShards(file, manifest, stages);
                 try (Chain chain = Chain.of(arena, library, shards, manifest)) {
                     assertThat(chain.stages())
                             .allMatch(stage ->
                                     stage.supportsEarlyStart()
-                                            == (readsTokensOnce(random, grains)
+                                            == (readsTokensOnce(random, maxSpans)
                                                     && !stage.recurrent()));
                     assertSameBits(chain.run(random.vocabulary(), true), whole, stages);
                 }
@@ -211,7 +218,7 @@ class ShardExactnessTest {
             }
             for (int stages : List.of(1, 3)) {
                 try (Chain chain =
-                        Chain.of(arena, library, cut(file, manifest, stages), manifest)) {
+                        Chain.of(arena, library, writeShards(file, manifest, stages), manifest)) {
                     assertSameBits(chain.run(random.vocabulary(), false), whole, stages);
                 }
             }
@@ -230,10 +237,10 @@ class ShardExactnessTest {
                                         Arguments.of(library, gemma.getKey(), gemma.getValue())));
     }
 
-    /** Their keys are shorter than the width for each head, as those of the real ones are. */
+    /** As in the real models, the key length is smaller than the width per head. */
     @ParameterizedTest
     @MethodSource("largestGemmas")
-    void chainsOfTheLargestGemmasGiveThemButForRounding(
+    void chainsOfTheLargestGemmasMatchExceptForRounding(
             LlamaLibrary library, Architecture architecture, int blocks) throws Exception {
         Path path = folder.resolve("model.gguf");
         RandomModel random =
@@ -258,30 +265,32 @@ class ShardExactnessTest {
             ModelManifest manifest =
                     ManifestBuilder.build(file, "random", 1, ProgressListener.NONE);
             try (Chain unsharded = Chain.of(arena, library, List.of(path), manifest);
-                    Chain one = Chain.of(arena, library, cut(file, manifest, 1), manifest);
-                    Chain three = Chain.of(arena, library, cut(file, manifest, 3), manifest)) {
+                    Chain one = Chain.of(arena, library, writeShards(file, manifest, 1), manifest);
+                    Chain three =
+                            Chain.of(arena, library, writeShards(file, manifest, 3), manifest)) {
                 List<float[]> whole = unsharded.run(random.vocabulary(), false);
                 assertSameBits(one.run(random.vocabulary(), false), whole, 1);
                 assertThat(three.run(random.vocabulary(), false))
                         .zipSatisfy(
                                 whole,
-                                (got, right) ->
-                                        assertThat(got).containsExactly(right, within(0.05f)));
+                                (actual, expected) ->
+                                        assertThat(actual)
+                                                .containsExactly(expected, within(0.05f)));
             }
         }
     }
 
-    /** Small ones of some families have embeddings for each block. */
-    private static boolean readsTokensOnce(RandomModel random, int grains) {
+    /** The small models of some families have per-layer token embeddings. */
+    private static boolean readsTokensOnce(RandomModel random, int maxSpans) {
         return switch (random.architecture()) {
             case WHOLE -> false;
-            case GEMMA4 -> grains > 1;
+            case GEMMA4 -> maxSpans > 1;
             default -> true;
         };
     }
 
     @Test
-    void hiddenStatesThatAreNoNumbersAreRefused() throws Exception {
+    void nonFiniteHiddenStatesAreRejected() throws Exception {
         Path path = folder.resolve("model.gguf");
         RandomModel.small(Architecture.LLAMA, TensorType.Q8_0, 1)
                 .write(path, ProgressListener.NONE);
@@ -289,8 +298,8 @@ class ShardExactnessTest {
                 GgufFile file = GgufFile.open(path)) {
             ModelManifest manifest =
                     ManifestBuilder.build(file, "random", 1, ProgressListener.NONE);
-            List<Path> shards = cut(file, manifest, 2);
-            try (Chain chain = Chain.of(arena, TestModels.usual(), shards, manifest)) {
+            List<Path> shards = writeShards(file, manifest, 2);
+            try (Chain chain = Chain.of(arena, TestModels.preferred(), shards, manifest)) {
                 LlamaStage head = chain.stages().getFirst();
                 LlamaStage tail = chain.stages().getLast();
                 BatchInput rows = chain.rows().getLast();
@@ -323,20 +332,23 @@ class ShardExactnessTest {
         Path path = folder.resolve("model.gguf");
         RandomModel random = RandomModel.small(Architecture.GPT2, TensorType.Q8_0, 1);
         random.write(path, ProgressListener.NONE);
-        int known = random.context();
+        int contextLength = random.context();
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, path, 0);
-                LlamaStage stage = model.openUnsplit(TestModels.options(2 * known, 1, known))) {
-            BatchInput rows = new BatchInput(arena, known, random.width());
-            for (int position = 0; position < known; position++) {
+                LlamaStage stage =
+                        model.openUnsplit(
+                                TestModels.options(2 * contextLength, 1, contextLength))) {
+            BatchInput rows = new BatchInput(arena, contextLength, random.width());
+            for (int position = 0; position < contextLength; position++) {
                 rows.add(3, position, 0, false);
             }
             stage.compute(rows);
             rows.clear();
-            rows.add(3, known, 0, true);
+            rows.add(3, contextLength, 0, true);
             assertThatThrownBy(() -> stage.compute(rows))
                     .isInstanceOf(StageException.class)
-                    .hasMessageContaining("this model supports %d positions".formatted(known));
+                    .hasMessageContaining(
+                            "this model supports %d positions".formatted(contextLength));
         }
     }
 
@@ -356,24 +368,24 @@ class ShardExactnessTest {
     }
 
     private static List<Span> spans(ModelManifest manifest, int stages) {
-        int grain = manifest.granularity();
-        int grains = grains(manifest);
+        int granularity = manifest.granularity();
+        int maxSpans = maxSpans(manifest);
         List<Span> spans = new ArrayList<>();
         for (int stage = 0; stage < stages; stage++) {
-            int first = stage * grains / stages * grain;
+            int first = stage * maxSpans / stages * granularity;
             boolean last = stage == stages - 1;
-            int end = last ? manifest.blockCount() : (stage + 1) * grains / stages * grain;
+            int end = last ? manifest.blockCount() : (stage + 1) * maxSpans / stages * granularity;
             spans.add(new Span(first, end));
         }
         return spans;
     }
 
-    /** How many spans the model may be cut into at most. */
-    private static int grains(ModelManifest manifest) {
+    private static int maxSpans(ModelManifest manifest) {
         return manifest.blockCount() / manifest.granularity();
     }
 
-    private List<Path> cut(GgufFile file, ModelManifest manifest, int stages) throws Exception {
+    private List<Path> writeShards(GgufFile file, ModelManifest manifest, int stages)
+            throws Exception {
         List<Path> shards = new ArrayList<>();
         for (Span span : spans(manifest, stages)) {
             Path shard = folder.resolve("shard-%d-%d.gguf".formatted(stages, span.first()));
@@ -384,7 +396,7 @@ class ShardExactnessTest {
         return shards;
     }
 
-    /** Stages in a row, in one process and on one thread. */
+    /** A pipeline of stages in one process and on one thread. */
     private record Chain(List<LlamaModel> models, List<LlamaStage> stages, List<BatchInput> rows)
             implements AutoCloseable {
         static Chain of(Arena arena, LlamaLibrary library, List<Path> files, ModelManifest manifest)
@@ -398,26 +410,25 @@ class ShardExactnessTest {
                 models.add(LlamaModel.load(library, files.get(i), 0));
                 stages.add(
                         models.get(i)
-                                .openStage(
-                                        spans.get(i), manifest.blockCount(), AS_WORKERS_HAVE_IT));
+                                .openStage(spans.get(i), manifest.blockCount(), WORKER_OPTIONS));
                 rows.add(new BatchInput(arena, CHUNK, manifest.width()));
             }
             return new Chain(models, stages, rows);
         }
 
         /**
-         * Two sequences, in mixed batches where the stages take such: some chunks of prefill, then
-         * decodes of both, then of one.
+         * Runs two sequences, in mixed batches if the stages support them: prefill chunks, then
+         * decodes of both, then decodes of one.
          *
-         * @param ahead whether the last are begun before their input is there
+         * @param early whether the last decodes start before their input is available
          */
-        List<float[]> run(int vocabulary, boolean ahead) throws StageException {
+        List<float[]> run(int vocabulary, boolean early) throws StageException {
             List<float[]> logits = new ArrayList<>();
             int[] next = new int[SEQUENCES];
-            int most = SEQUENCES * PREFILL;
-            for (int at = 0; at < most; ) {
+            int totalRows = SEQUENCES * PREFILL;
+            for (int at = 0; at < totalRows; ) {
                 clear();
-                int end = at < PREFILL && stages.getFirst().recurrent() ? PREFILL : most;
+                int end = at < PREFILL && stages.getFirst().recurrent() ? PREFILL : totalRows;
                 for (int row = 0; row < CHUNK && at < end; row++, at++) {
                     add(at < PREFILL ? 0 : 1, next, vocabulary);
                 }
@@ -430,26 +441,30 @@ class ShardExactnessTest {
                 step(logits);
             }
             for (int i = 0; i < DECODE; i++) {
-                logits.add(alone(next[0]++, vocabulary, ahead));
+                logits.add(decodeOne(next[0]++, vocabulary, early));
             }
             return logits;
         }
 
-        /** One more token of the first sequence, which every stage may begin before it is there. */
-        private float[] alone(int position, int vocabulary, boolean ahead) throws StageException {
+        /**
+         * Decodes one more token of the first sequence, optionally starting each stage before its
+         * input is available.
+         */
+        private float[] decodeOne(int position, int vocabulary, boolean early)
+                throws StageException {
             for (int i = 0; i < stages.size(); i++) {
                 LlamaStage stage = stages.get(i);
                 @Nullable LlamaStage before = i == 0 ? null : stages.get(i - 1);
-                if (ahead && stage.supportsEarlyStart()) {
-                    boolean[] made = new boolean[1];
+                if (early && stage.supportsEarlyStart()) {
+                    boolean[] delivered = new boolean[1];
                     assertThat(stage.computeEarly(0, _ -> false, _ -> {})).isFalse();
                     assertThat(
                                     stage.computeEarly(
                                             0,
                                             row -> fill(row, position, vocabulary, before),
-                                            _ -> made[0] = true))
+                                            _ -> delivered[0] = true))
                             .isTrue();
-                    assertThat(made[0]).isTrue();
+                    assertThat(delivered[0]).isTrue();
                 } else {
                     BatchInput row = rows.get(i);
                     row.clear();

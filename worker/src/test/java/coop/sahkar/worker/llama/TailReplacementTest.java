@@ -65,12 +65,13 @@ class TailReplacementTest {
     void load(@TempDir Path folder) throws Exception {
         try (GgufFile file = GgufFile.open(TestModels.tiny())) {
             ModelManifest manifest = ManifestBuilder.build(file, "tiny", 1, ProgressListener.NONE);
-            for (RouteStage place : List.of(HEAD, TAIL, SPARE)) {
-                Path shard = folder.resolve(place.workerId() + ".gguf");
-                ShardPlan plan = ShardPlan.of(manifest, place.span(), file.metadata());
+            for (RouteStage routeStage : List.of(HEAD, TAIL, SPARE)) {
+                Path shard = folder.resolve(routeStage.workerId() + ".gguf");
+                ShardPlan plan = ShardPlan.of(manifest, routeStage.span(), file.metadata());
                 ShardAssembler.assemble(plan, TensorSource.of(file), shard, ProgressListener.NONE);
-                LlamaLibrary library = place.equals(SPARE) ? TestModels.old() : TestModels.usual();
-                models.put(place, LlamaModel.load(library, shard, 0));
+                LlamaLibrary library =
+                        routeStage.equals(SPARE) ? TestModels.legacy() : TestModels.preferred();
+                models.put(routeStage, LlamaModel.load(library, shard, 0));
             }
         }
     }
@@ -132,18 +133,19 @@ class TailReplacementTest {
         List<LlamaStage> stages = new ArrayList<>();
         try {
             for (Map.Entry<RouteStage, LlamaModel> entry : models.entrySet()) {
-                RouteStage place = entry.getKey();
+                RouteStage routeStage = entry.getKey();
                 stages.add(
                         entry.getValue()
                                 .openStage(
-                                        place.span(),
+                                        routeStage.span(),
                                         BLOCKS,
                                         TestModels.options(POSITIONS, 1, 32)));
                 engines.put(
-                        place,
+                        routeStage,
                         engine(
                                 new LoadedStage(
-                                        stages.getLast(), place.equals(HEAD) ? vocabulary() : null),
+                                        stages.getLast(),
+                                        routeStage.equals(HEAD) ? vocabulary() : null),
                                 engines));
             }
             SteppedEngine head = Objects.requireNonNull(engines.get(HEAD));
@@ -163,7 +165,7 @@ class TailReplacementTest {
                                             0,
                                             drafter)))
                     .isTrue();
-            for (int step = 0; step < MAX_STEPS && !sink.over(); step++) {
+            for (int step = 0; step < MAX_STEPS && !sink.hasEnded(); step++) {
                 if (sink.tokens.size() >= loseTailAfter && engines.remove(TAIL) != null) {
                     head.onPeerLost(TAIL.workerId(), "killed by the test");
                 }
@@ -189,7 +191,7 @@ class TailReplacementTest {
                 EngineLimits.DEFAULT,
                 LogStorage.inMemory(LogStorage.MEMORY_BYTES),
                 BatchPolicy.DEFAULT,
-                (_, _, _, answer) -> answer.accept(new RerouteResult.Found(ticket(2, SPARE))),
+                (_, _, _, callback) -> callback.accept(new RerouteResult.Found(ticket(2, SPARE))),
                 () -> nowNanos);
     }
 

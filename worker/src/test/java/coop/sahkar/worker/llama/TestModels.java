@@ -17,28 +17,28 @@ import org.jspecify.annotations.Nullable;
 
 /** The libraries and the model that the tests run with. */
 final class TestModels {
-    private static final String FOLDER = "sahkar.test.llama";
+    private static final String FOLDER_PROPERTY = "sahkar.test.llama";
 
     /** Where the bundled library is unpacked. */
     static final Path CACHE = Path.of("target", "native-cache");
 
-    /** What the build has fetched of llama.cpp. */
+    /** The llama.cpp releases that the build has fetched. */
     static final Path NATIVES = Path.of("target", "natives");
 
     private static @Nullable List<LlamaLibrary> libraries;
 
     private TestModels() {}
 
-    static LlamaLibrary old() {
+    static LlamaLibrary legacy() {
         return libraries().toList().getFirst();
     }
 
-    /** What a worker would compute with here. */
-    static LlamaLibrary usual() {
+    /** Returns the library that a worker would use on this machine. */
+    static LlamaLibrary preferred() {
         return libraries().toList().getLast();
     }
 
-    /** The old library, and a release with a version where a directory with one is named. */
+    /** Returns the legacy library, followed by a release of v0.5 or later if one is available. */
     static synchronized Stream<LlamaLibrary> libraries() {
         if (libraries == null) {
             libraries = loadAll();
@@ -63,7 +63,7 @@ final class TestModels {
                 System.err.println(
                         "Testing with llama.cpp b4916 only. To test v0.5 or later, install npm or"
                                 + " name the directory of a release in the property "
-                                + FOLDER);
+                                + FOLDER_PROPERTY);
             } else {
                 all.add(LlamaLibrary.inDirectory(directory));
             }
@@ -73,14 +73,16 @@ final class TestModels {
         }
     }
 
-    /** The one that is named, else the one that the build brings along, if it could. */
+    /** Returns the configured release directory, else the one that the build fetched, else null. */
     private static @Nullable Path release() {
-        String named = System.getProperty(FOLDER, System.getenv(FOLDER.replace('.', '_')));
-        Path brought = NATIVES.resolve(BundledRelease.currentPlatform());
+        String named =
+                System.getProperty(
+                        FOLDER_PROPERTY, System.getenv(FOLDER_PROPERTY.replace('.', '_')));
+        Path fetched = NATIVES.resolve(BundledRelease.currentPlatform());
         if (named != null) {
             return Path.of(named);
         }
-        return Files.isDirectory(brought) ? brought : null;
+        return Files.isDirectory(fetched) ? fetched : null;
     }
 
     static Path resource(String name) {
@@ -92,7 +94,7 @@ final class TestModels {
         }
     }
 
-    /** Sahkar Tiny, F16: 6 blocks, width 256, 1536 tokens. */
+    /** Sahkar Tiny, F16: 6 layers, width 256, 1536 tokens. */
     static Path tiny() {
         Path file = resource("sahkar-tiny-F16.gguf");
         if (!Files.exists(file)) {
@@ -105,7 +107,9 @@ final class TestModels {
         return new StageOptions(1, kvCells, maxSequences, maxRows, StageOptions.KvType.F32);
     }
 
-    /** Appends positions of a made-up text in one batch, and answers the last one's logits. */
+    /**
+     * Appends positions of a synthetic text in one batch, and returns the logits of the last one.
+     */
     static float[] feed(LlamaStage stage, BatchInput rows, int sequence, int from, int end)
             throws StageException {
         rows.clear();
@@ -116,7 +120,7 @@ final class TestModels {
         return stage.logits(rows.count() - 1).toArray(ValueLayout.JAVA_FLOAT);
     }
 
-    /** What stands at a position of that text. */
+    /** Returns the token at a position of the synthetic text. */
     static int token(int position) {
         return 20 + position * 7919 % 400;
     }

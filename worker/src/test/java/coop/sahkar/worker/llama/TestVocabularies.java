@@ -58,7 +58,8 @@ public final class TestVocabularies {
      * @param control BOS, EOS, and further tokens that the file declares CONTROL
      */
     public static Vocabulary bytePairs(List<String> control, List<String> userDefined) {
-        return load(TestModels.usual(), bytePairKeys("gpt-2", control, userDefined)).vocabulary();
+        return load(TestModels.preferred(), bytePairKeys("gpt-2", control, userDefined))
+                .vocabulary();
     }
 
     static Metadata bytePairKeys(
@@ -85,13 +86,13 @@ public final class TestVocabularies {
         tokens.put("▁", NORMAL);
         Metadata keys =
                 keys(tokens, control, userDefined).text("tokenizer.ggml.model", "llama").build();
-        return load(TestModels.usual(), keys).vocabulary();
+        return load(TestModels.preferred(), keys).vocabulary();
     }
 
     /** Loads a GGUF file that has a vocabulary and no tensors. */
     public static LlamaModel load(Path vocabularyFile) throws IOException {
         try (GgufFile file = GgufFile.open(vocabularyFile)) {
-            return load(TestModels.usual(), file.metadata());
+            return load(TestModels.preferred(), file.metadata());
         }
     }
 

@@ -20,7 +20,10 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
-/** Grammars at the tail: what comes out is in the language, however it was come by. */
+/**
+ * Tests grammar-constrained sampling at the tail: the output always matches the grammar, even when
+ * positions are sampled again.
+ */
 class TokenGrammarTest {
     private static final int PROMPT = 3;
     private static final String NUMBERS =
@@ -77,21 +80,21 @@ class TokenGrammarTest {
 
     @ParameterizedTest
     @MethodSource("libraries")
-    void whateverTheModelWantsTheAnswerIsInTheLanguage(LlamaLibrary library) throws Exception {
+    void theCompletionMatchesTheGrammarForAnyLogits(LlamaLibrary library) throws Exception {
         try (LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0)) {
             for (float temperature : new float[] {0, 1}) {
                 for (long seed = 1; seed <= 20; seed++) {
-                    assertThat(answer(library, model, sampling(NUMBERS, temperature, seed)))
+                    assertThat(generate(library, model, sampling(NUMBERS, temperature, seed)))
                             .matches("\\[[1-9][0-9]{0,3}(,[1-9][0-9]{0,3}){0,7}]");
                 }
             }
         }
     }
 
-    /** The shape in which the gateway writes calls, with the rules that the head adds. */
+    /** Uses the tool call grammar that the gateway generates, with the rules that the head adds. */
     @ParameterizedTest
     @MethodSource("libraries")
-    void callsAreWrittenAsTheModelIsUsedTo(LlamaLibrary library) throws Exception {
+    void toolCallsUseTheModelsCallSyntax(LlamaLibrary library) throws Exception {
         String calls =
                 """
                 root ::= calls
@@ -112,17 +115,20 @@ class TokenGrammarTest {
                 String all = one.get(syntax) + "(" + more + one.get(syntax) + ")?";
                 boolean listed = syntax == CallSyntax.LISTED;
                 for (long seed = 1; seed <= 6; seed++) {
-                    assertThat(answer(library, model, sampling(syntax.complete(calls), 1, seed)))
+                    assertThat(generate(library, model, sampling(syntax.complete(calls), 1, seed)))
                             .matches(listed ? "\\[TOOL_CALLS] \\[" + all + "]" : all);
                 }
             }
         }
     }
 
-    /** With calls allowed and not asked for: whatever begins as one is one, all else is text. */
+    /**
+     * With optional tool calls, text that starts like a call must be a valid call; all other text
+     * is free.
+     */
     @ParameterizedTest
     @MethodSource("libraries")
-    void aCallIsOneAsSoonAsItBegins(LlamaLibrary library) throws Exception {
+    void anOptionalCallIsConstrainedOnceItStarts(LlamaLibrary library) throws Exception {
         String free =
                 """
                 root ::= call-free
@@ -208,7 +214,10 @@ class TokenGrammarTest {
         };
     }
 
-    /** Whether an answer may end behind a text, where the model wants nothing but to end it. */
+    /**
+     * True if the grammar allows the completion to end after {@code text}, given logits that
+     * strongly favor ending.
+     */
     private boolean mayEnd(LlamaLibrary library, LlamaModel model, Sampling sampling, String text) {
         LlamaVocabulary vocabulary = model.vocabulary();
         int[] tokens = vocabulary.tokenize(text, false, false);
@@ -230,8 +239,11 @@ class TokenGrammarTest {
                 .formatted(key, key);
     }
 
-    /** Generates with one sampler, and checks each token against one that is asked out of turn. */
-    private String answer(LlamaLibrary library, LlamaModel model, Sampling sampling) {
+    /**
+     * Generates with one sampler, and checks each token against a second sampler that also
+     * resamples earlier positions.
+     */
+    private String generate(LlamaLibrary library, LlamaModel model, Sampling sampling) {
         LlamaVocabulary vocabulary = model.vocabulary();
         int[] history = new int[PROMPT + 512];
         ByteArrayOutputStream text = new ByteArrayOutputStream();
@@ -272,7 +284,7 @@ class TokenGrammarTest {
 
     @ParameterizedTest
     @MethodSource("libraries")
-    void whatIsNoGrammarIsRefused(LlamaLibrary library) throws Exception {
+    void anInvalidGrammarIsRejected(LlamaLibrary library) throws Exception {
         try (LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0)) {
             for (String broken :
                     new String[] {

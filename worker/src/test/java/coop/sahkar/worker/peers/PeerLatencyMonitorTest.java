@@ -17,11 +17,11 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 
-/** Over real sockets. */
+/** Tests latency measurement over real sockets. */
 class PeerLatencyMonitorTest {
     private static final int FIRST_ROUND_MILLIS = 200;
-    private static final int OFTEN_MILLIS = 1_000;
-    private final Map<String, SortedMap<String, Integer>> told = new ConcurrentHashMap<>();
+    private static final int INTERVAL_MILLIS = 1_000;
+    private final Map<String, SortedMap<String, Integer>> reported = new ConcurrentHashMap<>();
 
     @Test
     void measuresPeersAndNoticesThoseThatAreGone() throws Exception {
@@ -31,26 +31,26 @@ class PeerLatencyMonitorTest {
         PingTarget other = new PingTarget("else", "127.0.0.1:" + peer.getPort());
         PingTarget wrong = new PingTarget("wrong", "no endpoint");
         try (ManualTime time = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR);
-                PeerLatencyMonitor meter =
-                        new PeerLatencyMonitor(told::put, Transport.OPEN, time)) {
-            meter.setPeers("c", List.of(there, other, wrong), OFTEN_MILLIS);
+                PeerLatencyMonitor monitor =
+                        new PeerLatencyMonitor(reported::put, Transport.OPEN, time)) {
+            monitor.setPeers("c", List.of(there, other, wrong), INTERVAL_MILLIS);
             time.awaitScheduled(1);
             // A peer is unreachable after three failed rounds.
 
-            time.advance(Duration.ofMillis(FIRST_ROUND_MILLIS + 2 * OFTEN_MILLIS));
-            assertThat(told.remove("c"))
+            time.advance(Duration.ofMillis(FIRST_ROUND_MILLIS + 2 * INTERVAL_MILLIS));
+            assertThat(reported.remove("c"))
                     .containsEntry("else", PeerLatencyTable.UNREACHABLE)
                     .containsEntry("wrong", PeerLatencyTable.UNREACHABLE)
                     .hasEntrySatisfying(
                             "there", micros -> assertThat(micros).isBetween(1, maxMicros));
 
             peer.shutdownNow().awaitTermination();
-            time.advance(Duration.ofMillis(3 * OFTEN_MILLIS - 1));
-            assertThat(told.get("c"))
+            time.advance(Duration.ofMillis(3 * INTERVAL_MILLIS - 1));
+            assertThat(reported.get("c"))
                     .containsKey("there")
                     .doesNotContainEntry("there", PeerLatencyTable.UNREACHABLE);
             time.advance(Duration.ofMillis(1));
-            assertThat(told.get("c")).containsEntry("there", PeerLatencyTable.UNREACHABLE);
+            assertThat(reported.get("c")).containsEntry("there", PeerLatencyTable.UNREACHABLE);
         } finally {
             peer.shutdownNow();
         }

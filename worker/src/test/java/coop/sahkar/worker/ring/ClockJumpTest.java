@@ -19,14 +19,14 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Somebody sets a worker's clock while sessions run and tickets are under way. */
+/** Tests a jump of a worker's wall clock while sessions run and tickets are in flight. */
 class ClockJumpTest {
     private static final long HOUR = 3_600_000;
     private static final long LIFETIME = 60_000;
     private static final Span SPAN = new Span(0, 2);
 
-    private final AtomicLong set = new AtomicLong(1_800_000_000_000L);
-    private final AtomicLong passed = new AtomicLong();
+    private final AtomicLong wallClock = new AtomicLong(1_800_000_000_000L);
+    private final AtomicLong monotonicClock = new AtomicLong();
     private final RecordingInbox inbox = new RecordingInbox();
     private KeyPair keys;
     private SessionDirectory directory;
@@ -38,13 +38,13 @@ class ClockJumpTest {
                 new SessionDirectory(
                         RingOptions.defaults("w"),
                         _ -> keys.getPublic(),
-                        new PoolClock(set::get, passed::get));
+                        new PoolClock(wallClock::get, monotonicClock::get));
         directory.register(Pool.MODEL, new StageShape(SPAN, 2, 16, 100, 1024, 8, 64), inbox);
     }
 
-    private void pass(long millis) {
-        set.addAndGet(millis);
-        passed.addAndGet(millis);
+    private void advance(long millis) {
+        wallClock.addAndGet(millis);
+        monotonicClock.addAndGet(millis);
     }
 
     private SignedTicket ticket(long session) {
@@ -59,7 +59,7 @@ class ClockJumpTest {
                                 route,
                                 "",
                                 256,
-                                set.get() + LIFETIME,
+                                wallClock.get() + LIFETIME,
                                 1),
                         "k",
                         keys.getPrivate()));
@@ -67,21 +67,21 @@ class ClockJumpTest {
 
     @ParameterizedTest
     @ValueSource(longs = {HOUR, -HOUR})
-    void sessionsStayAndTicketsAreGoodForTheirTime(long jump) {
+    void sessionsAndTicketLifetimesSurviveAClockJump(long jump) {
         directory.admitHead(ticket(1));
         SignedTicket before = ticket(2);
-        set.addAndGet(jump);
+        wallClock.addAndGet(jump);
         directory.closeIdleSessions();
         assertThat(directory.sessionCount()).isEqualTo(1);
         assertThat(directory.admitHead(before)).isInstanceOf(SessionDirectory.Admitted.class);
 
-        SignedTicket late = ticket(3); // by a coordinator whose clock was set too
-        pass(RingOptions.defaults("w").sessionIdleMillis() + 1);
+        SignedTicket late = ticket(3); // issued by a coordinator whose clock jumped too
+        advance(RingOptions.defaults("w").sessionIdleMillis() + 1);
         directory.closeIdleSessions();
         assertThat(directory.sessionCount()).isZero();
         assertThat(inbox.of(StageMessage.Close.class)).hasSize(2);
-        set.addAndGet(-jump);
-        pass(LIFETIME + HOUR);
+        wallClock.addAndGet(-jump);
+        advance(LIFETIME + HOUR);
         assertThat(directory.admitHead(late)).isInstanceOf(SessionDirectory.Denied.class);
     }
 }

@@ -87,7 +87,7 @@ final class CodecFallbackTest {
             hello.addCodecs(Wire.toWire(HiddenCodec.valueOf(codec)));
         }
         try (Pool pool = poolWithOnlyF16();
-                RawLink link = RawLink.dial(pool.worker(1).port())) {
+                RawLink link = RawLink.connect(pool.worker(1).port())) {
             link.send(RingMessage.newBuilder().setHello(hello).build());
             assertThat(link.reply().getWelcome().getCodec()).isEqualTo(Wire.toWire(expected));
         }

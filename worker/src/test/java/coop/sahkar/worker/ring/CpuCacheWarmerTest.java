@@ -7,34 +7,37 @@ import java.util.Queue;
 import java.util.concurrent.RejectedExecutionException;
 import org.junit.jupiter.api.Test;
 
-/** The way between two batches is gone through once it is prepared, and never fails its caller. */
+/**
+ * The code path between two batches is warmed once it is prepared, and warming never fails the
+ * caller.
+ */
 class CpuCacheWarmerTest {
     private final Queue<Runnable> later = new ArrayDeque<>();
 
     @Test
-    void itIsPreparedElsewhereOnceAndThenGoneThrough() {
-        CpuCacheWarmer path = new CpuCacheWarmer(later::add, () -> 0);
+    void isPreparedOnceInTheBackgroundAndThenRuns() {
+        CpuCacheWarmer warmer = new CpuCacheWarmer(later::add, () -> 0);
 
-        assertThat(path.warm()).isZero();
-        assertThat(path.warm()).isZero();
+        assertThat(warmer.warm()).isZero();
+        assertThat(warmer.warm()).isZero();
         assertThat(later).hasSize(1);
         later.remove().run();
 
-        int first = path.warm();
+        int first = warmer.warm();
         assertThat(first).isPositive();
-        assertThat(path.warm()).isEqualTo(2 * first - 1);
+        assertThat(warmer.warm()).isEqualTo(2 * first - 1);
     }
 
     @Test
-    void aWorkerThatClosesRehearsesNothing() {
-        CpuCacheWarmer path =
+    void aClosingWorkerSkipsTheWarmUp() {
+        CpuCacheWarmer warmer =
                 new CpuCacheWarmer(
                         _ -> {
                             throw new RejectedExecutionException();
                         },
                         () -> 0);
 
-        assertThat(path.warm()).isZero();
-        assertThat(path.warm()).isZero();
+        assertThat(warmer.warm()).isZero();
+        assertThat(warmer.warm()).isZero();
     }
 }

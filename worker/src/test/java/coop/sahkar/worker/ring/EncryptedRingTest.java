@@ -33,25 +33,25 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** Links between workers that show certificates, and strangers who would like to be one. */
+/** Tests mutual TLS on links between workers, and the rejection of unauthorized peers. */
 class EncryptedRingTest {
 
     private final Map<String, NodeTls> nodes = new TreeMap<>();
     private final ManualTime time = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR);
-    private Coop coop;
+    private TestAuthority authority;
     private Pool pool;
     private SealedTicket ticket;
     private int position;
 
     @BeforeEach
     void start() throws Exception {
-        coop = new Coop();
-        nodes.put("w0", coop.node(Role.WORKER, "w0"));
-        nodes.put("w1", coop.node(Role.WORKER, "w1"));
+        authority = new TestAuthority();
+        nodes.put("w0", authority.node(Role.WORKER, "w0"));
+        nodes.put("w1", authority.node(Role.WORKER, "w1"));
         pool = new Pool(2, Pool::options, id -> Transport.of(node(id)), time);
         ticket = pool.ticket(1, 1);
         pool.admitAtHead(ticket);
-        honest();
+        assertSessionUnaffected();
     }
 
     @AfterEach
@@ -60,8 +60,11 @@ class EncryptedRingTest {
         time.close();
     }
 
-    /** One more frame of the session that runs all the time arrives, and nobody was lost by it. */
-    private void honest() {
+    /**
+     * Asserts that the running session delivers one more frame and that neither of its workers was
+     * reported lost.
+     */
+    private void assertSessionUnaffected() {
         Pool.Worker next = pool.worker(1);
         int before = next.inbox.messages.size();
         if (position == 0) {
@@ -93,47 +96,49 @@ class EncryptedRingTest {
                 .build();
     }
 
-    /** The handshake fails, or the first thing that is read after it says so (TLS 1.3). */
-    private void refused(NodeTls as, String... protocols) {
+    /** Asserts that the handshake fails or, as with TLS 1.3, the first read after it. */
+    private void assertRefused(NodeTls identity, String... protocols) {
         long before = counters().refusedPeers();
         assertThatThrownBy(
                         () -> {
-                            try (RawLink link = RawLink.over(Coop.dial(as, port(), protocols))) {
-                                link.send(hello(as.self().id()));
+                            try (RawLink link =
+                                    RawLink.over(
+                                            TestAuthority.connect(identity, port(), protocols))) {
+                                link.send(hello(identity.self().id()));
                                 link.reply();
                             }
                         })
                 .isInstanceOf(IOException.class);
         await().until(() -> counters().refusedPeers() > before);
-        honest();
+        assertSessionUnaffected();
     }
 
     @Test
     void anotherCooperativesWorkerIsRefused() throws Exception {
-        refused(new Coop().node(Role.WORKER, "w0"));
+        assertRefused(new TestAuthority().node(Role.WORKER, "w0"));
     }
 
     @Test
     void anExpiredCertificateIsRefused() throws Exception {
-        refused(coop.expired(Role.WORKER, "w7"));
+        assertRefused(authority.expired(Role.WORKER, "w7"));
     }
 
     @Test
-    void aCertificateOfTheFutureIsRefused() throws Exception {
+    void aNotYetValidCertificateIsRefused() throws Exception {
         long tomorrow = TestDefaults.TIME.unixMillis() + Duration.ofDays(1).toMillis();
-        refused(coop.node(Role.WORKER, "w7", tomorrow + Duration.ofHours(2).toMillis()));
+        assertRefused(authority.node(Role.WORKER, "w7", tomorrow + Duration.ofHours(2).toMillis()));
     }
 
     @Test
-    void aPublisherIsNoWorker() throws Exception {
-        refused(coop.node(Role.CLIENT, "w7"));
+    void aClientCertificateIsRefused() throws Exception {
+        assertRefused(authority.node(Role.CLIENT, "w7"));
     }
 
     @Test
     void aRevokedWorkerIsRefused() throws Exception {
-        NodeTls revoked = coop.node(Role.WORKER, "w7");
+        NodeTls revoked = authority.node(Role.WORKER, "w7");
         node("w1").revocations().replace(List.of(revoked.self().enrolment()));
-        refused(revoked);
+        assertRefused(revoked);
     }
 
     private NodeTls node(String id) {
@@ -144,22 +149,22 @@ class EncryptedRingTest {
 
     @Test
     void anOlderProtocolIsRefused() throws Exception {
-        refused(coop.node(Role.WORKER, "w7"), "TLSv1.2");
+        assertRefused(authority.node(Role.WORKER, "w7"), "TLSv1.2");
     }
 
     @Test
-    void aLinkInTheOpenIsRefused() throws IOException {
-        try (RawLink link = RawLink.dial(port())) {
+    void aPlaintextLinkIsRefused() throws IOException {
+        try (RawLink link = RawLink.connect(port())) {
             link.send(hello("w0"));
             assertThatThrownBy(link::reply).isInstanceOf(IOException.class);
         }
-        assertThat(counters().received()).isEqualTo(2); // of the honest
-        honest();
+        assertThat(counters().received()).isEqualTo(2); // both from the legitimate session
+        assertSessionUnaffected();
     }
 
-    private String refusalOf(String as, String id, RingMessage... messages) throws Exception {
-        NodeTls shown = coop.node(Role.WORKER, as);
-        try (RawLink link = RawLink.over(Coop.dial(shown, port()))) {
+    private String refusalOf(String identity, String id, RingMessage... messages) throws Exception {
+        NodeTls presented = authority.node(Role.WORKER, identity);
+        try (RawLink link = RawLink.over(TestAuthority.connect(presented, port()))) {
             link.send(hello(id));
             for (RingMessage message : messages) {
                 link.send(message);
@@ -167,25 +172,25 @@ class EncryptedRingTest {
             LinkReply last = link.lastReply();
             assertThat(last.hasRefused()).isTrue();
             assertThat(counters().violations()).isEqualTo(1);
-            honest();
+            assertSessionUnaffected();
             return last.getRefused().getMessage();
         }
     }
 
     @Test
-    void nobodySpeaksForAnother() throws Exception {
+    void theWorkerIdMustMatchTheCertificate() throws Exception {
         assertThat(refusalOf("w7", "w0")).contains("presented the certificate of worker w7");
     }
 
     @Test
-    void aCoordinatorIsNoWorkerOnALink() throws Exception {
-        NodeTls shown = coop.node(Role.COORDINATOR, "w7");
-        try (RawLink link = RawLink.over(Coop.dial(shown, port()))) {
+    void aCoordinatorCertificateIsRefused() throws Exception {
+        NodeTls presented = authority.node(Role.COORDINATOR, "w7");
+        try (RawLink link = RawLink.over(TestAuthority.connect(presented, port()))) {
             link.send(hello("w7"));
             assertThat(link.lastReply().getRefused().getMessage())
                     .contains("presented the certificate of coordinator w7");
         }
-        honest();
+        assertSessionUnaffected();
     }
 
     @Test
@@ -210,7 +215,7 @@ class EncryptedRingTest {
     }
 
     @Test
-    void aWorkerThatIsRevokedIsHungUpOn() {
+    void aRevokedWorkerIsDisconnected() {
         node("w1").revocations().replace(List.of(node("w0").self().enrolment()));
         await().untilAsserted(() ->
                 assertThat(pool.worker(1).inbox.lost).anyMatch(lost -> lost.startsWith("w0")));
@@ -221,8 +226,8 @@ class EncryptedRingTest {
     }
 
     @Test
-    void aDialledWorkerMustBeTheOneThatIsMeant() throws Exception {
-        nodes.put("w2", coop.node(Role.WORKER, "w7"));
+    void anOutboundLinkVerifiesThePeersIdentity() throws Exception {
+        nodes.put("w2", authority.node(Role.WORKER, "w7"));
         try (Pool other =
                 new Pool(1, _ -> Pool.options("w2"), _ -> Transport.of(node("w2")), time)) {
             Pool.Worker impostor = other.worker(0);
@@ -236,38 +241,42 @@ class EncryptedRingTest {
 
     @Test
     void aHugeFrameIsRefusedAtItsLength() throws Exception {
-        try (RawLink link = RawLink.over(Coop.dial(coop.node(Role.WORKER, "w7"), port()))) {
+        try (RawLink link =
+                RawLink.over(TestAuthority.connect(authority.node(Role.WORKER, "w7"), port()))) {
             link.send(hello("w7"));
             link.sendLength(Integer.MAX_VALUE);
             assertThat(link.lastReply().getRefused().getMessage()).contains("was announced");
         }
-        honest();
+        assertSessionUnaffected();
     }
 
-    /** Netty judges a TLS record only when it is complete, and buffers at most 64 KiB for that. */
+    /**
+     * Netty validates a TLS record only when it is complete, and buffers at most 64 KiB for that.
+     */
     @Test
-    void aHugeRecordOfAStrangerIsRefused() throws IOException {
+    void anOversizedTlsRecordIsRefused() throws IOException {
         try (Socket socket = new Socket(InetAddress.getLoopbackAddress(), port())) {
             socket.setSoTimeout((int) TestDefaults.HANG.toMillis());
             socket.getOutputStream().write(new byte[] {22, 3, 3, (byte) 0xff, (byte) 0xff});
             socket.getOutputStream().write(new byte[0xffff]);
-            endsWithoutAWelcome(socket);
+            assertClosedWithoutWelcome(socket);
         }
-        honest();
+        assertSessionUnaffected();
     }
 
-    private static void endsWithoutAWelcome(Socket socket) {
+    private static void assertClosedWithoutWelcome(Socket socket) {
         try {
-            byte[] said = socket.getInputStream().readAllBytes();
-            assertThat(said.length).isLessThan(64); // an alert at most
+            byte[] received = socket.getInputStream().readAllBytes();
+            assertThat(received.length).isLessThan(64); // an alert at most
         } catch (IOException reset) {
             assertThat(reset).isNotInstanceOf(SocketTimeoutException.class);
         }
     }
 
     /** Also a barrier: the network thread has then handled all earlier connections and tasks. */
-    private void anotherWorkerIsWelcomed() throws Exception {
-        try (RawLink link = RawLink.over(Coop.dial(coop.node(Role.WORKER, "w7"), port()))) {
+    private void assertAnotherWorkerIsWelcomed() throws Exception {
+        try (RawLink link =
+                RawLink.over(TestAuthority.connect(authority.node(Role.WORKER, "w7"), port()))) {
             link.send(hello("w7"));
             assertThat(link.reply().hasWelcome()).isTrue();
         }
@@ -278,44 +287,44 @@ class EncryptedRingTest {
     }
 
     @Test
-    void whoNeverFinishesAHandshakeIsHungUpOnInTime() throws Exception {
+    void anUnfinishedHandshakeTimesOut() throws Exception {
         try (Socket socket = new Socket(InetAddress.getLoopbackAddress(), port())) {
             socket.setSoTimeout((int) TestDefaults.HANG.toMillis());
             socket.getOutputStream().write(new byte[] {22, 3, 1, 2, 0, 1, 0});
-            anotherWorkerIsWelcomed();
-            honest();
+            assertAnotherWorkerIsWelcomed();
+            assertSessionUnaffected();
 
             time.advance(handshakeTimeout().minusMillis(1));
-            anotherWorkerIsWelcomed();
+            assertAnotherWorkerIsWelcomed();
             assertThat(counters().refusedPeers()).isZero();
             time.advance(Duration.ofMillis(1));
-            endsWithoutAWelcome(socket);
+            assertClosedWithoutWelcome(socket);
             await().until(() -> counters().refusedPeers() == 1);
         }
-        honest();
+        assertSessionUnaffected();
     }
 
     @Test
-    void manyHalfOpenHandshakesHoldNobodyUp() throws Exception {
-        List<Socket> strangers = new ArrayList<>();
+    void manyHalfOpenHandshakesDoNotBlockOtherLinks() throws Exception {
+        List<Socket> sockets = new ArrayList<>();
         try {
             long before = counters().refusedPeers();
             for (int i = 0; i < 2 * HalfOpen.MOST_FROM_ONE; i++) {
-                strangers.add(new Socket(InetAddress.getLoopbackAddress(), port()));
+                sockets.add(new Socket(InetAddress.getLoopbackAddress(), port()));
             }
             await().until(() -> counters().refusedPeers() >= before + HalfOpen.MOST_FROM_ONE);
-            honest();
+            assertSessionUnaffected();
             time.advance(handshakeTimeout());
-            for (Socket stranger : strangers) {
-                stranger.setSoTimeout((int) TestDefaults.HANG.toMillis());
-                endsWithoutAWelcome(stranger);
+            for (Socket socket : sockets) {
+                socket.setSoTimeout((int) TestDefaults.HANG.toMillis());
+                assertClosedWithoutWelcome(socket);
             }
         } finally {
-            for (Socket stranger : strangers) {
-                stranger.close();
+            for (Socket socket : sockets) {
+                socket.close();
             }
         }
-        honest();
-        anotherWorkerIsWelcomed();
+        assertSessionUnaffected();
+        assertAnotherWorkerIsWelcomed();
     }
 }

@@ -35,7 +35,10 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** A peer that breaks the rules is turned away with a sentence, and nobody else notices. */
+/**
+ * A peer that violates the protocol is rejected with an error message, and other sessions are
+ * unaffected.
+ */
 final class HostilePeerTest {
     private Pool pool;
     private SealedTicket ticket;
@@ -46,9 +49,9 @@ final class HostilePeerTest {
         pool = new Pool(3);
         ticket = pool.ticket(1, 1);
         pool.admitAtHead(ticket);
-        // An honest session between w0 and w1 that must not notice anything.
-        honest(0);
-        link = RawLink.dial(pool.worker(1).port());
+        // A legitimate session between w0 and w1, which must be unaffected.
+        assertSessionUnaffected(0);
+        link = RawLink.connect(pool.worker(1).port());
     }
 
     @AfterEach
@@ -57,7 +60,7 @@ final class HostilePeerTest {
         pool.close();
     }
 
-    private void honest(int position) {
+    private void assertSessionUnaffected(int position) {
         Pool.Worker middle = pool.worker(1);
         int before = middle.inbox.messages.size();
         if (position == 0) {
@@ -88,7 +91,7 @@ final class HostilePeerTest {
         LinkReply last = link.lastReply();
         assertThat(last.hasRefused()).isTrue();
         assertThat(pool.worker(1).ring.counters().violations()).isEqualTo(1);
-        honest(1);
+        assertSessionUnaffected(1);
         assertThat(pool.worker(0).inbox.lost).isEmpty();
         assertThat(pool.worker(1).inbox.lost).noneMatch(lost -> lost.startsWith("w0"));
         return last.getRefused().getMessage();
@@ -135,7 +138,7 @@ final class HostilePeerTest {
     }
 
     @Test
-    void kvIsForTheStageThatTheTicketNames() throws IOException {
+    void onlyTheStageNamedInTheTicketMayRequestKv() throws IOException {
         KvWanted wanted =
                 KvWanted.newBuilder().setTicket(Tickets.toWire(ticket)).setStage(2).build();
         assertThat(refusalOf(hello("x"), RingMessage.newBuilder().setKvWanted(wanted).build()))
@@ -174,7 +177,7 @@ final class HostilePeerTest {
     }
 
     @Test
-    void aSignOfLifeIsNoMessage() throws IOException {
+    void heartbeatsAreNotTreatedAsMessages() throws IOException {
         link.sendLength(0);
         link.send(hello("x"));
         link.sendLength(0);
@@ -232,13 +235,16 @@ final class HostilePeerTest {
         assertThat(refusalOf(hello("mallory"), open(o -> o.setStage(-1)))).contains("4294967295");
     }
 
-    /** From here on the peer claims to be the rightful w0, on a link of its own. */
+    /**
+     * Sends a bad message on a new link that claims to be the upstream worker w0, and returns the
+     * error message.
+     */
     private String refusalOfNeighbour(RingMessage bad) throws IOException {
         link.send(hello("w0"));
         link.send(bad);
-        String sentence = link.lastReply().getRefused().getMessage();
+        String message = link.lastReply().getRefused().getMessage();
         assertThat(pool.worker(1).ring.counters().violations()).isEqualTo(1);
-        return sentence;
+        return message;
     }
 
     @Test
@@ -295,7 +301,7 @@ final class HostilePeerTest {
                 .contains("sent an unrecognized message");
         await().until(() -> !pool.worker(1).inbox.lost.isEmpty());
         assertThat(pool.worker(1).inbox.lost).allMatch(lost -> lost.startsWith("x: "));
-        honest(1);
+        assertSessionUnaffected(1);
     }
 
     @Test
@@ -304,43 +310,43 @@ final class HostilePeerTest {
         link.sendLength(Limits.MAX_MESSAGE_BYTES + 1);
         assertThat(link.lastReply().getRefused().getMessage()).contains("announced");
         await().until(() -> !pool.worker(1).inbox.lost.isEmpty());
-        honest(1);
+        assertSessionUnaffected(1);
     }
 
     @Test
     void aNegativeLengthIsRefused() throws IOException {
         link.sendLength(-1);
         assertThat(link.lastReply().getRefused().getMessage()).contains("4294967295 bytes");
-        honest(1);
+        assertSessionUnaffected(1);
     }
 
     @Test
-    void aLengthWithoutItsBytesCostsNothingAndHoldsNobodyUp() throws IOException {
+    void aLengthWithoutItsPayloadDoesNotBlockOtherLinks() throws IOException {
         link.send(hello("x"));
         assertThat(link.reply().hasWelcome()).isTrue();
         link.sendLength(Limits.MAX_MESSAGE_BYTES);
-        honest(1);
+        assertSessionUnaffected(1);
         link.close();
         await().until(() -> !pool.worker(1).inbox.lost.isEmpty());
         assertThat(pool.worker(1).inbox.lost).allMatch(lost -> lost.startsWith("x: "));
     }
 
     @Test
-    void aMessageThatDripsInByteByByteIsRead() throws IOException {
+    void aMessageSentByteByByteIsRead() throws IOException {
         link.send(hello("w0"));
         assertThat(link.reply().hasWelcome()).isTrue();
         int before = pool.worker(1).inbox.messages.size();
-        link.drip(frame(f -> f));
+        link.sendByteByByte(frame(f -> f));
         await().until(() -> pool.worker(1).inbox.messages.size() == before + 1);
     }
 
     @Test
-    void whatIsNotEvenHttpIsHungUpOn() throws Exception {
+    void anHttp1RequestIsDisconnected() throws Exception {
         try (Socket socket = new Socket(InetAddress.getLoopbackAddress(), pool.worker(1).port())) {
             socket.getOutputStream().write("GET / HTTP/1.1\r\n\r\n".getBytes(US_ASCII));
             socket.setSoTimeout((int) TestDefaults.HANG.toMillis());
-            socket.getInputStream().readAllBytes(); // returns: the worker hangs up
+            socket.getInputStream().readAllBytes(); // returns when the worker closes the connection
         }
-        honest(1);
+        assertSessionUnaffected(1);
     }
 }

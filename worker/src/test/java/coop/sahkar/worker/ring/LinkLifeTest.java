@@ -35,12 +35,15 @@ import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
-/** Links live as long as both ends do, used or not, whoever reads them; and no longer. */
+/**
+ * A link stays open exactly as long as both ends are alive, whether or not it is used and whichever
+ * thread reads it.
+ */
 final class LinkLifeTest {
     private static final RingOptions DEFAULTS = RingOptions.defaults("w");
 
     private final ManualTime time = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR);
-    private final Duration dialTimeout =
+    private final Duration connectTimeout =
             Duration.ofMillis(time.stretch(DEFAULTS.connectTimeoutMillis()));
     private final Duration maxSilence =
             Duration.ofMillis(
@@ -53,13 +56,13 @@ final class LinkLifeTest {
     }
 
     /** With sessions that outlast every link timeout. */
-    private static RingOptions options(String id, int dialMillis) {
+    private static RingOptions options(String id, int connectTimeoutMillis) {
         List<HiddenCodec> codecs = DEFAULTS.remoteCodecs();
         return new RingOptions(
                 id,
                 codecs,
                 codecs,
-                dialMillis,
+                connectTimeoutMillis,
                 DEFAULTS.keepAliveMillis(),
                 DEFAULTS.keepAliveTimeoutMillis(),
                 4_096,
@@ -71,7 +74,7 @@ final class LinkLifeTest {
 
     /** Returns when the worker's network thread has handled all earlier bytes and tasks. */
     private static void barrier(Pool.Worker worker) throws IOException {
-        try (RawLink link = RawLink.dial(worker.port())) {
+        try (RawLink link = RawLink.connect(worker.port())) {
             link.send(hello(""));
             assertThat(link.lastReply().hasRefused()).isTrue();
         }
@@ -124,7 +127,7 @@ final class LinkLifeTest {
     }
 
     @Test
-    void anIdleLinkOutlivesDiallingsAndSilencesTimeOuts() throws Exception {
+    void anIdleLinkOutlivesTheConnectAndSilenceTimeouts() throws Exception {
         try (Pool pool = new Pool(2, id -> options(id, DEFAULTS.connectTimeoutMillis()), time)) {
             SealedTicket ticket = pool.ticket(1, 1);
             open(pool, ticket);
@@ -143,12 +146,12 @@ final class LinkLifeTest {
     }
 
     @Test
-    void whoSendsAPrefaceButNoHelloIsHungUpOn() throws Exception {
+    void aPeerThatSendsAPrefaceButNoHelloIsDisconnected() throws Exception {
         try (Pool pool = new Pool(1, time);
-                RawLink silent = RawLink.dial(pool.worker(0).port());
-                RawLink late = RawLink.dial(pool.worker(0).port())) {
+                RawLink silent = RawLink.connect(pool.worker(0).port());
+                RawLink late = RawLink.connect(pool.worker(0).port())) {
             barrier(pool.worker(0));
-            time.advance(dialTimeout.minusMillis(1));
+            time.advance(connectTimeout.minusMillis(1));
             late.send(hello("late"));
             assertThat(late.reply().hasWelcome()).isTrue();
 
@@ -159,30 +162,30 @@ final class LinkLifeTest {
 
     /** This timeout is gRPC's, so it runs in real time. */
     @Test
-    void whoDialsAndSaysNothingOrHalfAPrefaceIsHungUpOn() throws Exception {
+    void aPeerThatSendsNoCompletePrefaceIsDisconnected() throws Exception {
         try (Pool pool = new Pool(1, id -> options(id, 1), time)) {
-            for (int said : new int[] {0, 3}) {
+            for (int prefaceBytes : new int[] {0, 3}) {
                 try (Socket socket =
                         new Socket(InetAddress.getLoopbackAddress(), pool.worker(0).port())) {
                     socket.setSoTimeout((int) TestDefaults.HANG.toMillis());
-                    socket.getOutputStream().write(SocketLink.PREFACE, 0, said);
-                    assertThat(onlySignsOfLife(socket.getInputStream().readAllBytes())).isTrue();
+                    socket.getOutputStream().write(SocketLink.PREFACE, 0, prefaceBytes);
+                    assertThat(onlyHeartbeats(socket.getInputStream().readAllBytes())).isTrue();
                 } catch (SocketException reset) {
-                    // Hanging up before the bytes are read resets the connection.
+                    // Closing a socket with unread bytes resets the connection.
                     assertThat(reset).hasMessageContaining("reset");
                 }
             }
         }
     }
 
-    private static boolean onlySignsOfLife(byte[] heard) {
-        return Arrays.equals(heard, new byte[heard.length]);
+    private static boolean onlyHeartbeats(byte[] received) {
+        return Arrays.equals(received, new byte[received.length]);
     }
 
     @Test
-    void aDiallerThatFallsSilentIsLost() throws Exception {
+    void anInboundPeerThatFallsSilentIsLost() throws Exception {
         try (Pool pool = new Pool(1, time);
-                RawLink link = RawLink.dial(pool.worker(0).port())) {
+                RawLink link = RawLink.connect(pool.worker(0).port())) {
             link.send(hello("quiet"));
             assertThat(link.reply().hasWelcome()).isTrue();
             assertLostAfterMaxSilence(pool.worker(0));
@@ -212,7 +215,7 @@ final class LinkLifeTest {
                     .links()
                     .send(quietStage(quiet), new StageMessage.Close(new SessionId(1, 1), 1));
 
-            time.advance(dialTimeout.minusMillis(1));
+            time.advance(connectTimeout.minusMillis(1));
             assertThat(worker.inbox.lost).isEmpty();
             time.advance(Duration.ofMillis(1));
             assertThat(worker.inbox.lost)
@@ -237,18 +240,19 @@ final class LinkLifeTest {
     }
 
     @Test
-    void closingWaitsForAKvCacheOnALinkThatIsStillBeingDialled() throws Exception {
+    void closingWaitsForAKvCacheOnALinkThatIsStillConnecting() throws Exception {
         try (Pool pool = new Pool(1, time);
                 ServerSocket peer = listen()) {
-            Pool.Worker leaver = pool.workers.removeFirst();
+            Pool.Worker leavingWorker = pool.workers.removeFirst();
             ByteBuffer cache = ByteBuffer.wrap(new byte[] {1, 2, 3});
-            leaver.ring
+            leavingWorker
+                    .ring
                     .links()
                     .send(
                             quietStage(peer),
                             new StageMessage.KvChunk(
                                     new SessionId(1, 1), 2, "w0", 1, 3, 0, new int[] {5}, cache));
-            Thread closing = Thread.ofPlatform().daemon().start(leaver::close);
+            Thread closing = Thread.ofPlatform().daemon().start(leavingWorker::close);
             await().until(() -> closing.getState() == Thread.State.TIMED_WAITING);
 
             try (Socket accepted = peer.accept()) {
@@ -281,47 +285,48 @@ final class LinkLifeTest {
     }
 
     @Test
-    void anAttentiveStageReadsItselfUntilItRests() throws Exception {
+    void aPollingStageReadsOnItsOwnThreadUntilItStopsPolling() throws Exception {
         try (Pool pool = new Pool(2, time)) {
             SealedTicket ticket = pool.ticket(1, 1);
-            Pool.Worker reader = pool.worker(1);
-            reader.inbox.attentive = true;
+            Pool.Worker receiver = pool.worker(1);
+            receiver.inbox.polling = true;
             open(pool, ticket);
             sendOne(pool, ticket, 0);
-            await().until(() -> reader.inbox.messages.size() == 2);
+            await().until(() -> receiver.inbox.messages.size() == 2);
             sendOne(pool, ticket, 1);
-            await().pollInSameThread().until(() -> reader.ring.links().poll(reader.inbox));
-            assertThat(reader.inbox.deliverers.getLast()).isEqualTo(Thread.currentThread());
-            reader.inbox.attentive = false;
-            reader.ring.links().stopPolling(reader.inbox);
+            await().pollInSameThread().until(() -> receiver.ring.links().poll(receiver.inbox));
+            assertThat(receiver.inbox.deliveryThreads.getLast()).isEqualTo(Thread.currentThread());
+            receiver.inbox.polling = false;
+            receiver.ring.links().stopPolling(receiver.inbox);
             sendOne(pool, ticket, 2);
-            await().until(() -> positions(reader.inbox).equals(List.of(0, 1, 2)));
-            assertThat(reader.inbox.deliverers.getLast().getName()).startsWith("ring-network");
+            await().until(() -> positions(receiver.inbox).equals(List.of(0, 1, 2)));
+            assertThat(receiver.inbox.deliveryThreads.getLast().getName())
+                    .startsWith("ring-network");
         }
     }
 
     @Test
-    void nothingIsLeftLyingHoweverOftenAStageRests() throws Exception {
+    void noMessageIsMissedWhenAStageTogglesPolling() throws Exception {
         int all = 4_000;
         int window = 200; // fewer than the ticket allows
         try (Pool pool = new Pool(2, time)) {
             SealedTicket ticket = pool.ticket(1, 1);
-            Pool.Worker reader = pool.worker(1);
+            Pool.Worker receiver = pool.worker(1);
             open(pool, ticket);
             List<Integer> sentPositions = new ArrayList<>();
             for (int i = 0; i < all; i++) {
                 sentPositions.add(i % window);
                 sendOne(pool, ticket, i % window);
-                reader.inbox.attentive = true;
+                receiver.inbox.polling = true;
                 int sent = i + 2;
-                for (int turn = 0; turn < 50 && reader.inbox.messages.size() < sent; turn++) {
-                    reader.ring.links().poll(reader.inbox);
+                for (int turn = 0; turn < 50 && receiver.inbox.messages.size() < sent; turn++) {
+                    receiver.ring.links().poll(receiver.inbox);
                 }
-                reader.inbox.attentive = false;
-                reader.ring.links().stopPolling(reader.inbox);
+                receiver.inbox.polling = false;
+                receiver.ring.links().stopPolling(receiver.inbox);
             }
-            await().until(() -> reader.inbox.messages.size() == all + 1);
-            assertThat(positions(reader.inbox)).isEqualTo(sentPositions);
+            await().until(() -> receiver.inbox.messages.size() == all + 1);
+            assertThat(positions(receiver.inbox)).isEqualTo(sentPositions);
         }
     }
 }

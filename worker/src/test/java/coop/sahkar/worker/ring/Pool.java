@@ -28,7 +28,7 @@ import java.util.List;
 import java.util.TreeMap;
 import java.util.function.Function;
 
-/** Workers on loopback that share one ticket key and hold two blocks each of one model. */
+/** Workers on loopback that share one ticket key and each hold two layers of one model. */
 final class Pool implements AutoCloseable {
     static final String MODEL = "m@" + "0".repeat(64);
     static final int WIDTH = 16;
@@ -46,7 +46,7 @@ final class Pool implements AutoCloseable {
                 throw new IOException("there is no relay");
             };
 
-    /** One worker with its ring and a mailbox in the engine's place. */
+    /** A worker with a real ring and a recording inbox instead of an engine. */
     static final class Worker implements AutoCloseable {
         final Ring ring;
         final RecordingInbox inbox = new RecordingInbox();
@@ -149,7 +149,7 @@ final class Pool implements AutoCloseable {
         return Tickets.seal(ticket, "k", keys.getPrivate());
     }
 
-    /** Enters the session at the head as the head service does. */
+    /** Admits the session at the head, as the head service does. */
     void admitAtHead(SealedTicket ticket) {
         worker(0).ring.directory().admitHead(Tickets.toWire(ticket));
     }

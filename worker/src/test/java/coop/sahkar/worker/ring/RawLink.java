@@ -11,7 +11,7 @@ import java.net.InetAddress;
 import java.net.Socket;
 import org.jspecify.annotations.Nullable;
 
-/** A link spoken byte by byte, by whoever wants to break its rules. */
+/** A ring link with byte-level control, for testing protocol violations. */
 final class RawLink implements AutoCloseable {
 
     private final Socket socket;
@@ -24,8 +24,8 @@ final class RawLink implements AutoCloseable {
         out = new DataOutputStream(socket.getOutputStream());
     }
 
-    /** Connects and says the preface. */
-    static RawLink dial(int port) throws IOException {
+    /** Connects and sends the preface. */
+    static RawLink connect(int port) throws IOException {
         Socket socket = new Socket(InetAddress.getLoopbackAddress(), port);
         socket.setSoTimeout((int) TestDefaults.HANG.toMillis());
         socket.setTcpNoDelay(true);
@@ -34,7 +34,7 @@ final class RawLink implements AutoCloseable {
         return link;
     }
 
-    /** Says the preface on a connection that stands. */
+    /** Sends the preface on an established connection. */
     static RawLink over(Socket socket) throws IOException {
         RawLink link = new RawLink(socket);
         link.out.write(SocketLink.PREFACE);
@@ -54,7 +54,7 @@ final class RawLink implements AutoCloseable {
         out.writeInt(length);
     }
 
-    void drip(RingMessage message) throws IOException {
+    void sendByteByByte(RingMessage message) throws IOException {
         byte[] bytes = message.toByteArray();
         out.writeInt(bytes.length);
         for (byte one : bytes) {
@@ -62,7 +62,7 @@ final class RawLink implements AutoCloseable {
         }
     }
 
-    /** The next reply. */
+    /** Reads the next reply, skipping heartbeats. */
     LinkReply reply() throws IOException {
         int length = in.readInt();
         while (length == 0) {
@@ -71,7 +71,7 @@ final class RawLink implements AutoCloseable {
         return LinkReply.parseFrom(in.readNBytes(length));
     }
 
-    /** Waits for the other end to hang up; the last it said. */
+    /** Reads until the peer closes the connection, and returns its last reply. */
     LinkReply lastReply() throws IOException {
         @Nullable LinkReply last = null;
         while (true) {

@@ -5,26 +5,26 @@ import coop.sahkar.worker.engine.StageMessage;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
 
-/** A mailbox that keeps what it gets, up to a capacity that the test can raise. */
+/** An inbox that records its messages, up to a capacity that the test can raise. */
 final class RecordingInbox implements StageInbox {
     final List<StageMessage> messages = new CopyOnWriteArrayList<>();
     final List<String> lost = new CopyOnWriteArrayList<>();
-    final List<Thread> deliverers = new CopyOnWriteArrayList<>();
+    final List<Thread> deliveryThreads = new CopyOnWriteArrayList<>();
     volatile int capacity = Integer.MAX_VALUE;
-    volatile boolean attentive;
+    volatile boolean polling;
 
     @Override
     public synchronized boolean offer(StageMessage message) {
         if (messages.size() >= capacity) {
             return false;
         }
-        deliverers.add(Thread.currentThread());
+        deliveryThreads.add(Thread.currentThread());
         return messages.add(message);
     }
 
     @Override
     public boolean isPolling() {
-        return attentive;
+        return polling;
     }
 
     @Override

@@ -30,7 +30,7 @@ import org.junit.jupiter.api.Test;
 final class RingTest {
 
     @Test
-    void everyKindOfMessageGoesRound() throws Exception {
+    void everyKindOfMessageIsDelivered() throws Exception {
         try (Pool pool = new Pool(3)) {
             SealedTicket ticket = pool.ticket(1, 1);
             SessionId id = ticket.ticket().session();
@@ -46,18 +46,18 @@ final class RingTest {
             var progress = new StageMessage.Progress(id, 1, 2);
             var token = new StageMessage.Token(id, 1, 3, 42, List.of(), List.of(), 12_000);
             var tokens = new StageMessage.Tokens(List.of(token));
-            var need = new StageMessage.ResendRequest(id, 1, 1);
+            var resendRequest = new StageMessage.ResendRequest(id, 1, 1);
             var failed =
                     new StageMessage.Failed(
                             id, 1, Problem.of(Problem.Kind.OVERLOADED, "full"), "w2");
             tail.send(head, progress);
             tail.send(head, tokens);
-            tail.send(middle, need);
+            tail.send(middle, resendRequest);
             tail.send(head, failed);
             await().until(() -> head.inbox.messages.size() == 3);
             await().until(() -> middle.inbox.messages.size() == 3);
             assertThat(head.inbox.messages).containsExactly(progress, tokens, failed);
-            assertThat(middle.inbox.messages).endsWith(need);
+            assertThat(middle.inbox.messages).endsWith(resendRequest);
             StageMessage.Open opened = middle.inbox.of(StageMessage.Open.class).getFirst();
             assertThat(opened.ticket().ticket()).isEqualTo(ticket.ticket());
             assertThat(opened.sampling()).isEqualTo(Pool.GREEDY);
@@ -78,41 +78,44 @@ final class RingTest {
         }
     }
 
-    /** Worker 0 stands for one that leaves a route, and whose place worker 1 takes. */
+    /** Worker 0 leaves a route, and worker 1 replaces it. */
     @Test
-    void kvIsAskedForOfAWorkerThatIsNotOnTheRouteAndComes() throws Exception {
+    void kvIsTransferredFromAWorkerThatLeftTheRoute() throws Exception {
         try (Pool pool = new Pool(3)) {
             SealedTicket ticket = pool.ticket(1, 2);
             SessionId id = ticket.ticket().session();
-            Pool.Worker leaver = pool.worker(0);
-            Pool.Worker heir = pool.worker(1);
-            CachedPrefix keep =
+            Pool.Worker leavingWorker = pool.worker(0);
+            Pool.Worker successor = pool.worker(1);
+            CachedPrefix cachedPrefix =
                     new CachedPrefix(2, 3, 1, 4, new SharedPrefix(new SessionId(8, 9), 7, 5));
-            var open = new StageMessage.Open(ticket, 1, Pool.GREEDY, keep, pool.ticket(1, 1));
-            leaver.send(heir, open);
-            await().until(() -> heir.inbox.messages.size() == 1);
-            StageMessage.Open opened = heir.inbox.of(StageMessage.Open.class).getFirst();
+            var open =
+                    new StageMessage.Open(ticket, 1, Pool.GREEDY, cachedPrefix, pool.ticket(1, 1));
+            leavingWorker.send(successor, open);
+            await().until(() -> successor.inbox.messages.size() == 1);
+            StageMessage.Open opened = successor.inbox.of(StageMessage.Open.class).getFirst();
             assertThat(Objects.requireNonNull(opened.previousTicket()).ticket().epoch())
                     .isEqualTo(1);
-            assertThat(opened.cachedPrefix()).isEqualTo(keep);
-            var wanted = new StageMessage.KvRequest("w0", ticket, 1, 1, 20, "kind", 4096);
-            heir.send(leaver, wanted);
-            await().until(() -> heir.inbox.messages.size() == 2);
-            StageMessage.KvChunk none = heir.inbox.of(StageMessage.KvChunk.class).getFirst();
+            assertThat(opened.cachedPrefix()).isEqualTo(cachedPrefix);
+            var kvRequest = new StageMessage.KvRequest("w0", ticket, 1, 1, 20, "kind", 4096);
+            successor.send(leavingWorker, kvRequest);
+            await().until(() -> successor.inbox.messages.size() == 2);
+            StageMessage.KvChunk none = successor.inbox.of(StageMessage.KvChunk.class).getFirst();
             assertThat(none.positions()).as("worker 0 does not hold these layers").isZero();
-            StageShape shape = new StageShape(heir.stage.span(), 6, Pool.WIDTH, 0, 64, 2, 8);
-            leaver.ring.directory().register(Pool.MODEL, shape, leaver.inbox);
-            heir.send(leaver, wanted);
-            await().until(() -> leaver.inbox.messages.size() == 1);
-            StageMessage.KvRequest came = leaver.inbox.of(StageMessage.KvRequest.class).getFirst();
-            assertThat(came.ticket().ticket()).isEqualTo(ticket.ticket());
-            assertThat(came.offset()).isEqualTo(4096);
-            assertThat(came.format()).isEqualTo("kind");
+            StageShape shape = new StageShape(successor.stage.span(), 6, Pool.WIDTH, 0, 64, 2, 8);
+            leavingWorker.ring.directory().register(Pool.MODEL, shape, leavingWorker.inbox);
+            successor.send(leavingWorker, kvRequest);
+            await().until(() -> leavingWorker.inbox.messages.size() == 1);
+            StageMessage.KvRequest received =
+                    leavingWorker.inbox.of(StageMessage.KvRequest.class).getFirst();
+            assertThat(received.ticket().ticket()).isEqualTo(ticket.ticket());
+            assertThat(received.offset()).isEqualTo(4096);
+            assertThat(received.format()).isEqualTo("kind");
             ByteBuffer piece = ByteBuffer.wrap(new byte[] {1, 2, 3}).asReadOnlyBuffer();
-            leaver.send(
-                    heir, new StageMessage.KvChunk(id, 2, "w9", 2, 8, 4, new int[] {5, 6}, piece));
-            await().until(() -> heir.inbox.messages.size() == 3);
-            StageMessage.KvChunk part = heir.inbox.of(StageMessage.KvChunk.class).getLast();
+            leavingWorker.send(
+                    successor,
+                    new StageMessage.KvChunk(id, 2, "w9", 2, 8, 4, new int[] {5, 6}, piece));
+            await().until(() -> successor.inbox.messages.size() == 3);
+            StageMessage.KvChunk part = successor.inbox.of(StageMessage.KvChunk.class).getLast();
             assertThat(part.workerId())
                     .as("the actual sender, not the claimed one")
                     .isEqualTo("w0");
@@ -163,7 +166,7 @@ final class RingTest {
     }
 
     @Test
-    void aFullMailboxHoldsTheSenderBackAndLosesNothing() throws Exception {
+    void aFullMailboxAppliesBackpressureWithoutLosingMessages() throws Exception {
         try (Pool pool = new Pool(2)) {
             SealedTicket ticket = pool.ticket(1, 1);
             Pool.Worker tail = pool.worker(1);
@@ -206,7 +209,7 @@ final class RingTest {
     }
 
     @Test
-    void refusedConnectionIsToldAndNotDialledInAHotLoop() throws Exception {
+    void aRefusedConnectionIsReportedAndRetriedWithBackoff() throws Exception {
         try (ManualTime time = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR);
                 Pool pool = new Pool(1, time);
                 ReservedPort refusing = new ReservedPort()) {
@@ -228,7 +231,7 @@ final class RingTest {
     }
 
     @Test
-    void aLinkDialledAheadIsUsedByTheFirstSend() throws Exception {
+    void aPreconnectedLinkIsUsedByTheFirstSend() throws Exception {
         try (Pool pool = new Pool(2)) {
             Pool.Worker head = pool.worker(0);
             Pool.Worker tail = pool.worker(1);
@@ -241,7 +244,7 @@ final class RingTest {
     }
 
     @Test
-    void onlyWhoWasSentSomethingIsMissed() throws Exception {
+    void aPeerIsReportedLostOnlyAfterASend() throws Exception {
         try (Pool pool = new Pool(1);
                 ReservedPort refusing = new ReservedPort()) {
             String endpoint = "127.0.0.1:" + refusing.port();
@@ -256,7 +259,7 @@ final class RingTest {
     }
 
     @Test
-    void aKilledPeerIsNoticedOnBothSidesAndDialledAgainWhenItIsBack() throws Exception {
+    void aKilledPeerIsDetectedOnBothLinksAndReconnectedAfterItRestarts() throws Exception {
         try (Pool pool = new Pool(2)) {
             Pool.Worker head = pool.worker(0);
             Pool.Worker tail = pool.worker(1);
@@ -270,12 +273,12 @@ final class RingTest {
             await().until(() -> head.inbox.lost.size() >= 2);
             assertThat(head.inbox.lost).allMatch(text -> text.startsWith("w1: "));
             int port = tail.port();
-            Pool.Worker back = pool.start(Pool.options("w1"), 1, 2, port, List.of());
-            pool.workers.set(1, back);
+            Pool.Worker restarted = pool.start(Pool.options("w1"), 1, 2, port, List.of());
+            pool.workers.set(1, restarted);
             SealedTicket second = pool.ticket(2, 1);
             await().until(() -> {
-                head.send(back, new StageMessage.Open(second, 1, Pool.GREEDY));
-                return !back.inbox.messages.isEmpty();
+                head.send(restarted, new StageMessage.Open(second, 1, Pool.GREEDY));
+                return !restarted.inbox.messages.isEmpty();
             });
         }
     }
@@ -296,7 +299,7 @@ final class RingTest {
     }
 
     @Test
-    void thatASessionIsOverIsSaidAgainToAPeerThatWasAway() throws Exception {
+    void aSessionCloseIsResentToAPeerThatWasOffline() throws Exception {
         try (Pool pool = new Pool(2)) {
             Pool.Worker head = pool.worker(0);
             Pool.Worker tail = pool.worker(1);
@@ -307,25 +310,25 @@ final class RingTest {
             await().until(() -> tail.inbox.messages.size() == 1);
             tail.close();
             await().until(() -> !head.inbox.lost.isEmpty());
-            int told = head.inbox.lost.size();
+            int lossCount = head.inbox.lost.size();
             head.send(tail, new StageMessage.Close(session, 1));
-            await().until(() -> head.inbox.lost.size() > told);
-            Pool.Worker back = pool.start(Pool.options("w1"), 1, 2, tail.port(), List.of());
-            pool.workers.set(1, back);
-            await().until(() -> back.ring.counters().received() == 1);
+            await().until(() -> head.inbox.lost.size() > lossCount);
+            Pool.Worker restarted = pool.start(Pool.options("w1"), 1, 2, tail.port(), List.of());
+            pool.workers.set(1, restarted);
+            await().until(() -> restarted.ring.counters().received() == 1);
         }
     }
 
     @Test
-    void anotherWorkerAtTheEndpointIsNotTakenForTheRightOne() throws Exception {
+    void aDifferentWorkerAtTheEndpointIsDetected() throws Exception {
         try (Pool pool = new Pool(2)) {
-            RouteStage stranger =
+            RouteStage wrongWorker =
                     new RouteStage("w9", pool.worker(1).stage.endpoint(), new Span(2, 4));
             SealedTicket ticket = pool.ticket(1, 1);
             pool.worker(0)
                     .ring
                     .links()
-                    .send(stranger, new StageMessage.Open(ticket, 1, Pool.GREEDY));
+                    .send(wrongWorker, new StageMessage.Open(ticket, 1, Pool.GREEDY));
             await().until(() -> !pool.worker(0).inbox.lost.isEmpty());
             assertThat(pool.worker(0).inbox.lost.getFirst())
                     .isEqualTo("w9: a different worker is at that address: w1");
@@ -334,7 +337,7 @@ final class RingTest {
     }
 
     @Test
-    void endpointsThatAreNoneAreToldAsSuch() throws Exception {
+    void invalidEndpointsAreReported() throws Exception {
         try (Pool pool = new Pool(1)) {
             for (String endpoint : List.of("", "nowhere", "a b:1", "host:99999", "host:-1")) {
                 RouteStage odd = new RouteStage("odd", endpoint, new Span(2, 4));

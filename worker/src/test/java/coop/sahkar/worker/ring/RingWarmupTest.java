@@ -6,15 +6,17 @@ import java.security.GeneralSecurityException;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 
-/** Answers go round a rehearsed ring as often as was said, and no longer than that may take. */
+/**
+ * The warm-up generates the configured number of tokens, unless it reaches its time limit first.
+ */
 class RingWarmupTest {
     @Test
-    void answersAreMadeToTheirEnd() throws GeneralSecurityException {
+    void generationsRunToCompletion() throws GeneralSecurityException {
         assertThat(RingWarmup.run(() -> 0)).isBetween(1_500, 1_700);
     }
 
     @Test
-    void aSlowMachineRehearsesLess() throws GeneralSecurityException {
+    void aSlowMachineWarmsUpLess() throws GeneralSecurityException {
         long[] now = {0};
 
         int tokens = RingWarmup.run(() -> now[0] += TimeUnit.MICROSECONDS.toNanos(200));
@@ -23,12 +25,12 @@ class RingWarmupTest {
     }
 
     @Test
-    void aStandingRehearsalGoesOnFromAnswerToAnswer() throws GeneralSecurityException {
-        RingWarmup standing = RingWarmup.onDemand(() -> 0);
+    void anOnDemandWarmupContinuesAcrossGenerations() throws GeneralSecurityException {
+        RingWarmup warmup = RingWarmup.onDemand(() -> 0);
 
         int tokens = 0;
         for (int i = 1; i <= 9_000; i++) {
-            int now = standing.generateToken();
+            int now = warmup.generateToken();
             assertThat(now).isEqualTo(tokens + 1);
             tokens = now;
         }

@@ -17,7 +17,10 @@ import coop.sahkar.worker.engine.StageShape;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
-/** Routes in which a worker is several stages: each hears what is for it, over the same links. */
+/**
+ * Tests routes in which one worker runs several stages: they share links, and each receives only
+ * its own messages.
+ */
 class SeveralStagesTest {
     private static final SessionId ID = new SessionId(1, 1);
 
@@ -26,8 +29,8 @@ class SeveralStagesTest {
         try (Pool pool = new Pool(3)) {
             Pool.Worker first = pool.worker(0);
             Pool.Worker middle = pool.worker(1);
-            RecordingInbox last = further(first, new Span(4, 6));
-            RouteStage tail = at(first, new Span(4, 6));
+            RecordingInbox last = addStage(first, new Span(4, 6));
+            RouteStage tail = stageAt(first, new Span(4, 6));
             SealedTicket ticket = ticket(pool, 1, first.stage, middle.stage, tail);
             pool.admitAtHead(ticket);
             first.send(middle, new Open(ticket, 1, Pool.GREEDY));
@@ -53,12 +56,12 @@ class SeveralStagesTest {
     void twoStagesThatFollowEachOtherMayBeAtOneWorker() throws Exception {
         try (Pool pool = new Pool(3)) {
             Pool.Worker first = pool.worker(0);
-            RecordingInbox second = further(first, new Span(2, 4));
-            RouteStage behind = new RouteStage("w0", "nowhere", new Span(2, 4));
-            SealedTicket ticket = ticket(pool, 1, first.stage, behind, pool.worker(2).stage);
+            RecordingInbox second = addStage(first, new Span(2, 4));
+            RouteStage downstream = new RouteStage("w0", "nowhere", new Span(2, 4));
+            SealedTicket ticket = ticket(pool, 1, first.stage, downstream, pool.worker(2).stage);
             pool.admitAtHead(ticket);
-            first.ring.links().send(behind, new Open(ticket, 1, Pool.GREEDY));
-            first.ring.links().send(behind, Pool.frames(Pool.frame(ticket, 0, 3)));
+            first.ring.links().send(downstream, new Open(ticket, 1, Pool.GREEDY));
+            first.ring.links().send(downstream, Pool.frames(Pool.frame(ticket, 0, 3)));
             await().until(() -> second.messages.size() == 2);
             first.ring.links().send(first.stage, new ResendRequest(ID, 1, 1));
             await().until(() -> first.inbox.messages.equals(List.of(new ResendRequest(ID, 1, 1))));
@@ -66,12 +69,12 @@ class SeveralStagesTest {
     }
 
     @Test
-    void aStageThatTheNextRouteHasElsewhereIsClosedAndTheOthersStay() throws Exception {
+    void aStageThatMovesToAnotherWorkerIsClosedAndTheOthersStay() throws Exception {
         try (Pool pool = new Pool(3)) {
             Pool.Worker first = pool.worker(0);
             Pool.Worker middle = pool.worker(1);
-            RecordingInbox last = further(first, new Span(4, 6));
-            RouteStage tail = at(first, new Span(4, 6));
+            RecordingInbox last = addStage(first, new Span(4, 6));
+            RouteStage tail = stageAt(first, new Span(4, 6));
             SealedTicket ticket = ticket(pool, 1, first.stage, middle.stage, tail);
             pool.admitAtHead(ticket);
             middle.ring.links().send(tail, new Open(ticket, 2, Pool.GREEDY));
@@ -86,7 +89,7 @@ class SeveralStagesTest {
 
     /** Workers of older releases do not say which stage a message is for. */
     @Test
-    void whatIsForNoStageInParticularIsForTheOnlyOne() throws Exception {
+    void aMessageWithoutAStageGoesToTheOnlyStage() throws Exception {
         try (Pool pool = new Pool(2)) {
             SealedTicket ticket = pool.ticket(1, 1);
             pool.admitAtHead(ticket);
@@ -96,11 +99,11 @@ class SeveralStagesTest {
         }
     }
 
-    private static RouteStage at(Pool.Worker worker, Span span) {
+    private static RouteStage stageAt(Pool.Worker worker, Span span) {
         return new RouteStage(worker.stage.workerId(), worker.stage.endpoint(), span);
     }
 
-    private static RecordingInbox further(Pool.Worker worker, Span span) {
+    private static RecordingInbox addStage(Pool.Worker worker, Span span) {
         RecordingInbox inbox = new RecordingInbox();
         StageShape shape = new StageShape(span, 6, Pool.WIDTH, Pool.VOCABULARY, 1024, 8, 64);
         worker.ring.directory().register(Pool.MODEL, shape, inbox);

@@ -18,38 +18,40 @@ import org.junit.jupiter.params.provider.ValueSource;
 class ChatTemplateOverrideTest {
     @TempDir Path directory;
 
-    private String saved(String name, byte[] mark, Charset charset, String text) throws Exception {
+    private String saveAndRead(String name, byte[] byteOrderMark, Charset charset, String text)
+            throws Exception {
         ByteArrayOutputStream bytes = new ByteArrayOutputStream();
-        bytes.writeBytes(mark);
+        bytes.writeBytes(byteOrderMark);
         bytes.writeBytes(text.getBytes(charset));
         return ChatTemplateOverride.read(
                 Files.write(directory.resolve(name), bytes.toByteArray()).toString());
     }
 
     @Test
-    void textIsReadAsPeopleSaveIt() throws Exception {
+    void byteOrderMarksAndLineEndingsAreNormalized() throws Exception {
         String text = "{% if a %}\r\nहाँ\r\n{% endif %}";
-        String meant = "{% if a %}\nहाँ\n{% endif %}";
+        String expected = "{% if a %}\nहाँ\n{% endif %}";
         byte[] none = {};
         byte[] utf8 = {(byte) 0xEF, (byte) 0xBB, (byte) 0xBF};
         byte[] utf16 = {(byte) 0xFF, (byte) 0xFE};
-        assertThat(saved("a.jinja", none, StandardCharsets.UTF_8, text)).isEqualTo(meant);
-        assertThat(saved("b.txt", utf8, StandardCharsets.UTF_8, text)).isEqualTo(meant);
-        assertThat(saved("c.txt", utf16, StandardCharsets.UTF_16LE, text)).isEqualTo(meant);
+        assertThat(saveAndRead("a.jinja", none, StandardCharsets.UTF_8, text)).isEqualTo(expected);
+        assertThat(saveAndRead("b.txt", utf8, StandardCharsets.UTF_8, text)).isEqualTo(expected);
+        assertThat(saveAndRead("c.txt", utf16, StandardCharsets.UTF_16LE, text))
+                .isEqualTo(expected);
     }
 
     @Test
-    void aHubsJsonHoldsOneOrSeveral() throws Exception {
+    void aTokenizerConfigMayHoldOneOrSeveralTemplates() throws Exception {
         byte[] none = {};
         String one = "{\"chat_template\":\"{{ a }}\"}";
         String several =
                 "{\"chat_template\":[{\"name\":\"tool_use\",\"template\":\"x\"},{\"name\":\"default\",\"template\":\"y\"}]}";
-        assertThat(saved("one.json", none, StandardCharsets.UTF_8, one)).isEqualTo("{{ a }}");
-        assertThat(saved("more.json", none, StandardCharsets.UTF_8, several)).isEqualTo("y");
+        assertThat(saveAndRead("one.json", none, StandardCharsets.UTF_8, one)).isEqualTo("{{ a }}");
+        assertThat(saveAndRead("more.json", none, StandardCharsets.UTF_8, several)).isEqualTo("y");
     }
 
     @Test
-    void whatIsNoTemplateIsRefusedInASentence() throws IOException {
+    void invalidTemplatesAreRejectedWithAnErrorMessage() throws IOException {
         assertThatThrownBy(() -> ChatTemplateOverride.read("lama3"))
                 .hasMessageContaining("built-in templates: chatml, gemma, llama3, phi3, zephyr");
         Path image = Files.write(directory.resolve("image"), new byte[] {(byte) 0x89, 'P', 'N'});
@@ -62,7 +64,7 @@ class ChatTemplateOverrideTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"chatml", "gemma", "llama3", "phi3", "Zephyr"})
-    void theNamedOnesRender(String name) throws Exception {
+    void theBuiltInTemplatesRender(String name) throws Exception {
         assertThat(ChatTemplate.of(ChatTemplateOverride.read(name), "<s>", "</s>").check())
                 .isEmpty();
     }

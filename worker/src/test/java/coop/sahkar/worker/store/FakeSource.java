@@ -7,25 +7,25 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 
-/** A source in memory that counts what it gives and misbehaves when told to. */
+/** An in-memory source that counts the bytes it sends and supports fault injection. */
 final class FakeSource implements Source {
     private static final int STEP_BYTES = 1000;
 
-    final AtomicLong given = new AtomicLong();
+    final AtomicLong bytesSent = new AtomicLong();
     final AtomicInteger reads = new AtomicInteger();
-    final AtomicInteger atOnce = new AtomicInteger();
-    final AtomicInteger mostAtOnce = new AtomicInteger();
-    final Set<String> lacking = ConcurrentHashMap.newKeySet();
-    volatile boolean lies;
+    final AtomicInteger concurrentReads = new AtomicInteger();
+    final AtomicInteger maxConcurrentReads = new AtomicInteger();
+    final Set<String> missingPieces = ConcurrentHashMap.newKeySet();
+    volatile boolean corruptsData;
     volatile boolean down;
 
-    /** Breaks each read after so many bytes. */
-    volatile long breaksAfter = Long.MAX_VALUE;
+    /** Each read fails after this many bytes. */
+    volatile long abortAfterBytes = Long.MAX_VALUE;
 
-    /** Called once the whole source has given so many bytes. */
-    volatile long tripAt = Long.MAX_VALUE;
+    /** {@code onTrigger} runs after each step once the source has sent this many bytes in total. */
+    volatile long triggerAtBytes = Long.MAX_VALUE;
 
-    volatile Runnable onTrip = () -> {};
+    volatile Runnable onTrigger = () -> {};
     private final String address;
     private final byte[] file;
 
@@ -43,37 +43,37 @@ final class FakeSource implements Source {
     public void read(String modelId, Piece piece, long from, Sink sink, Cancellation cancellation)
             throws SourceException, IOException {
         reads.incrementAndGet();
-        mostAtOnce.accumulateAndGet(atOnce.incrementAndGet(), Math::max);
+        maxConcurrentReads.accumulateAndGet(concurrentReads.incrementAndGet(), Math::max);
         try {
             if (down) {
                 throw new SourceException(SourceException.Kind.UNAVAILABLE, "it is down");
             }
-            if (lacking.contains(piece.name())) {
+            if (missingPieces.contains(piece.name())) {
                 throw new SourceException(
                         SourceException.Kind.MISSING_PIECE, "the piece is missing");
             }
-            give(piece, from, sink, cancellation);
+            send(piece, from, sink, cancellation);
         } finally {
-            atOnce.decrementAndGet();
+            concurrentReads.decrementAndGet();
         }
     }
 
-    private void give(Piece piece, long from, Sink sink, Cancellation cancellation)
+    private void send(Piece piece, long from, Sink sink, Cancellation cancellation)
             throws SourceException, IOException {
         for (long at = from; at < piece.bytes(); at += STEP_BYTES) {
             cancellation.throwIfCancelled();
-            if (at - from >= breaksAfter) {
+            if (at - from >= abortAfterBytes) {
                 throw new SourceException(
                         SourceException.Kind.UNAVAILABLE, "the download was interrupted");
             }
             int count = (int) Math.min(STEP_BYTES, piece.bytes() - at);
             byte[] part = new byte[count];
             System.arraycopy(file, (int) (piece.offset() + at), part, 0, count);
-            if (lies) {
+            if (corruptsData) {
                 part[0] ^= 1;
             }
-            if (given.addAndGet(count) >= tripAt) {
-                onTrip.run();
+            if (bytesSent.addAndGet(count) >= triggerAtBytes) {
+                onTrigger.run();
             }
             if (!sink.accept(ByteBuffer.wrap(part))) {
                 return;

@@ -10,19 +10,19 @@ import java.nio.channels.WritableByteChannel;
 import java.nio.file.Path;
 import java.util.concurrent.atomic.AtomicLong;
 
-/** A file on a disk that has room for only so many bytes. */
+/** A file on a disk with limited free space. */
 final class FullDisk extends FileChannel {
     private final FileChannel file;
-    private final AtomicLong room;
+    private final AtomicLong freeBytes;
 
-    FullDisk(Path path, long room) throws IOException {
+    FullDisk(Path path, long freeBytes) throws IOException {
         this.file = FileOpener.DISK.open(path);
-        this.room = new AtomicLong(room);
+        this.freeBytes = new AtomicLong(freeBytes);
     }
 
     @Override
     public int write(ByteBuffer source, long position) throws IOException {
-        if (room.addAndGet(-source.remaining()) < 0) {
+        if (freeBytes.addAndGet(-source.remaining()) < 0) {
             throw new IOException("No space left on device");
         }
         return file.write(source, position);

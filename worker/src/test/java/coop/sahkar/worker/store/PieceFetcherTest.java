@@ -45,7 +45,7 @@ class PieceFetcherTest {
     private final FakeSource good = new FakeSource("good", file.bytes());
     private final FakeSource bad = new FakeSource("bad", file.bytes());
     private final AtomicLong sentByWeb = new AtomicLong();
-    private final CountDownLatch over = new CountDownLatch(1);
+    private final CountDownLatch testFinished = new CountDownLatch(1);
     private final ExecutorService webThreads = Executors.newVirtualThreadPerTaskExecutor();
     private final Time time = new SleepSkippingTime();
     private HttpServer web;
@@ -54,8 +54,8 @@ class PieceFetcherTest {
     void startWeb() throws IOException {
         web = HttpServer.create(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), 0);
         web.setExecutor(webThreads);
-        web.createContext("/good.gguf", exchange -> answer(exchange, true));
-        web.createContext("/norange.gguf", exchange -> answer(exchange, false));
+        web.createContext("/good.gguf", exchange -> serve(exchange, true));
+        web.createContext("/norange.gguf", exchange -> serve(exchange, false));
         web.createContext("/stalls.gguf", this::stall);
         web.createContext("/drips.gguf", this::drip);
         web.start();
@@ -63,7 +63,7 @@ class PieceFetcherTest {
 
     @AfterEach
     void stopWeb() {
-        over.countDown();
+        testFinished.countDown();
         web.stop(0);
         webThreads.shutdownNow();
     }
@@ -87,7 +87,7 @@ class PieceFetcherTest {
         return exchange.getResponseBody();
     }
 
-    private void answer(HttpExchange exchange, boolean honoursRange) throws IOException {
+    private void serve(HttpExchange exchange, boolean honoursRange) throws IOException {
         long[] range = honoursRange ? range(exchange) : new long[] {0, file.bytes().length};
         try (exchange) {
             if (!honoursRange) {
@@ -105,7 +105,7 @@ class PieceFetcherTest {
     private void stall(HttpExchange exchange) throws IOException {
         try (exchange) {
             begin(exchange, range(exchange)).flush();
-            waitUntilOver(TestDefaults.HANG.toMillis());
+            awaitTestFinished(TestDefaults.HANG.toMillis());
         }
     }
 
@@ -113,7 +113,7 @@ class PieceFetcherTest {
         long[] range = range(exchange);
         try (exchange) {
             OutputStream body = begin(exchange, range);
-            for (long at = range[0]; at < range[1] && !waitUntilOver(20); at++) {
+            for (long at = range[0]; at < range[1] && !awaitTestFinished(20); at++) {
                 body.write(file.bytes(), (int) at, 1);
                 body.flush();
                 time.park(time.stretch(QUICK.speedCheckAfterMillis()) / 4, TimeUnit.MILLISECONDS);
@@ -121,9 +121,9 @@ class PieceFetcherTest {
         }
     }
 
-    private boolean waitUntilOver(long millis) throws IOException {
+    private boolean awaitTestFinished(long millis) throws IOException {
         try {
-            return over.await(millis, TimeUnit.MILLISECONDS);
+            return testFinished.await(millis, TimeUnit.MILLISECONDS);
         } catch (InterruptedException e) {
             throw new IOException(e);
         }
@@ -188,7 +188,7 @@ class PieceFetcherTest {
     }
 
     @Test
-    void movesOnFromASourceThatDrips() throws Exception {
+    void movesOnFromASourceThatIsTooSlow() throws Exception {
         fetch(
                 webSource("/drips.gguf", TestDefaults.TIME),
                 webSource("/good.gguf", TestDefaults.TIME));
@@ -196,30 +196,30 @@ class PieceFetcherTest {
     }
 
     @Test
-    void dropsASourceThatLies() throws Exception {
-        bad.lies = true;
+    void dropsASourceThatSendsCorruptData() throws Exception {
+        bad.corruptsData = true;
         fetch(bad, good);
-        assertThat(good.given).hasValue(file.layout().pieceBytes());
+        assertThat(good.bytesSent).hasValue(file.layout().pieceBytes());
         assertThat(bad.reads.get()).isLessThanOrEqualTo(QUICK.parallelism());
     }
 
     @Test
-    void failsInASentenceWhenEverySourceLies() {
-        bad.lies = true;
+    void failsWithAnErrorMessageIfEverySourceSendsCorruptData() {
+        bad.corruptsData = true;
         assertThatThrownBy(() -> fetch(bad))
                 .isInstanceOf(StoreException.class)
                 .hasMessageContaining("bad: the data that it sent for");
     }
 
     @Test
-    void goesOnInTheMiddleOfATensorWhenASourceBreaksOff() throws Exception {
-        good.breaksAfter = 100_000;
+    void resumesWithinATensorAfterAnInterruptedDownload() throws Exception {
+        good.abortAfterBytes = 100_000;
         fetch(good);
-        assertThat(good.given).hasValue(file.layout().pieceBytes());
+        assertThat(good.bytesSent).hasValue(file.layout().pieceBytes());
     }
 
     @Test
-    void triesASourceThatIsDownOnlySoOften() {
+    void limitsRetriesOfASourceThatIsDown() {
         bad.down = true;
         assertThatThrownBy(() -> fetch(bad))
                 .isInstanceOf(StoreException.class)
@@ -231,15 +231,15 @@ class PieceFetcherTest {
     }
 
     @Test
-    void asksAnotherForWhatOneLacks() throws Exception {
-        bad.lacking.add("t1");
-        bad.lacking.add("t2");
+    void fetchesMissingPiecesFromAnotherSource() throws Exception {
+        bad.missingPieces.add("t1");
+        bad.missingPieces.add("t2");
         fetch(bad, good);
-        assertThat(good.given.get()).isGreaterThanOrEqualTo(100_001);
+        assertThat(good.bytesSent.get()).isGreaterThanOrEqualTo(100_001);
     }
 
     @Test
-    void neverGivesTheSinkMoreThanWasAskedFor() {
+    void neverPassesTheSinkMoreBytesThanRequested() {
         ChunkQueue queue = new ChunkQueue();
         for (int i = 0; i < 100; i++) {
             queue.add(ByteBuffer.allocate(1));

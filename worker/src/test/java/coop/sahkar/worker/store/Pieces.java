@@ -7,7 +7,7 @@ import java.util.HexFormat;
 import java.util.List;
 import java.util.Random;
 
-/** A made-up published file: a few pieces of random bytes with gaps between them. */
+/** A synthetic published file: a few pieces of random bytes with gaps between them. */
 final class Pieces {
     static final String MODEL = "made-up@" + "ab".repeat(32);
     static final int GAP_BYTES = 17;
@@ -16,7 +16,9 @@ final class Pieces {
 
     @SuppressWarnings("ArrayRecordComponent")
     record File(byte[] bytes, List<Piece> pieces) {
-        /** A shard that has all pieces, in another order, behind a header. */
+        /**
+         * Returns the layout of a shard that has a header, followed by all pieces in reverse order.
+         */
         ShardLayout layout() {
             byte[] header = "a header of our own".getBytes(StandardCharsets.UTF_8);
             List<ShardLayout.PlacedPiece> placed = new ArrayList<>();
@@ -31,7 +33,7 @@ final class Pieces {
                     placed);
         }
 
-        /** What the shard's file must look like. */
+        /** Returns the expected contents of the shard's file. */
         byte[] assembled(ShardLayout layout) {
             ByteBuffer file = ByteBuffer.allocate((int) layout.fileBytes());
             for (ShardLayout.Literal literal : layout.literals()) {

@@ -89,9 +89,9 @@ class PublisherTest {
 
     private final class FakeModels extends ModelsGrpc.ModelsImplBase {
         @Override
-        public void publish(PublishRequest request, StreamObserver<PublishReply> answer) {
+        public void publish(PublishRequest request, StreamObserver<PublishReply> observer) {
             if (refusals.getAndDecrement() > 0) {
-                answer.onError(Status.UNAVAILABLE.withDescription("no leader").asException());
+                observer.onError(Status.UNAVAILABLE.withDescription("no leader").asException());
                 return;
             }
             String id =
@@ -100,32 +100,32 @@ class PublisherTest {
                             + HexFormat.of()
                                     .formatHex(request.getManifest().getDigest().toByteArray());
             boolean known = published.put(id, request) != null;
-            answer.onNext(
+            observer.onNext(
                     PublishReply.newBuilder().setModelId(id).setAlreadyPublished(known).build());
-            answer.onCompleted();
+            observer.onCompleted();
         }
 
         @Override
-        public void list(ListModelsRequest request, StreamObserver<ListModelsReply> answer) {
+        public void list(ListModelsRequest request, StreamObserver<ListModelsReply> observer) {
             ListModelsReply.Builder all = ListModelsReply.newBuilder();
             published.forEach((id, one) ->
                     all.addModels(
                             ModelStatus.newBuilder()
                                     .setModelId(id)
                                     .setName(one.getManifest().getName())));
-            answer.onNext(all.build());
-            answer.onCompleted();
+            observer.onNext(all.build());
+            observer.onCompleted();
         }
 
         @Override
-        public void getManifest(GetManifestRequest request, StreamObserver<Manifest> answer) {
+        public void getManifest(GetManifestRequest request, StreamObserver<Manifest> observer) {
             PublishRequest found = published.get(request.getModelId());
             if (found == null) {
-                answer.onError(Status.NOT_FOUND.withDescription("no such model").asException());
+                observer.onError(Status.NOT_FOUND.withDescription("no such model").asException());
                 return;
             }
-            answer.onNext(found.getManifest());
-            answer.onCompleted();
+            observer.onNext(found.getManifest());
+            observer.onCompleted();
         }
     }
 
@@ -221,7 +221,7 @@ class PublisherTest {
     }
 
     @Test
-    void waitsForALeaderAndSaysWhenTheModelWasThereAlready() throws Exception {
+    void waitsForALeaderAndReportsAnAlreadyPublishedModel() throws Exception {
         refusals.set(2);
         PublishOptions options = options();
         Publisher.publish(path, options, ProgressListener.NONE).close();
@@ -231,7 +231,7 @@ class PublisherTest {
     }
 
     @Test
-    void refusesWhatIsNoModel() throws Exception {
+    void rejectsAFileThatIsNotAModel() throws Exception {
         Path text = directory.resolve("text.gguf");
         Files.writeString(text, "not a model at all, but long enough to hold a header");
         assertThatThrownBy(() -> Publisher.publish(text, options(), ProgressListener.NONE))
@@ -272,7 +272,7 @@ class PublisherTest {
     }
 
     @Test
-    void aChatTemplateThatCannotBeRenderedCostsTheChatOnly() throws Exception {
+    void anUnrenderableChatTemplateDisablesOnlyChat() throws Exception {
         Path broken = withTemplate();
         PublishOptions options = options();
         try (Publication publication = Publisher.publish(broken, options, ProgressListener.NONE)) {
@@ -282,7 +282,7 @@ class PublisherTest {
     }
 
     @Test
-    void aModelWithoutATemplateSaysSoUnlessItIsGivenOne() throws Exception {
+    void aMissingTemplateIsReportedUnlessOneIsSupplied() throws Exception {
         PublishOptions options = options();
         try (Publication publication = Publisher.publish(path, options, ProgressListener.NONE)) {
             assertThat(publication.chatProblem()).contains("has no chat template");

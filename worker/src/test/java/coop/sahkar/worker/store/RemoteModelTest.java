@@ -21,10 +21,10 @@ import coop.sahkar.worker.gguf.TensorSummary;
 import coop.sahkar.worker.gguf.TensorType;
 import coop.sahkar.worker.gguf.ZeroCheck;
 import coop.sahkar.worker.gguf.synthetic.RandomModel;
+import coop.sahkar.worker.hub.FakeHub;
 import coop.sahkar.worker.hub.HubClient;
 import coop.sahkar.worker.hub.HubModel;
 import coop.sahkar.worker.hub.HubName;
-import coop.sahkar.worker.hub.SmallHub;
 import coop.sahkar.worker.web.WebClient;
 import io.grpc.Server;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
@@ -52,7 +52,7 @@ class RemoteModelTest {
 
     @TempDir Path directory;
     private final Time time = new SleepSkippingTime();
-    private SmallHub hub;
+    private FakeHub hub;
 
     @BeforeAll
     static void writeModels() throws Exception {
@@ -65,7 +65,7 @@ class RemoteModelTest {
 
     @BeforeEach
     void start() throws Exception {
-        hub = new SmallHub();
+        hub = new FakeHub();
         hub.add("user/one", models.resolve("one"), "");
         hub.add("user/several", models.resolve("several"), "");
         hub.add("user/gated", models.resolve("several"), ",\"gated\":\"manual\"");
@@ -104,20 +104,20 @@ class RemoteModelTest {
     }
 
     @Test
-    void readingGoesOnThroughShortAnswersExpiredLinksAndCrowds() throws Exception {
-        hub.busy.set(2);
-        hub.uses = 2;
-        hub.breaksAfter = Files.size(whole) / 4;
+    void readingSurvivesTruncatedResponsesExpiredLinksAndRateLimits() throws Exception {
+        hub.rateLimitedRequests.set(2);
+        hub.usesPerLink = 2;
+        hub.abortAfterBytes = Files.size(whole) / 4;
         try (RemoteModel one = open("user/one", hub.environment())) {
             assertThat(manifest(one)).isEqualTo(manifest(whole));
         }
-        assertThat(hub.sent.get()).isLessThan(2 * Files.size(whole) + (1 << 20));
+        assertThat(hub.bytesSent.get()).isLessThan(2 * Files.size(whole) + (1 << 20));
     }
 
     @Test
-    void aHubThatSendsOtherBytesThanItPromisesIsNotBelieved() throws Exception {
+    void dataThatDoesNotMatchTheHubsChecksumIsRejected() throws Exception {
         try (RemoteModel one = open("user/one", hub.environment())) {
-            hub.lies = true;
+            hub.corruptsData = true;
             assertThatThrownBy(() -> one.scan(1, ProgressListener.NONE))
                     .isInstanceOf(StoreException.class)
                     .hasMessageContaining("sent for the file tiny-Q8_0.gguf does not match");
@@ -171,7 +171,7 @@ class RemoteModelTest {
 
     @Test
     void aStoreThatRefusesEveryLinkFailsTheRead() throws Exception {
-        hub.uses = 0;
+        hub.usesPerLink = 0;
         TensorEntry tensor = manifest(whole).tensors().getFirst();
         try (Source source = source("user/one")) {
             assertThatThrownBy(() -> read(source, tensor)).hasMessageContaining("HTTP status 403");
@@ -218,14 +218,14 @@ class RemoteModelTest {
         try (RemoteModel several = open("user/several", hub.environment())) {
             sources.addAll(several.addresses());
         }
-        hub.uses = 3;
+        hub.usesPerLink = 3;
         ModelManifest manifest = manifest(models.resolve("several/tiny-Q8_0-00001-of-00003.gguf"));
-        sameAs(sources, manifest);
+        assertShardsMatchLocalFile(sources, manifest);
     }
 
-    /** A worker has no token; whoever published the model passes its tensors on. */
+    /** Workers have no token, so the publisher proxies the model's tensors. */
     @Test
-    void whatOnlyThePublisherMayFetchIsPassedOnAndTheTokenStaysHere() throws Exception {
+    void thePublisherProxiesAGatedModelWithoutLeakingTheToken() throws Exception {
         assertThatThrownBy(() -> open("user/gated", hub.environment()))
                 .hasMessageContaining("HTTP status 401");
         try (RemoteModel gated = open("user/gated", hub.environmentWithToken())) {
@@ -242,7 +242,7 @@ class RemoteModelTest {
             try {
                 List<String> sources = new ArrayList<>(gated.addresses());
                 sources.add("sahkar://127.0.0.1:" + publisher.getPort());
-                sameAs(sources, manifest);
+                assertShardsMatchLocalFile(sources, manifest);
             } finally {
                 publisher.shutdownNow().awaitTermination();
             }
@@ -250,7 +250,8 @@ class RemoteModelTest {
         assertThat(hub.leaks).isEmpty();
     }
 
-    private void sameAs(List<String> sources, ModelManifest manifest) throws Exception {
+    private void assertShardsMatchLocalFile(List<String> sources, ModelManifest manifest)
+            throws Exception {
         TensorStore files = TensorStore.open(directory.resolve("store"), 1L << 30, time);
         ShardStore store = new ShardStore(files, FetchPolicy.DEFAULT, Transport.OPEN, time);
         try (GgufFile original =

@@ -76,7 +76,7 @@ class TensorServiceTest {
         refusing.close();
     }
 
-    /** A tensor that is never all sent. */
+    /** Returns a tensor so large that its transfer never finishes. */
     private static Optional<TensorCatalog.Handle> endless(String piece) {
         if (!piece.equals("endless")) {
             return Optional.empty();
@@ -130,7 +130,7 @@ class TensorServiceTest {
     }
 
     @Test
-    void saysWhatItDoesNotHold() {
+    void reportsAMissingTensor() {
         assertThatThrownBy(() -> fetch("t9", 0, 0))
                 .isInstanceOfSatisfying(
                         StatusRuntimeException.class,
@@ -156,19 +156,19 @@ class TensorServiceTest {
     }
 
     @Test
-    void refusesFetchesBeyondItsBoundAndTakesMoreWhenThoseAreOver() throws Exception {
+    void limitsConcurrentFetches() throws Exception {
         List<Context.CancellableContext> open = new ArrayList<>();
         for (int i = 0; i < TensorService.MAX_FETCHES; i++) {
             Context.CancellableContext context = Context.current().withCancellation();
             open.add(context);
-            context.run(() -> assertThat(slowReader().hasNext()).isTrue());
+            context.run(() -> assertThat(startEndlessFetch().hasNext()).isTrue());
         }
         assertThatThrownBy(() -> fetch("t1", 0, 0)).hasMessageContaining("RESOURCE_EXHAUSTED");
         open.forEach(context -> context.cancel(null));
         await().untilAsserted(() -> assertThat(fetch("t1", 0, 0)).hasSize(10));
     }
 
-    private Iterator<FetchChunk> slowReader() {
+    private Iterator<FetchChunk> startEndlessFetch() {
         return TensorsGrpc.newBlockingStub(channel)
                 .fetch(
                         FetchRequest.newBuilder()

@@ -46,7 +46,7 @@ class TensorStoreTest {
         }
     }
 
-    private long wanted() {
+    private long totalPieceBytes() {
         return file.layout().pieceBytes();
     }
 
@@ -56,15 +56,15 @@ class TensorStoreTest {
         try (StoredFile stored = obtain(store)) {
             assertThat(Files.readAllBytes(stored.path())).isEqualTo(file.assembled(file.layout()));
         }
-        assertThat(source.given).hasValue(wanted());
-        assertThat(source.mostAtOnce.get()).isBetween(1, 3);
+        assertThat(source.bytesSent).hasValue(totalPieceBytes());
+        assertThat(source.maxConcurrentReads.get()).isBetween(1, 3);
     }
 
     @Test
-    void goesOnAfterAnInterruptionAndFetchesOnlyWhatIsMissing() throws Exception {
+    void resumesAfterAnInterruptionAndFetchesOnlyWhatIsMissing() throws Exception {
         Cancellation cancellation = new Cancellation();
-        source.tripAt = wanted() / 2;
-        source.onTrip = cancellation::cancel;
+        source.triggerAtBytes = totalPieceBytes() / 2;
+        source.onTrigger = cancellation::cancel;
         PieceFetcher fetcher =
                 new PieceFetcher(Pieces.MODEL, List.of(source), QUICK, TestDefaults.TIME);
         assertThatThrownBy(() ->
@@ -77,19 +77,19 @@ class TensorStoreTest {
                                         cancellation))
                 .isInstanceOf(CancellationException.class);
         assertThat(stored()).noneMatch(name -> name.endsWith(".gguf"));
-        source.tripAt = Long.MAX_VALUE;
+        source.triggerAtBytes = Long.MAX_VALUE;
 
         try (StoredFile stored = obtain(TensorStore.open(directory, AMPLE, TestDefaults.TIME))) {
             assertThat(Files.readAllBytes(stored.path())).isEqualTo(file.assembled(file.layout()));
         }
-        assertThat(source.given.get()).isEqualTo(wanted());
+        assertThat(source.bytesSent.get()).isEqualTo(totalPieceBytes());
     }
 
     @Test
-    void believesNothingOfAPartialFileThatItHasNotLookedAt() throws Exception {
-        source.tripAt = wanted() / 2;
+    void verifiesAPartialFileBeforeReusingIt() throws Exception {
+        source.triggerAtBytes = totalPieceBytes() / 2;
         Cancellation cancellation = new Cancellation();
-        source.onTrip = cancellation::cancel;
+        source.onTrigger = cancellation::cancel;
         PieceFetcher fetcher =
                 new PieceFetcher(Pieces.MODEL, List.of(source), QUICK, TestDefaults.TIME);
         assertThatThrownBy(() ->
@@ -101,9 +101,9 @@ class TensorStoreTest {
                                         FetchProgress.NONE,
                                         cancellation))
                 .isInstanceOf(CancellationException.class);
-        source.tripAt = Long.MAX_VALUE;
+        source.triggerAtBytes = Long.MAX_VALUE;
         Path partial = directory.resolve(Pieces.MODEL).resolve(KEY.fileName() + ".partial");
-        // Which pieces were there when it ended is a matter of threads.
+        // Which pieces were complete at cancellation depends on thread timing.
         for (ShardLayout.PlacedPiece piece : file.layout().pieces()) {
             if (piece.piece().bytes() > 3) {
                 damage(partial, piece.position() + 3);
@@ -113,20 +113,20 @@ class TensorStoreTest {
         try (StoredFile stored = obtain(TensorStore.open(directory, AMPLE, TestDefaults.TIME))) {
             assertThat(Files.readAllBytes(stored.path())).isEqualTo(file.assembled(file.layout()));
         }
-        assertThat(source.given.get()).isGreaterThan(wanted());
+        assertThat(source.bytesSent.get()).isGreaterThan(totalPieceBytes());
     }
 
     @Test
-    void takesACompleteFileAsItIsAfterARestart() throws Exception {
+    void reusesACompleteFileAfterARestart() throws Exception {
         obtain(TensorStore.open(directory, AMPLE, TestDefaults.TIME)).close();
-        source.given.set(0);
+        source.bytesSent.set(0);
         TensorStore again = TensorStore.open(directory, AMPLE, TestDefaults.TIME);
         assertThat(again.shards()).containsExactly(new ShardKey(Pieces.MODEL, new Span(0, 2)));
         assertThat(again.find(Pieces.MODEL, "t0"))
                 .as("immediately available to other workers")
                 .isPresent();
         obtain(again).close();
-        assertThat(source.given).hasValue(0);
+        assertThat(source.bytesSent).hasValue(0);
         assertThat(again.find(Pieces.MODEL, "t0")).isPresent();
     }
 
@@ -145,8 +145,8 @@ class TensorStoreTest {
                 .close();
         assertThat(seen)
                 .isSorted()
-                .anyMatch(done -> done > 0 && done < wanted())
-                .endsWith(wanted());
+                .anyMatch(done -> done > 0 && done < totalPieceBytes())
+                .endsWith(totalPieceBytes());
     }
 
     @Test
@@ -169,11 +169,11 @@ class TensorStoreTest {
         }
         ShardLayout.PlacedPiece damaged = file.layout().pieces().get(2);
         damage(path, damaged.position() + 10);
-        source.given.set(0);
+        source.bytesSent.set(0);
         try (StoredFile stored = obtain(TensorStore.open(directory, AMPLE, TestDefaults.TIME))) {
             assertThat(Files.readAllBytes(stored.path())).isEqualTo(file.assembled(file.layout()));
         }
-        assertThat(source.given).hasValue(damaged.piece().bytes());
+        assertThat(source.bytesSent).hasValue(damaged.piece().bytes());
     }
 
     @Test
@@ -186,11 +186,11 @@ class TensorStoreTest {
         try (RandomAccessFile access = new RandomAccessFile(path.toFile(), "rw")) {
             access.setLength(access.length() - 50);
         }
-        source.given.set(0);
+        source.bytesSent.set(0);
         try (StoredFile stored = obtain(TensorStore.open(directory, AMPLE, TestDefaults.TIME))) {
             assertThat(Files.readAllBytes(stored.path())).isEqualTo(file.assembled(file.layout()));
         }
-        assertThat(source.given).hasValue(0);
+        assertThat(source.bytesSent).hasValue(0);
     }
 
     private static void damage(Path path, long position) throws IOException {
@@ -203,7 +203,7 @@ class TensorStoreTest {
     }
 
     @Test
-    void startsAnewWhenTheLayoutHasChanged() throws Exception {
+    void startsOverWhenTheLayoutHasChanged() throws Exception {
         obtain(TensorStore.open(directory, AMPLE, TestDefaults.TIME)).close();
         Pieces.File other = Pieces.file(2, 500, 700);
         FakeSource otherSource = new FakeSource("other", other.bytes());
@@ -235,7 +235,7 @@ class TensorStoreTest {
     }
 
     @Test
-    void neverThrowsAwayWhatNobodyElseHas() throws Exception {
+    void neverEvictsTheLastCopyOfAShard() throws Exception {
         long one = file.layout().fileBytes();
         TensorStore store = TensorStore.open(directory, one + 10, TestDefaults.TIME);
         StoredFile last = obtain(store);
@@ -252,7 +252,7 @@ class TensorStoreTest {
     }
 
     @Test
-    void tellsOfItsRoomRoughlyAndNeverOfMoreThanThereIs() throws Exception {
+    void reportsItsCapacityRoundedDown() throws Exception {
         long lent = 1_000_000;
         assertThat(TensorStore.open(directory, lent, TestDefaults.TIME).capacityBytes())
                 .isBetween(lent - lent / 8, lent);
@@ -260,7 +260,7 @@ class TensorStoreTest {
     }
 
     @Test
-    void saysSoWhenTheStoreHasNoRoomAndLeavesWhatIsInUse() throws Exception {
+    void reportsAFullStoreAndKeepsShardsInUse() throws Exception {
         long one = file.layout().fileBytes();
         TensorStore store = TensorStore.open(directory, one + 10, TestDefaults.TIME);
         try (StoredFile held = obtain(store)) {
@@ -274,12 +274,12 @@ class TensorStoreTest {
     }
 
     @Test
-    void saysSoWhenTheDiskIsFullAndGivesItsSpaceBack() throws Exception {
+    void reportsAFullDiskAndDeletesThePartialFile() throws Exception {
         TensorStore store =
                 TensorStore.open(
                         directory,
                         AMPLE,
-                        path -> new FullDisk(path, wanted() / 2),
+                        path -> new FullDisk(path, totalPieceBytes() / 2),
                         TestDefaults.TIME);
         assertThatThrownBy(() -> obtain(store))
                 .isInstanceOf(StoreException.class)
@@ -303,20 +303,20 @@ class TensorStoreTest {
         for (Future<StoredFile> caller : callers) {
             caller.get().close();
         }
-        assertThat(source.given).hasValue(wanted());
+        assertThat(source.bytesSent).hasValue(totalPieceBytes());
     }
 
     @Test
-    void takesWhatANeighbouringShardHasFromTheDisk() throws Exception {
+    void copiesPiecesFromAnOverlappingLocalShard() throws Exception {
         TensorStore store = TensorStore.open(directory, AMPLE, TestDefaults.TIME);
         obtain(store).close();
-        source.given.set(0);
+        source.bytesSent.set(0);
         StoredKey wider = StoredKey.shard(Pieces.MODEL, new Span(0, 3));
         try (StoredFile stored =
                 obtain(store, wider, file.layout(), new LocalSource(store), source)) {
             assertThat(Files.readAllBytes(stored.path())).isEqualTo(file.assembled(file.layout()));
         }
-        assertThat(source.given).hasValue(0);
+        assertThat(source.bytesSent).hasValue(0);
     }
 
     @Test
@@ -330,11 +330,11 @@ class TensorStoreTest {
                         file.layout(),
                         fetcher,
                         (done, total) -> {
-                            assertThat(total).isEqualTo(wanted());
+                            assertThat(total).isEqualTo(totalPieceBytes());
                             seen.add(done);
                         },
                         new Cancellation())
                 .close();
-        assertThat(seen).hasSizeGreaterThan(10).last().isEqualTo(wanted());
+        assertThat(seen).hasSizeGreaterThan(10).last().isEqualTo(totalPieceBytes());
     }
 }

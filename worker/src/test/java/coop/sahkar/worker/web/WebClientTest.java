@@ -36,14 +36,14 @@ class WebClientTest {
         "https://cdn.huggingface.co/a, false",
         "https://example.org/a, false"
     })
-    void onlyTheHubItselfIsToldTheToken(URI address, boolean told) {
+    void onlyTheHubItselfGetsTheToken(URI address, boolean getsToken) {
         HubEndpoint hub = HubEndpoint.of(Map.of("HF_TOKEN", "secret"));
-        assertThat(hub.tokenFor(address).isPresent()).isEqualTo(told);
+        assertThat(hub.tokenFor(address).isPresent()).isEqualTo(getsToken);
         assertThat(hub.toString()).doesNotContain("secret");
     }
 
     @Test
-    void aMirrorStandsForTheHub() {
+    void aMirrorReplacesTheHubsAddress() {
         HubEndpoint hub = HubEndpoint.of(Map.of("HF_ENDPOINT", "https://mirror.example/hf/"));
         assertThat(hub.mirrored(URI.create("https://huggingface.co/a/b")))
                 .hasToString("https://mirror.example/hf/a/b");
@@ -78,7 +78,7 @@ class WebClientTest {
     }
 
     @Test
-    void aProxyThatCannotBeUsedIsNamedAtOnceWithoutItsPassword() {
+    void anUnsupportedProxyIsReportedWithoutItsPassword() {
         assertThatThrownBy(() ->
                         WebClient.of(
                                 Map.of("ALL_PROXY", "socks5://me:secret@a:1"), TestDefaults.HANG))
@@ -87,17 +87,17 @@ class WebClientTest {
     }
 
     @Test
-    void aProxyIsToldWhoAsksAndTheHubsTokenGoesThroughIt() throws Exception {
+    void overHttpTheProxyGetsItsCredentialsAndTheHubToken() throws Exception {
         HttpServer proxy =
                 HttpServer.create(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), 0);
         proxy.createContext(
                 "/",
                 exchange -> {
-                    String said =
+                    String credentials =
                             exchange.getRequestHeaders().getFirst("Proxy-Authorization")
                                     + " "
                                     + exchange.getRequestHeaders().getFirst("Authorization");
-                    byte[] bytes = said.getBytes(StandardCharsets.UTF_8);
+                    byte[] bytes = credentials.getBytes(StandardCharsets.UTF_8);
                     exchange.sendResponseHeaders(200, bytes.length);
                     exchange.getResponseBody().write(bytes);
                     exchange.close();
@@ -112,21 +112,22 @@ class WebClientTest {
                         "HF_TOKEN",
                         "token");
         try (WebClient web = WebClient.of(environment, TestDefaults.HANG)) {
-            HttpResponse<String> answer =
+            HttpResponse<String> response =
                     web.httpClient()
                             .send(
                                     web.newRequest(URI.create("http://hub.invalid/a")).build(),
                                     HttpResponse.BodyHandlers.ofString());
-            assertThat(answer.body()).isEqualTo("Basic bWU6cGFzcyB3b3Jk Bearer token");
+            assertThat(response.body()).isEqualTo("Basic bWU6cGFzcyB3b3Jk Bearer token");
         } finally {
             proxy.stop(0);
         }
     }
 
     @Test
-    void onTheWayToHttpsTheProxyIsToldWhoAsksAndNotTheToken() throws Exception {
+    void overHttpsTheProxyGetsItsCredentialsButNotTheHubToken() throws Exception {
         try (ServerSocket proxy = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-            CompletableFuture<String> heard = CompletableFuture.supplyAsync(() -> hear(proxy));
+            CompletableFuture<String> request =
+                    CompletableFuture.supplyAsync(() -> readRequestHead(proxy));
             Map<String, String> environment =
                     Map.of(
                             "https_proxy",
@@ -141,7 +142,7 @@ class WebClientTest {
                                 .sendAsync(
                                         web.newRequest(URI.create("https://hub.invalid/a")).build(),
                                         HttpResponse.BodyHandlers.discarding());
-                assertThat(heard.get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS))
+                assertThat(request.get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS))
                         .startsWith("CONNECT hub.invalid:443")
                         .contains("Basic bWU6cGFzcw==")
                         .doesNotContain("token");
@@ -149,7 +150,7 @@ class WebClientTest {
         }
     }
 
-    private static String hear(ServerSocket proxy) {
+    private static String readRequestHead(ServerSocket proxy) {
         try (Socket caller = proxy.accept()) {
             InputStream in = caller.getInputStream();
             StringBuilder text = new StringBuilder();
@@ -171,7 +172,7 @@ class WebClientTest {
         "RateLimit, '\"resolvers\";r=0;t=55', 56",
         "RateLimit, '\"resolvers\";r=12;t=55', 0"
     })
-    void aServerIsLeftAloneAsLongAsItAsks(String header, String value, long seconds) {
+    void parsesRetryAfterAndRateLimitHeaders(String header, String value, long seconds) {
         HttpHeaders headers = HttpHeaders.of(Map.of(header, List.of(value)), (_, _) -> true);
         assertThat(RetryAfter.parse(headers, Instant.EPOCH)).isEqualTo(Duration.ofSeconds(seconds));
     }

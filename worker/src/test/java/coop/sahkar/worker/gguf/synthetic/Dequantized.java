@@ -3,7 +3,7 @@ package coop.sahkar.worker.gguf.synthetic;
 import coop.sahkar.worker.gguf.TensorType;
 import java.nio.ByteBuffer;
 
-/** The numbers that blocks of a type stand for, written from the formats' descriptions. */
+/** Dequantizes tensor blocks; implemented independently from the format descriptions. */
 final class Dequantized {
     private Dequantized() {}
 

@@ -32,7 +32,7 @@ class RandomModelTest {
     }
 
     @Test
-    void sameSeedSameBytesOtherSeedOthers() throws IOException {
+    void theSeedDeterminesTheBytes() throws IOException {
         RandomModel model = RandomModel.small(Architecture.LLAMA, TensorType.Q4_0, 5);
         Path one = write(model, "one.gguf");
         assertThat(Files.mismatch(one, write(model, "two.gguf"))).isEqualTo(-1);
@@ -42,7 +42,7 @@ class RandomModelTest {
 
     @ParameterizedTest
     @EnumSource(names = {"F32", "F16", "BF16", "Q8_0", "Q4_0", "Q4_K", "Q6_K"})
-    void weightsKeepTheSizeOfWhatGoesThroughThem(TensorType type) throws IOException {
+    void weightsAreScaledToPreserveActivationVariance(TensorType type) throws IOException {
         Path path = write(RandomModel.small(Architecture.LLAMA, type, 7).withBlocks(1), "m.gguf");
         try (GgufFile file = GgufFile.open(path)) {
             GgufTensor tensor = file.tensor("blk.0.ffn_down.weight").orElseThrow();
@@ -98,7 +98,7 @@ class RandomModelTest {
     }
 
     @Test
-    void rowsThatDoNotFitTakeAnotherType() throws IOException {
+    void rowsThatDoNotFitTheBlockSizeFallBackToAnotherType() throws IOException {
         RandomModel narrow =
                 new RandomModel(
                         Architecture.LLAMA,

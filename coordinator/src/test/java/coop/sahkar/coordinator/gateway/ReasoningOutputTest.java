@@ -1,0 +1,182 @@
+package coop.sahkar.coordinator.gateway;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import coop.sahkar.proto.CallReader;
+import coop.sahkar.proto.CallRules;
+import coop.sahkar.proto.v1.Chat;
+import coop.sahkar.proto.v1.FinishReason;
+import coop.sahkar.proto.v1.Started;
+import coop.sahkar.proto.v1.ThoughtMarks;
+import java.util.Objects;
+import java.util.Set;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
+import tools.jackson.databind.JsonNode;
+
+/** Tests how each API returns reasoning and sets the reasoning effort. */
+class ReasoningOutputTest {
+    private static final String[] WORDS = {
+        "<thi", "nk>\nI add", ".</th", "ink>\n\nIt is ", "five."
+    };
+
+    @RegisterExtension static final GatewayFixture.Shared SERVER = new GatewayFixture.Shared();
+
+    private final GatewayFixture fixture = SERVER.get();
+    private final Caller caller = fixture.caller;
+    private final ScriptedHead head =
+            fixture.head(
+                    "a",
+                    (_, call) -> {
+                        call.startedWithReasoning();
+                        for (int i = 0; i < WORDS.length; i++) {
+                            call.token(i, WORDS[i]);
+                        }
+                        call.finished(FinishReason.FINISH_REASON_STOP, WORDS.length);
+                    });
+
+    private JsonNode post(String path, String more) {
+        String body =
+                path.equals("/v1/responses") ? responsesBody(more) : GatewayFixture.chat(more);
+        Caller.Reply reply = caller.post(path, body);
+        assertThat(reply.status()).as(reply.body()).isEqualTo(200);
+        return reply.json();
+    }
+
+    private static String responsesBody(String more) {
+        return "{\"model\":\"%s\",\"input\":\"x\"%s}".formatted(ScriptedPool.NAME, more);
+    }
+
+    @Test
+    void eachApiSeparatesReasoningFromContent() {
+        JsonNode chat = post("/v1/chat/completions", "").at("/choices/0/message");
+        assertThat(chat.get("content").stringValue()).isEqualTo("It is five.");
+        assertThat(chat.get("reasoning_content").stringValue()).isEqualTo("I add.");
+
+        JsonNode ollama = post("/api/chat", ",\"stream\":false,\"think\":true").get("message");
+        assertThat(ollama.get("content").stringValue()).isEqualTo("It is five.");
+        assertThat(ollama.get("thinking").stringValue()).isEqualTo("I add.");
+
+        JsonNode items = post("/v1/responses", "").get("output");
+        assertThat(items.get(0).get("type").stringValue()).isEqualTo("reasoning");
+        assertThat(items.at("/0/content/0/text").stringValue()).isEqualTo("I add.");
+        assertThat(items.at("/1/content/0/text").stringValue()).isEqualTo("It is five.");
+
+        JsonNode blocks =
+                post("/v1/messages", ",\"thinking\":{\"type\":\"adaptive\"}").get("content");
+        assertThat(blocks.at("/0/thinking").stringValue()).isEqualTo("I add.");
+        assertThat(blocks.at("/1/text").stringValue()).isEqualTo("It is five.");
+        assertThat(post("/v1/messages", "").get("content")).hasSize(1);
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "/v1/chat/completions, reasoning_content",
+        "/api/chat, thinking",
+        "/v1/responses, response.reasoning_text.delta",
+        "/v1/messages, thinking_delta",
+        "/v1/messages, signature_delta"
+    })
+    void streamsSeparateReasoningFromContent(String path, String name) {
+        String more = ",\"stream\":true,\"thinking\":{\"type\":\"enabled\"}";
+        String body =
+                path.equals("/v1/responses") ? responsesBody(more) : GatewayFixture.chat(more);
+        String streamed = caller.post(path, body).body();
+        assertThat(streamed).contains(name, "I add", "It is ").doesNotContain("think>");
+    }
+
+    @Test
+    void aPlainCompletionIsNotParsed() {
+        String body = "{\"model\":\"%s\",\"prompt\":\"x\"}".formatted(ScriptedPool.NAME);
+        assertThat(caller.post("/v1/completions", body).json().at("/choices/0/text").stringValue())
+                .isEqualTo(String.join("", WORDS));
+    }
+
+    @ParameterizedTest
+    @CsvSource(
+            delimiter = '|',
+            quoteCharacter = '\'',
+            value = {
+                "/v1/chat/completions|,\"chat_template_kwargs\":{\"enable_thinking\":false}|enable_thinking|false",
+                "/v1/chat/completions|,\"enable_thinking\":true|thinking|true",
+                "/v1/chat/completions|,\"reasoning_effort\":\"high\"|reasoning_effort|\"high\"",
+                "/v1/chat/completions|,\"reasoning_effort\":\"none\"|enable_thinking|false",
+                "/v1/chat/completions|,\"reasoning\":{\"effort\":\"low\"}|reasoning_effort|\"low\"",
+                "/v1/chat/completions|,\"reasoning\":{\"enabled\":false}|enable_thinking|false",
+                "/v1/chat/completions|,\"thinking\":{\"type\":\"disabled\"}|enable_thinking|false",
+                "/v1/chat/completions|,\"thinking\":{\"type\":\"enabled\"}|enable_thinking|true",
+                "/api/chat|,\"think\":false|enable_thinking|false",
+                "/api/chat|,\"think\":\"low\"|reasoning_effort|\"low\"",
+                "/v1/messages|,\"thinking\":{\"type\":\"enabled\"}|enable_thinking|true",
+                "/v1/messages||enable_thinking|false",
+                "/v1/messages|,\"output_config\":{\"effort\":\"low\"}|reasoning_effort|\"low\"",
+                "/v1/responses|,\"reasoning\":{\"effort\":\"low\"}|reasoning_effort|\"low\"",
+            })
+    void reasoningEffortIsPassedToTheTemplate(String path, String more, String name, String value) {
+        post(path, ",\"stream\":false" + (more == null ? "" : more));
+        Chat sent = head.requests.getLast().getRequest().getChat();
+        assertThat(sent.getTemplateValuesMap()).containsEntry(name, value);
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {1, 2, 3, 7, 100})
+    void chunkBoundariesDoNotAffectParsing(int length) {
+        ThoughtMarks.Builder marks =
+                ThoughtMarks.newBuilder().setBegin("<think>").setEnd("</think>");
+        assertThat(read(marks, " <think>\n a </thin> b</think>\n\n <x>", length))
+                .isEqualTo("a </thin> b|<x>");
+        assertThat(read(marks, "No <think>x</think>", length)).isEqualTo("|No <think>x</think>");
+        assertThat(read(marks, "<thin", length)).isEqualTo("|<thin");
+        assertThat(read(marks, "<think>cut </th", length)).isEqualTo("cut </th|");
+        assertThat(read(marks.setBegun(true), "a</think>b", length)).isEqualTo("a|b");
+        assertThat(read(marks, "<think>\na</think>b", length)).isEqualTo("a|b");
+        assertThat(read(marks, "<th", length)).isEqualTo("<th|");
+        assertThat(read(marks.setBegun(false), "\n</think>\n\nb", length)).isEqualTo("|b");
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {1, 2, 3, 7, 1000})
+    void aCallInReasoningCountsOnlyIfTheResponseEndsWithIt(int length) {
+        ThoughtMarks.Builder marks =
+                ThoughtMarks.newBuilder().setBegin("<think>").setEnd("</think>").setBegun(true);
+        String call = "<tool_call>\n{\"name\": \"add\", \"arguments\": {}}\n</tool_call>";
+        assertThat(read(marks, "a" + call + "\n" + call, length)).isEqualTo("a|add {};add {};");
+        assertThat(read(marks, "a" + call + "?</think>" + call, length))
+                .isEqualTo("a" + call + "?|add {};");
+        assertThat(read(marks, "a" + call + " or", length)).isEqualTo("a" + call + " or|");
+        String cutOff = call.substring(0, call.indexOf('}'));
+        assertThat(read(marks, "a" + cutOff, length)).isEqualTo("a" + cutOff + "|");
+    }
+
+    private static String read(ThoughtMarks.Builder marks, String text, int length) {
+        Started started = Started.newBuilder().setThoughts(marks).build();
+        OutputParser parser =
+                Objects.requireNonNull(
+                        OutputParser.of(started, new CallRules(Set.of("add"), true)));
+        StringBuilder reasoning = new StringBuilder();
+        StringBuilder content = new StringBuilder();
+        for (int at = 0; at < text.length(); at += length) {
+            String piece = text.substring(at, Math.min(text.length(), at + length));
+            add(parser.parse(piece), reasoning, content);
+        }
+        add(parser.end(), reasoning, content);
+        return reasoning + "|" + content;
+    }
+
+    private static void add(
+            OutputParser.Chunk chunk, StringBuilder reasoning, StringBuilder content) {
+        reasoning.append(chunk.reasoning());
+        for (CallReader.Part part : chunk.parts()) {
+            content.append(
+                    switch (part) {
+                        case CallReader.Part.Text(String text) -> text;
+                        case CallReader.Part.Begun(_, String name) -> name + " ";
+                        case CallReader.Part.Arguments(_, String json) -> json;
+                        case CallReader.Part.Ended _ -> ";";
+                    });
+        }
+    }
+}

@@ -1,0 +1,195 @@
+package coop.sahkar.coordinator.placement;
+
+import coop.sahkar.coordinator.state.AssignedShard;
+import coop.sahkar.proto.Span;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
+import java.util.SortedMap;
+import java.util.function.Consumer;
+
+/**
+ * Enumerates every placement of a small pool and computes its maximum throughput with a linear
+ * program: the largest multiple of the demand that it serves for all models at once, with each
+ * worker's time shared optimally. In an enumerated placement a worker holds at most one shard per
+ * model. A placement passed in may give a worker several, of which a chain uses at most one.
+ */
+final class ExhaustivePlacements {
+    /** A chain encodes a shard as {@code workerIndex * SHARDS + shardIndex}. */
+    private static final int SHARDS = 16;
+
+    private final PlanInput input;
+    private final List<List<List<AssignedShard>>> options = new ArrayList<>();
+
+    ExhaustivePlacements(PlanInput input) {
+        this.input = input;
+        input.workers().forEach(worker -> options.add(options(worker)));
+    }
+
+    private List<List<AssignedShard>> options(PlanWorker worker) {
+        List<List<AssignedShard>> all = new ArrayList<>();
+        all.add(List.of());
+        for (PlanModel model : input.models()) {
+            for (List<AssignedShard> some : List.copyOf(all)) {
+                for (int first = 0; first < model.cuts().units(); first++) {
+                    for (int end = first + 1; end <= model.cuts().units(); end++) {
+                        List<AssignedShard> more = new ArrayList<>(some);
+                        Span span = model.cuts().span(first, end);
+                        more.add(new AssignedShard(model.id(), span, input.kvPositions()));
+                        if (bytes(more) <= worker.memoryBytes()) {
+                            all.add(List.copyOf(more));
+                        }
+                    }
+                }
+            }
+        }
+        return all;
+    }
+
+    private long bytes(List<AssignedShard> shards) {
+        return shards.stream()
+                .mapToLong(
+                        s -> new SpanCosts(model(s).footprint()).memoryBytes(s.span(), s.kvCells()))
+                .sum();
+    }
+
+    private PlanModel model(AssignedShard shard) {
+        return input.models().stream()
+                .filter(m -> m.id().equals(shard.modelId()))
+                .findFirst()
+                .orElseThrow();
+    }
+
+    /** Visits every placement: the shards of each worker, in input order. */
+    void forEach(Consumer<List<List<AssignedShard>>> visitor) {
+        choose(new ArrayList<>(), visitor);
+    }
+
+    private void choose(
+            List<List<AssignedShard>> partial, Consumer<List<List<AssignedShard>>> visitor) {
+        if (partial.size() == options.size()) {
+            visitor.accept(partial);
+            return;
+        }
+        for (List<AssignedShard> option : options.get(partial.size())) {
+            partial.add(option);
+            choose(partial, visitor);
+            partial.removeLast();
+        }
+    }
+
+    /** Returns the shards of each worker, in input order. */
+    List<List<AssignedShard>> of(SortedMap<String, List<AssignedShard>> assignments) {
+        return input.workers().stream()
+                .map(w -> assignments.getOrDefault(w.id(), List.of()))
+                .toList();
+    }
+
+    /** The multiple of the demand that a placement serves; 0 if a model has no chain. */
+    double throughput(List<List<AssignedShard>> placement) {
+        List<int[]> chains = new ArrayList<>();
+        List<Integer> models = new ArrayList<>();
+        for (int m = 0; m < input.models().size(); m++) {
+            int before = chains.size();
+            chains(placement, m, 0, new int[0], chains);
+            if (chains.size() == before) {
+                return 0;
+            }
+            while (models.size() < chains.size()) {
+                models.add(m);
+            }
+        }
+        int workers = input.workers().size();
+        double[][] a = new double[workers + input.models().size()][chains.size() + 1];
+        double[] b = new double[a.length];
+        for (int w = 0; w < workers; w++) {
+            b[w] = 1;
+        }
+        for (int chain = 0; chain < chains.size(); chain++) {
+            int m = models.get(chain);
+            for (int shard : chains.get(chain)) {
+                a[shard / SHARDS][chain + 1] = seconds(placement, shard);
+            }
+            a[workers + m][chain + 1] = -1;
+            a[workers + m][0] = input.models().get(m).demand();
+        }
+        double[] c = new double[chains.size() + 1];
+        c[0] = 1;
+        return Simplex.maximize(a, b, c);
+    }
+
+    private void chains(
+            List<List<AssignedShard>> placement, int m, int block, int[] partial, List<int[]> all) {
+        PlanModel model = input.models().get(m);
+        if (block == model.footprint().blockCount()) {
+            all.add(partial);
+            return;
+        }
+        for (int w = 0; w < placement.size(); w++) {
+            int worker = w;
+            boolean used = Arrays.stream(partial).anyMatch(shard -> shard / SHARDS == worker);
+            for (int i = 0; i < placement.get(w).size() && !used; i++) {
+                AssignedShard shard = placement.get(w).get(i);
+                if (shard.modelId().equals(model.id()) && shard.span().first() == block) {
+                    int[] longer = Arrays.copyOf(partial, partial.length + 1);
+                    longer[partial.length] = w * SHARDS + i;
+                    chains(placement, m, shard.span().end(), longer, all);
+                }
+            }
+        }
+    }
+
+    private double seconds(List<List<AssignedShard>> placement, int shard) {
+        AssignedShard used = placement.get(shard / SHARDS).get(shard % SHARDS);
+        WorkerAllocation load = new WorkerAllocation(input.workers().get(shard / SHARDS), 0);
+        return new SpanCosts(model(used).footprint()).tokenNanos(used.span(), load) / 1e9;
+    }
+
+    /** Counts the models that keep a chain after the loss of any one worker. */
+    int redundant(List<List<AssignedShard>> placement) {
+        int count = 0;
+        for (int m = 0; m < input.models().size(); m++) {
+            count += redundant(placement, m) ? 1 : 0;
+        }
+        return count;
+    }
+
+    /** Counts the redundant models that have only the minimum demand. */
+    int redundantAtMinDemand(List<List<AssignedShard>> placement) {
+        int count = 0;
+        for (int m = 0; m < input.models().size(); m++) {
+            count += input.models().get(m).demand() == 1 && redundant(placement, m) ? 1 : 0;
+        }
+        return count;
+    }
+
+    private boolean redundant(List<List<AssignedShard>> placement, int m) {
+        for (int gone = 0; gone < placement.size(); gone++) {
+            List<List<AssignedShard>> left = new ArrayList<>(placement);
+            left.set(gone, List.of());
+            List<int[]> chains = new ArrayList<>();
+            chains(left, m, 0, new int[0], chains);
+            if (chains.isEmpty()) {
+                return false;
+            }
+        }
+        return true;
+    }
+
+    /**
+     * Returns the weight bytes that workers must fetch to get from the current placement to this
+     * one.
+     */
+    long bytesToFetch(List<List<AssignedShard>> placement) {
+        long bytes = 0;
+        for (int w = 0; w < placement.size(); w++) {
+            List<AssignedShard> current = input.current().of(input.workers().get(w).id());
+            for (AssignedShard shard : placement.get(w)) {
+                if (!current.contains(shard)) {
+                    bytes += new SpanCosts(model(shard).footprint()).weightBytes(shard.span());
+                }
+            }
+        }
+        return bytes;
+    }
+}

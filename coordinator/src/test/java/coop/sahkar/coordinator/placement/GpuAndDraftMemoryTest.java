@@ -1,0 +1,97 @@
+package coop.sahkar.coordinator.placement;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import coop.sahkar.coordinator.liveness.GpuMemory;
+import coop.sahkar.coordinator.state.AssignedShard;
+import coop.sahkar.coordinator.state.Placement;
+import coop.sahkar.proto.LlamaRelease;
+import coop.sahkar.proto.Span;
+import java.util.List;
+import java.util.TreeMap;
+import org.junit.jupiter.api.Test;
+
+/** Tests how the planner accounts for GPU memory and draft models. */
+class GpuAndDraftMemoryTest {
+    private static final int KV = 256;
+    private static final long SPEED = 1_000_000;
+    private static final Span WHOLE = new Span(0, 6);
+    private static final PlanModel SIX = PlannerTest.model("six", 6, 0, 1);
+    private static final PlanModel IN_TWO = PlannerTest.model("six", 6, 2, 1);
+    private static final SpanCosts COSTS = new SpanCosts(SIX.footprint());
+
+    @Test
+    void gpuMemoryCounts() {
+        PlanWorker small = PlannerTest.worker("a", COSTS.memoryBytes(WHOLE, KV) / 2, SPEED);
+        assertThat(plan(SIX, small).shortfalls()).containsOnlyKeys(SIX.id());
+        PlanWorker withGpu =
+                small.withGpus(new GpuMemory(COSTS.memoryBytes(WHOLE, KV), 10 * SPEED));
+        assertThat(plan(SIX, withGpu).shortfalls()).isEmpty();
+    }
+
+    @Test
+    void aWorkerGetsOnlyWhatFitsItsGpuDespiteSpareRam() {
+        long blocks = COSTS.weightBytes(new Span(1, 3));
+        PlanWorker withGpu =
+                PlannerTest.worker("a", 100 * SPEED, SPEED / 4)
+                        .withGpus(new GpuMemory(blocks * 5 / 4, 40 * SPEED));
+        PlanWorker plain = PlannerTest.worker("b", 100 * SPEED, 4 * SPEED);
+        Plan plan = plan(IN_TWO, withGpu, plain);
+        assertThat(plan.assignments().values())
+                .extracting(parts -> parts.getFirst().span().length())
+                .containsExactly(2, 4);
+    }
+
+    @Test
+    void aBrieflyOfflineWorkerKeepsItsGpuShards() {
+        List<AssignedShard> assigned = List.of(shard(0, 6));
+        TreeMap<String, List<AssignedShard>> placed = new TreeMap<>();
+        placed.put("a", assigned);
+        PlanWorker away =
+                new PlanWorker("a", 1, SPEED, LlamaRelease.B4916, assigned, List.of(), false);
+        PlanWorker other = PlannerTest.worker("b", 100 * SPEED, SPEED);
+        Plan plan =
+                Planner.plan(
+                        new PlanInput(
+                                List.of(away, other),
+                                List.of(SIX),
+                                new Placement(1, 0, placed),
+                                KV,
+                                KV));
+        assertThat(plan.assignments().get("a")).isEqualTo(assigned);
+    }
+
+    @Test
+    void theHeadIsPlacedWhereTheDraftModelFits() {
+        long half = COSTS.memoryBytes(new Span(0, 3), KV) + COSTS.memoryBytes(new Span(3, 6), KV);
+        PlanWorker small = PlannerTest.worker("a", half, SPEED);
+        PlanWorker large = PlannerTest.worker("b", 2 * half, SPEED);
+        assertThat(head(plan(IN_TWO, small, large))).isEqualTo("a");
+        assertThat(head(plan(IN_TWO.withDraft(half), small, large))).isEqualTo("b");
+    }
+
+    @Test
+    void aDraftModelNeverPreventsPlacement() {
+        PlanWorker only = PlannerTest.worker("a", COSTS.memoryBytes(WHOLE, KV), SPEED);
+        Plan plan = plan(SIX.withDraft(1000), only);
+        assertThat(plan.shortfalls()).isEmpty();
+        assertThat(plan.assignments().get("a")).containsExactly(shard(0, 6));
+    }
+
+    private static Plan plan(PlanModel model, PlanWorker... workers) {
+        return Planner.plan(
+                new PlanInput(List.of(workers), List.of(model), Placement.EMPTY, KV, KV));
+    }
+
+    private static String head(Plan plan) {
+        return plan.assignments().entrySet().stream()
+                .filter(worker -> worker.getValue().getFirst().span().isHead())
+                .findFirst()
+                .orElseThrow()
+                .getKey();
+    }
+
+    private static AssignedShard shard(int first, int end) {
+        return new AssignedShard(SIX.id(), new Span(first, end), KV);
+    }
+}

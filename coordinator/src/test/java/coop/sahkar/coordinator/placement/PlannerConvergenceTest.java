@@ -1,0 +1,116 @@
+package coop.sahkar.coordinator.placement;
+
+import static coop.sahkar.coordinator.placement.PlannerTest.adopted;
+import static coop.sahkar.coordinator.placement.PlannerTest.equalWorkers;
+import static coop.sahkar.coordinator.placement.PlannerTest.model;
+import static coop.sahkar.coordinator.placement.PlannerTest.plan;
+import static coop.sahkar.coordinator.placement.PlannerTest.serving;
+import static coop.sahkar.coordinator.placement.PlannerTest.unsourced;
+import static coop.sahkar.coordinator.placement.PlannerTest.worker;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import coop.sahkar.coordinator.liveness.HeldShard;
+import coop.sahkar.coordinator.state.Placement;
+import coop.sahkar.proto.ShardBuffers;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Random;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.Test;
+
+/** Tests that successive plans for random pools converge. */
+class PlannerConvergenceTest {
+    private static final int KV = 1024;
+
+    /** Regression seed: its pool is prone to cycling through three placements. */
+    private static final int CYCLING_SEED = 561;
+
+    /** Every pool must converge within this many plans. */
+    private static final int MAX_PLANS = 8;
+
+    private static final int ROUNDS = Boolean.getBoolean("sahkar.campaign") ? 3_000 : 100;
+
+    /** Slightly more than a shard's memory without its layers. */
+    private static final long SHARD = ShardBuffers.of(64, 32, 0).bytes(true, KV) + 100_000;
+
+    @Test
+    void keepsItsInvariantsAndConvergesForRandomPools() {
+        Random random = new Random(7);
+        for (int round = 0; round < ROUNDS; round++) {
+            List<PlanModel> models = new ArrayList<>();
+            for (int m = 0; m <= random.nextInt(3); m++) {
+                int granularity = 1 + 2 * m;
+                int blocks = granularity + random.nextInt(20);
+                models.add(model("m" + m, blocks, random.nextInt(5), granularity));
+            }
+            List<PlanWorker> workers = new ArrayList<>();
+            for (int w = 0; w < random.nextInt(7); w++) {
+                long memory = random.nextInt(4) * SHARD + random.nextInt(640_000);
+                workers.add(worker("w" + w, memory, 1 + random.nextInt(100_000_000)));
+            }
+            Plan plan = plan(Placement.EMPTY, models, workers);
+            PlanRules.check(plan, models, workers);
+            Plan again = plan(adopted(plan), models, workers);
+            assertThat(again.assignments())
+                    .as("round %d settles", round)
+                    .isEqualTo(plan.assignments());
+        }
+    }
+
+    /** Workers leave and return; the online ones carry out every plan. */
+    @Test
+    void convergesWithMultiStageWorkers() {
+        IntStream.concat(IntStream.range(0, ROUNDS), IntStream.of(CYCLING_SEED))
+                .forEach(PlannerConvergenceTest::assertConverges);
+    }
+
+    private static void assertConverges(int seed) {
+        Random random = new Random(seed);
+        List<PlanModel> models = new ArrayList<>();
+        for (int m = 0; m <= random.nextInt(2); m++) {
+            models.add(model("m" + m, 3 + random.nextInt(12), 1 + random.nextInt(4), 1));
+        }
+        List<PlanWorker> workers = new ArrayList<>();
+        for (int w = 0; w < 2 + random.nextInt(4); w++) {
+            long memory = SHARD + random.nextInt(5) * SHARD / 2;
+            workers.add(worker("w" + w, memory, 1 + random.nextInt(100_000_000)).withMultiStage());
+        }
+        Placement whole = converge("seed " + seed, Placement.EMPTY, models, workers);
+        List<PlanWorker> fewer = workers.subList(1, workers.size());
+        Placement without = converge("seed " + seed + ", one gone", whole, models, fewer);
+        converge("seed " + seed + ", back again", without, models, workers);
+    }
+
+    private static Placement converge(
+            String description,
+            Placement before,
+            List<PlanModel> models,
+            List<PlanWorker> workers) {
+        Placement placement = before;
+        for (int step = 0; step < MAX_PLANS; step++) {
+            Placement next = adopted(plan(placement, models, serving(placement, workers)));
+            if (next.assignments().equals(placement.assignments())) {
+                return placement;
+            }
+            placement = next;
+        }
+        throw new AssertionError(description + " does not converge: " + placement);
+    }
+
+    /** Each survivor has the lost shard on its disk from an earlier assignment. */
+    @Test
+    void usesShardsCachedOnTheSurvivorsDisks() {
+        PlanModel six = model("six", 6, 0, 1);
+        PlanModel model = unsourced(model("six", 6, 3, 1));
+        Placement whole = adopted(plan(Placement.EMPTY, List.of(six), equalWorkers("a", "b", "c")));
+        HeldShard lost = new HeldShard(six.id(), whole.of("b").getFirst().span());
+        List<PlanWorker> left =
+                serving(whole, equalWorkers("a", "c")).stream()
+                        .map(worker -> worker.withOnDisk(List.of(lost)))
+                        .toList();
+        Plan without = plan(whole, List.of(model), left);
+        assertThat(without.shortfalls()).isEmpty();
+        Placement repaired = converge("the remaining pool", whole, List.of(model), left);
+        assertThat(repaired.assignments()).containsOnlyKeys("a", "c");
+    }
+}

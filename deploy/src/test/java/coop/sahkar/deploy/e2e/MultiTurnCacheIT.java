@@ -1,0 +1,161 @@
+package coop.sahkar.deploy.e2e;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import coop.sahkar.client.ChatMessage;
+import coop.sahkar.client.Completion;
+import coop.sahkar.client.GenerationOptions;
+import coop.sahkar.client.InferenceRequest;
+import coop.sahkar.deploy.bench.MultiTurnBench;
+import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.proto.RouteStage;
+import coop.sahkar.proto.v1.ShardReport;
+import coop.sahkar.proto.v1.ShardState;
+import coop.sahkar.testing.CampaignOnly;
+import coop.sahkar.testing.SystemStage;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import java.util.stream.IntStream;
+import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.MethodOrderer;
+import org.junit.jupiter.api.Order;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.TestInstance;
+import org.junit.jupiter.api.TestMethodOrder;
+import org.junit.jupiter.api.io.TempDir;
+
+/**
+ * Prefix caching on real workers: a second turn resumes where the first ended, generates the same
+ * text as without the cache, and moves to another worker if one died in between.
+ */
+@TestInstance(TestInstance.Lifecycle.PER_CLASS)
+@TestMethodOrder(MethodOrderer.OrderAnnotation.class)
+@SystemStage
+class MultiTurnCacheIT {
+    private static final int HISTORY_TOKENS = 350;
+    private static final int CHATS = 4;
+
+    /** An upper bound on the tokens that a turn adds, including those of the chat template. */
+    private static final int NEW_TOKENS = 60;
+
+    @TempDir private static Path scratch = Path.of("");
+    private @Nullable TestPool running;
+
+    @BeforeAll
+    void start() throws Exception {
+        running = TestPool.serving(scratch, Distribution.bundledModel(), 6, 3);
+        await().until(() -> pool().chain().size() == 6);
+    }
+
+    @AfterAll
+    void closePool() {
+        pool().close();
+    }
+
+    private TestPool pool() {
+        return Objects.requireNonNull(running);
+    }
+
+    private long reusedRows() {
+        return pool().shards().stream().mapToLong(ShardReport::getRowsReused).sum();
+    }
+
+    /** Repeats a turn whose prefix is no longer cached, because its session has advanced. */
+    private static void assertSameUncached(MultiTurnBench bench, MultiTurnBench.Turn turn) {
+        MultiTurnBench.Turn uncached = bench.turn(turn.chat());
+        assertThat(uncached.text()).isEqualTo(turn.text());
+        assertThat(uncached.cachedTokens()).isZero();
+        System.out.printf(
+                "second turn of %d tokens: %.1f ms, %.1f ms uncached%n",
+                turn.promptTokens(), turn.firstTokenMillis(), uncached.firstTokenMillis());
+    }
+
+    @Test
+    @Order(1)
+    void aChatResumesFromItsCachedPrefix() {
+        MultiTurnBench bench = new MultiTurnBench(pool().client(), pool().model());
+        List<MultiTurnBench.Turn> turns = bench.run(HISTORY_TOKENS, CHATS);
+        for (MultiTurnBench.Turn turn : turns) {
+            assertThat(turn.promptTokens()).isGreaterThan(HISTORY_TOKENS - NEW_TOKENS);
+            assertThat(turn.cachedTokens())
+                    .isBetween(turn.promptTokens() - NEW_TOKENS, turn.promptTokens() - 1);
+        }
+        long cachedAtHeads = turns.stream().mapToLong(MultiTurnBench.Turn::cachedTokens).sum();
+        await("what the stages report")
+                .untilAsserted(() -> assertThat(reusedRows()).isEqualTo(3 * cachedAtHeads));
+        turns.forEach(turn -> assertSameUncached(bench, turn));
+    }
+
+    @Test
+    @Order(2)
+    void aPromptReusesThePreviousCompletion() {
+        GenerationOptions greedy = GenerationOptions.builder().temperature(0).maxTokens(40).build();
+        String prompt = "Tariq and Meera went to the sea. ".repeat(8);
+        Completion first = complete(prompt, greedy);
+        Completion next = complete(prompt + first.text() + " Then", greedy);
+        assertThat(next.usage().cachedTokens())
+                .isGreaterThanOrEqualTo(first.usage().promptTokens())
+                .isLessThan(next.usage().promptTokens());
+        Completion uncached = complete(prompt + first.text() + " Then", greedy);
+        assertThat(uncached.text()).isEqualTo(next.text());
+    }
+
+    private Completion complete(String prompt, GenerationOptions options) {
+        return pool().client()
+                .complete(InferenceRequest.prompt(pool().model(), prompt).with(options));
+    }
+
+    @Test
+    @Order(3)
+    @CampaignOnly
+    void aWorkerThatDiedBetweenTwoTurnsIsReplaced() throws Exception {
+        MultiTurnBench bench = new MultiTurnBench(pool().client(), pool().model());
+        int killed = 0;
+        for (int stage = 2; stage > 0; stage--) {
+            MultiTurnBench.Turn before = bench.run(HISTORY_TOKENS, 1).getFirst();
+            RouteStage dead = before.completion().answering().route().get(stage);
+            if (!hasSpare(dead)) {
+                continue; // without a spare, requests are refused until there is a new placement
+            }
+            killed++;
+            pool().node(dead.workerId()).kill();
+            MultiTurnBench.Turn next = bench.turn(nextTurn(before));
+            assertThat(next.cachedTokens())
+                    .as(() -> "%s, then %s".formatted(before.completion(), next.completion()))
+                    .isGreaterThan(before.promptTokens());
+            assertSameUncached(bench, next);
+            pool().startWorker(dead.workerId());
+            pool().awaitPresent(6);
+            pool().awaitOneShardEach(
+                            6); // a worker that held two shards meanwhile drops one, and its cached
+                                // chats with it
+        }
+        assertThat(killed).as("stages with a spare").isPositive();
+    }
+
+    /** Whether other workers also serve all layers of a stage. */
+    private boolean hasSpare(RouteStage stage) {
+        return IntStream.range(stage.span().first(), stage.span().end())
+                .allMatch(block ->
+                        pool().shards().stream()
+                                        .filter(shard ->
+                                                shard.getState() == ShardState.SHARD_STATE_SERVING)
+                                        .map(ShardReport::getSpan)
+                                        .filter(span ->
+                                                span.getFirst() <= block && block < span.getEnd())
+                                        .count()
+                                > 1);
+    }
+
+    private static List<ChatMessage> nextTurn(MultiTurnBench.Turn turn) {
+        List<ChatMessage> chat = new ArrayList<>(turn.chat());
+        chat.add(ChatMessage.assistant(turn.text()));
+        chat.add(ChatMessage.user("And after that?"));
+        return chat;
+    }
+}

@@ -1,0 +1,228 @@
+package coop.sahkar.deploy.e2e;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+
+import coop.sahkar.client.TextPiece;
+import coop.sahkar.client.TokenStream;
+import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.proto.RelayEndpoint;
+import coop.sahkar.proto.RouteStage;
+import coop.sahkar.proto.v1.ReachState;
+import coop.sahkar.proto.v1.WorkerStatus;
+import coop.sahkar.testing.CampaignOnly;
+import coop.sahkar.testing.SystemStage;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Workers that cannot accept connections serve through the coordinator's relay. */
+@SystemStage
+class RelayedWorkerIT {
+    /** Every address 127.x.y.z is this machine, but the worker listens on 127.0.0.1 only. */
+    private static final List<String> UNREACHABLE = List.of("--advertise", "127.0.0.2");
+
+    private static final int PIECES_BEFORE_FAULT = 10;
+    private static final int RELAYED_STAGES = 3;
+
+    /**
+     * The router may pick the spare or the worker in the private network, so several requests may
+     * be needed.
+     */
+    private static final int MAX_REQUESTS = 60;
+
+    @TempDir private Path scratch = Path.of("");
+    private @Nullable TestPool running;
+
+    /** A completion, its route, and the median time between its tokens. */
+    private record TimedCompletion(String text, List<RouteStage> route, long medianMicros) {
+        List<String> relayed() {
+            return route.stream()
+                    .filter(stage -> RelayEndpoint.relayed(stage.endpoint()))
+                    .map(RouteStage::workerId)
+                    .toList();
+        }
+    }
+
+    @AfterEach
+    void closePool() {
+        pool().close();
+    }
+
+    @Test
+    @CampaignOnly
+    void anUnreachableWorkerIsRelayedAndAvoidedWhenPossible() throws Exception {
+        running = TestPool.start(scratch);
+        start("worker-1", List.of());
+        start("worker-2", List.of());
+        start("hidden", UNREACHABLE);
+        pool().awaitPresent(3);
+        pool().publish(Distribution.bundledModel(), 3);
+
+        assertThat(reach("worker-1")).isEqualTo(ReachState.REACH_STATE_DIRECT);
+        assertThat(reach("hidden")).isEqualTo(ReachState.REACH_STATE_RELAYED);
+        TimedCompletion relayed = generate(_ -> {});
+        assertThat(relayed.relayed()).containsExactly("hidden");
+        assertThat(status("hidden").getRelayedBytes()).isPositive();
+        assertThat(status("worker-1").getRelayedBytes()).isZero();
+
+        for (int i = 3; i <= 5; i++) {
+            start("worker-" + i, List.of());
+        }
+        pool().awaitOneShardEach(6);
+        TimedCompletion direct = generate(_ -> {});
+        assertThat(direct.relayed()).isEmpty();
+        assertThat(direct.text()).isEqualTo(relayed.text());
+        System.out.printf(
+                "median time of a token: %d µs on a direct ring, %d µs with one of three relayed%n",
+                direct.medianMicros(), relayed.medianMicros());
+    }
+
+    @Test
+    @CampaignOnly
+    void relayedWorkersServeAllStagesAndASpareTakesOverFromEach() throws Exception {
+        running = TestPool.start(scratch);
+        for (int i = 1; i <= 2 * RELAYED_STAGES; i++) {
+            start("worker-" + i, List.of("--relay", "always"));
+        }
+        pool().awaitPresent(2 * RELAYED_STAGES);
+        pool().publish(Distribution.bundledModel(), RELAYED_STAGES);
+        pool().awaitOneShardEach(2 * RELAYED_STAGES);
+
+        TimedCompletion baseline = generate(_ -> {});
+        assertThat(baseline.relayed()).hasSize(RELAYED_STAGES);
+        System.out.printf("median time of a token: %d µs, all relayed%n", baseline.medianMicros());
+        for (int stage = 0; stage < RELAYED_STAGES; stage++) {
+            int victim = stage;
+            TimedCompletion faulted =
+                    generate(stream -> kill(stream.answering().orElseThrow().route(), victim));
+            assertThat(faulted.text()).as("stage %d killed", stage).isEqualTo(baseline.text());
+        }
+    }
+
+    @Test
+    void aWorkerInAPrivateNetworkServesAndItsLinkFailureIsRepaired() throws Exception {
+        assumeTrue(
+                PrivateNetwork.isSupported(),
+                "a private network needs root and iproute2 (ip netns)");
+        try (PrivateNetwork network = PrivateNetwork.create()) {
+            running =
+                    TestPool.withDefaultTimeouts(scratch, PrivateNetwork.outside())
+                            .withTightWorkers();
+            List<String> listenOptions =
+                    List.of(
+                            "--listen",
+                            PrivateNetwork.outside() + ":0",
+                            "--expose-without-encryption");
+            start("worker-1", listenOptions);
+            start("worker-2", listenOptions);
+            pool().startWorkerIn(network::inside, "hidden");
+            pool().awaitPresent(3);
+            pool().publish(Distribution.bundledModel(), 3);
+            assertThat(reach("hidden")).isEqualTo(ReachState.REACH_STATE_RELAYED);
+            TimedCompletion baseline = generate(_ -> {});
+            assertThat(baseline.relayed()).containsExactly("hidden");
+
+            List<String> spare = new ArrayList<>(listenOptions);
+            spare.addAll(List.of("--relay", "always"));
+            for (int i = 3; i <= 5; i++) {
+                start("worker-" + i, spare);
+            }
+            pool().awaitOneShardEach(6);
+            AtomicLong faultNanos = new AtomicLong();
+            for (int i = 0; i < MAX_REQUESTS && faultNanos.get() == 0; i++) {
+                TimedCompletion completion =
+                        generate(stream -> disconnectIfUsed(network, stream, faultNanos));
+                assertThat(completion.text()).isEqualTo(baseline.text());
+            }
+            assertThat(faultNanos.get()).as("a generation used the private network").isPositive();
+            System.out.printf(
+                    "cable pulled: the generation finished %d ms later%n",
+                    (System.nanoTime() - faultNanos.get()) / 1_000_000);
+        }
+    }
+
+    private static void disconnectIfUsed(
+            PrivateNetwork network, TokenStream stream, AtomicLong faultNanos) {
+        boolean used =
+                stream.answering().orElseThrow().route().stream()
+                        .anyMatch(stage -> stage.workerId().equals("hidden"));
+        if (used) {
+            faultNanos.set(System.nanoTime());
+            disconnect(network);
+        }
+    }
+
+    private static void disconnect(PrivateNetwork network) {
+        try {
+            network.disconnect();
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+    }
+
+    private void kill(List<RouteStage> route, int stage) {
+        try {
+            pool().node(route.get(stage).workerId()).kill();
+        } catch (InterruptedException e) {
+            throw new AssertionError(e);
+        }
+    }
+
+    private void start(String id, List<String> more) throws Exception {
+        pool().startWorker(id, more.toArray(String[]::new));
+    }
+
+    private TimedCompletion generate(Consumer<TokenStream> midway) {
+        StringBuilder text = new StringBuilder();
+        List<Long> times = new ArrayList<>();
+        List<RouteStage> route = List.of();
+        int next = -1;
+        try (TokenStream stream = pool().client().stream(Questions.steady(pool().model()))) {
+            while (stream.hasNext()) {
+                TextPiece piece = stream.next();
+                assertThat(next < 0 || piece.position() == next).as("no token twice").isTrue();
+                next = piece.position() + piece.tokens();
+                text.append(piece.text());
+                times.add(System.nanoTime());
+                if (times.size() == PIECES_BEFORE_FAULT) {
+                    route = stream.answering().orElseThrow().route();
+                    midway.accept(stream);
+                }
+            }
+        }
+        return new TimedCompletion(text.toString(), route, medianMicros(times));
+    }
+
+    private static long medianMicros(List<Long> times) {
+        long[] gaps = new long[times.size() - 1];
+        Arrays.setAll(gaps, i -> times.get(i + 1) - times.get(i));
+        Arrays.sort(gaps);
+        return gaps[gaps.length / 2] / 1000;
+    }
+
+    private ReachState reach(String worker) {
+        return status(worker).getReach();
+    }
+
+    private WorkerStatus status(String worker) {
+        return pool().status().getWorkersList().stream()
+                .filter(status -> status.getHello().getWorkerId().equals(worker))
+                .findFirst()
+                .orElseThrow();
+    }
+
+    private TestPool pool() {
+        return Objects.requireNonNull(running);
+    }
+}
