@@ -1,14 +1,15 @@
 package coop.sahkar.coordinator;
 
+import coop.sahkar.coordinator.common.CoordinatorException;
 import coop.sahkar.coordinator.log.LogFormatException;
 import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.raft.RaftNode;
 import coop.sahkar.coordinator.raft.RatisLog;
 import coop.sahkar.coordinator.state.Cluster;
 import coop.sahkar.coordinator.state.CommandId;
-import coop.sahkar.coordinator.state.LogBrokenException;
-import coop.sahkar.coordinator.state.LogUnavailableException;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.command.LogBrokenException;
+import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Role;
 import java.io.IOException;

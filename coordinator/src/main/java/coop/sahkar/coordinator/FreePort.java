@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator;
 
-import coop.sahkar.coordinator.raft.PortProbe;
+import coop.sahkar.coordinator.common.PortProbe;
 import java.io.IOException;
 import java.net.BindException;
 import java.net.DatagramSocket;

@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator;
 
+import coop.sahkar.coordinator.common.AtomicFiles;
+import coop.sahkar.coordinator.common.CoordinatorException;
 import coop.sahkar.coordinator.raft.RaftNode;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator;
 
+import coop.sahkar.coordinator.common.CoordinatorException;
 import coop.sahkar.coordinator.raft.RaftNode;
 import java.io.IOException;
 import java.util.List;

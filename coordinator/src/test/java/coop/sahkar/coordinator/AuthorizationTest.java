@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import coop.sahkar.coordinator.accounts.HostKey;
+import coop.sahkar.coordinator.common.CoordinatorException;
 import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.v1.AccountsGrpc;
 import coop.sahkar.proto.v1.BackupRequest;

@@ -8,6 +8,7 @@ import coop.sahkar.coordinator.accounts.AccountService;
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.accounts.HostKey;
+import coop.sahkar.coordinator.common.CoordinatorException;
 import coop.sahkar.coordinator.placement.PlacementController;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;

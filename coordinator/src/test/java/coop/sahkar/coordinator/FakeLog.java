@@ -1,15 +1,15 @@
 package coop.sahkar.coordinator;
 
-import coop.sahkar.coordinator.state.Command;
 import coop.sahkar.coordinator.state.CommandId;
 import coop.sahkar.coordinator.state.CoordinatorRecord;
 import coop.sahkar.coordinator.state.FeatureLevel;
-import coop.sahkar.coordinator.state.LoggedCommand;
-import coop.sahkar.coordinator.state.Outcome;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal;
-import coop.sahkar.coordinator.state.ReplicatedLog;
-import coop.sahkar.coordinator.state.Transition;
+import coop.sahkar.coordinator.state.command.Command;
+import coop.sahkar.coordinator.state.command.LoggedCommand;
+import coop.sahkar.coordinator.state.command.ReplicatedLog;
+import coop.sahkar.coordinator.state.rules.Outcome;
+import coop.sahkar.coordinator.state.rules.Transition;
 import java.util.Optional;
 
 /** A single-node, in-memory log whose leader the test sets. */

@@ -4,8 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import coop.sahkar.coordinator.common.CoordinatorException;
 import coop.sahkar.coordinator.gateway.Gateway;
-import coop.sahkar.coordinator.gateway.GatewayOptions;
+import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.identity.CoordinatorIdentity;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.tls.Credentials;

@@ -1,7 +1,7 @@
 package coop.sahkar.coordinator;
 
 import coop.sahkar.coordinator.gateway.Gateway;
-import coop.sahkar.coordinator.gateway.GatewayOptions;
+import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.identity.CaBootstrap;
 import coop.sahkar.proto.tls.Credentials;
 import coop.sahkar.proto.tls.IdentityException;

@@ -1,20 +1,20 @@
 package coop.sahkar.coordinator.accounts;
 
 import coop.sahkar.coordinator.log.PoolBackup;
-import coop.sahkar.coordinator.state.Command.AddKey;
-import coop.sahkar.coordinator.state.Command.ChangeAccount;
-import coop.sahkar.coordinator.state.Command.ChangePolicy;
-import coop.sahkar.coordinator.state.Command.PutAccount;
-import coop.sahkar.coordinator.state.Command.RevokeKey;
-import coop.sahkar.coordinator.state.Command.ScheduleWithdrawal;
-import coop.sahkar.coordinator.state.Command.SetAccess;
-import coop.sahkar.coordinator.state.Command.SetDraftModel;
-import coop.sahkar.coordinator.state.Command.SetPolicy;
-import coop.sahkar.coordinator.state.Command.Setting;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
-import coop.sahkar.coordinator.state.ReplicatedLog;
+import coop.sahkar.coordinator.state.command.Command.AddKey;
+import coop.sahkar.coordinator.state.command.Command.ChangeAccount;
+import coop.sahkar.coordinator.state.command.Command.ChangePolicy;
+import coop.sahkar.coordinator.state.command.Command.PutAccount;
+import coop.sahkar.coordinator.state.command.Command.RevokeKey;
+import coop.sahkar.coordinator.state.command.Command.ScheduleWithdrawal;
+import coop.sahkar.coordinator.state.command.Command.SetAccess;
+import coop.sahkar.coordinator.state.command.Command.SetDraftModel;
+import coop.sahkar.coordinator.state.command.Command.SetPolicy;
+import coop.sahkar.coordinator.state.command.Command.Setting;
+import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.ApiKey;
@@ -34,7 +34,7 @@ import java.util.random.RandomGenerator;
  * never call it from an event loop.
  *
  * <p>Methods throw {@link RefusedException} for forbidden or invalid requests, and {@link
- * coop.sahkar.coordinator.state.LogUnavailableException} while the log cannot be written.
+ * coop.sahkar.coordinator.state.command.LogUnavailableException} while the log cannot be written.
  */
 public final class AccountService extends AdminServiceBase {
     private static final long MAX_NOTICE_MILLIS = 10L * 365 * 24 * 60 * 60 * 1_000;

@@ -1,8 +1,8 @@
 package coop.sahkar.coordinator.accounts;
 
-import coop.sahkar.coordinator.state.Command;
 import coop.sahkar.coordinator.state.Refusal;
-import coop.sahkar.coordinator.state.ReplicatedLog;
+import coop.sahkar.coordinator.state.command.Command;
+import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import java.util.HexFormat;
 import java.util.function.LongSupplier;
 import java.util.random.RandomGenerator;
@@ -11,7 +11,7 @@ import java.util.random.RandomGenerator;
  * Base class of the services that authorize a caller's request and propose it to the replicated
  * log.
  */
-abstract sealed class AdminServiceBase permits AccountService, AssemblyService {
+public abstract sealed class AdminServiceBase permits AccountService, AssemblyService {
     private static final int ID_BYTES = 8;
 
     final ReplicatedLog log;

@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.accounts;
 
-import coop.sahkar.coordinator.state.ReplicatedLog;
+import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;

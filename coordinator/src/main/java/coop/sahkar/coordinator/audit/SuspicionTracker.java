@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.audit;
 
-import coop.sahkar.coordinator.state.Transition;
+import coop.sahkar.coordinator.state.rules.Transition;
 import java.util.Comparator;
 import java.util.Map;
 import java.util.NavigableMap;

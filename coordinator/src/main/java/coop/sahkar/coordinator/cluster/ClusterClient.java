@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.cluster;
 
-import coop.sahkar.coordinator.CoordinatorException;
+import coop.sahkar.coordinator.common.CoordinatorException;
 import coop.sahkar.proto.SpokenStatus;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.PeerRule;

@@ -7,7 +7,7 @@ import coop.sahkar.coordinator.raft.RaftNode;
 import coop.sahkar.coordinator.raft.RatisLog;
 import coop.sahkar.coordinator.state.Cluster;
 import coop.sahkar.coordinator.state.CoordinatorRecord;
-import coop.sahkar.coordinator.state.LogUnavailableException;
+import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.proto.v1.BackupPart;
 import coop.sahkar.proto.v1.BackupRequest;
 import coop.sahkar.proto.v1.ClusterGrpc;

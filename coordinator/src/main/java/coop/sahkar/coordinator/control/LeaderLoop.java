@@ -1,7 +1,7 @@
 package coop.sahkar.coordinator.control;
 
-import coop.sahkar.coordinator.state.LogUnavailableException;
-import coop.sahkar.coordinator.state.ReplicatedLog;
+import coop.sahkar.coordinator.state.command.LogUnavailableException;
+import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.proto.time.Time;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;

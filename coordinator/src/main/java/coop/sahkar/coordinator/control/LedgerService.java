@@ -1,8 +1,8 @@
 package coop.sahkar.coordinator.control;
 
-import coop.sahkar.coordinator.state.LogUnavailableException;
 import coop.sahkar.coordinator.state.PoolState;
-import coop.sahkar.coordinator.state.ReplicatedLog;
+import coop.sahkar.coordinator.state.command.LogUnavailableException;
+import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.governance.ledger.AccountName;
 import coop.sahkar.proto.v1.LedgerGrpc;
 import coop.sahkar.proto.v1.LedgerPart;

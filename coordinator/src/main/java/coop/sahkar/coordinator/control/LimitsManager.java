@@ -6,7 +6,7 @@ import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.limits.DailyUsageWriter;
 import coop.sahkar.coordinator.limits.LocalAccountLimiter;
 import coop.sahkar.coordinator.limits.PoolAccountLimiter;
-import coop.sahkar.coordinator.state.ReplicatedLog;
+import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import io.grpc.BindableService;

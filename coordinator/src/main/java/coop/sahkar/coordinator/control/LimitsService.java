@@ -3,7 +3,7 @@ package coop.sahkar.coordinator.control;
 import coop.sahkar.coordinator.limits.LocalAccountLimiter;
 import coop.sahkar.coordinator.limits.QuotaRequest;
 import coop.sahkar.coordinator.limits.Settlement;
-import coop.sahkar.coordinator.state.ReplicatedLog;
+import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.proto.v1.CoordinatorPass;
 import coop.sahkar.proto.v1.LimitsGrpc;
 import coop.sahkar.proto.v1.SettleReply;

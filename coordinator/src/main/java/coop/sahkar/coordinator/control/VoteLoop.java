@@ -1,9 +1,9 @@
 package coop.sahkar.coordinator.control;
 
-import coop.sahkar.coordinator.state.Command.CloseProposal;
 import coop.sahkar.coordinator.state.PoolState;
-import coop.sahkar.coordinator.state.ReplicatedLog;
-import coop.sahkar.coordinator.state.VoteRules;
+import coop.sahkar.coordinator.state.command.Command.CloseProposal;
+import coop.sahkar.coordinator.state.command.ReplicatedLog;
+import coop.sahkar.coordinator.state.rules.VoteRules;
 import coop.sahkar.governance.vote.Proposal;
 import coop.sahkar.proto.time.Time;
 import java.util.function.LongSupplier;

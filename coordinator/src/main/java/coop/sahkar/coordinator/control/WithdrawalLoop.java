@@ -1,10 +1,10 @@
 package coop.sahkar.coordinator.control;
 
 import coop.sahkar.coordinator.liveness.Liveness;
-import coop.sahkar.coordinator.state.Command.WithdrawModel;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
-import coop.sahkar.coordinator.state.ReplicatedLog;
+import coop.sahkar.coordinator.state.command.Command.WithdrawModel;
+import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.proto.time.Time;
 import java.util.List;
 import java.util.function.LongSupplier;

@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.gateway;
 import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.accounts.AccessControl;
 import coop.sahkar.coordinator.audit.AuditCounts;
+import coop.sahkar.coordinator.gateway.core.GatewayPool;
 import coop.sahkar.coordinator.operator.OperatorTools;
 import coop.sahkar.coordinator.routing.RepairTracker;
 import coop.sahkar.coordinator.routing.RouteRepairer;

@@ -5,6 +5,21 @@ import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.MediaType;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.accounts.Caller;
+import coop.sahkar.coordinator.gateway.completion.CompletionDispatcher;
+import coop.sahkar.coordinator.gateway.completion.EmbeddingBatch;
+import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
+import coop.sahkar.coordinator.gateway.core.Json;
+import coop.sahkar.coordinator.gateway.core.JsonFields;
+import coop.sahkar.coordinator.gateway.core.RequestBody;
+import coop.sahkar.coordinator.gateway.http.Callers;
+import coop.sahkar.coordinator.gateway.http.JsonService;
+import coop.sahkar.coordinator.gateway.http.OllamaErrors;
+import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
+import coop.sahkar.coordinator.gateway.http.RequestIds;
+import coop.sahkar.coordinator.gateway.ollama.OllamaModels;
+import coop.sahkar.coordinator.gateway.ollama.OllamaService;
+import coop.sahkar.coordinator.gateway.openai.EmbeddingRequest;
+import coop.sahkar.coordinator.gateway.request.ContextTruncator;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.util.Base64;
@@ -46,12 +61,12 @@ final class EmbeddingService extends JsonService {
 
     /** As in {@link OllamaService}: Ollama clients send JSON with any content type. */
     @Override
-    boolean acceptsContentType(@Nullable MediaType type) {
+    public boolean acceptsContentType(@Nullable MediaType type) {
         return ollama || super.acceptsContentType(type);
     }
 
     @Override
-    HttpResponse handle(ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
+    public HttpResponse handle(ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
         try {
             JsonFields fields =
                     ollama

@@ -1,7 +1,5 @@
 /**
- * The pool's API server: the OpenAI-compatible HTTP API and the gRPC services on one port. Both run
- * generations through one mechanism that selects a route, drives the head, and resumes on another
- * route when a worker is lost.
+ * The coordinator's public port: builds the HTTP and gRPC server and binds each API to its paths.
  */
 @NullMarked
 package coop.sahkar.coordinator.gateway;

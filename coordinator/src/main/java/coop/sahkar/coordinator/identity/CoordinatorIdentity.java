@@ -1,11 +1,11 @@
 package coop.sahkar.coordinator.identity;
 
-import coop.sahkar.coordinator.CoordinatorException;
-import coop.sahkar.coordinator.state.Command.EnrolNode;
+import coop.sahkar.coordinator.common.CoordinatorException;
 import coop.sahkar.coordinator.state.Encoded;
 import coop.sahkar.coordinator.state.Membership;
 import coop.sahkar.coordinator.state.NodeRecord;
-import coop.sahkar.coordinator.state.ReplicatedLog;
+import coop.sahkar.coordinator.state.command.Command.EnrolNode;
+import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.CertificateAuthority;
 import coop.sahkar.proto.tls.Credentials;

@@ -1,8 +1,8 @@
 package coop.sahkar.coordinator.limits;
 
-import coop.sahkar.coordinator.state.Command.RecordDayUsage;
-import coop.sahkar.coordinator.state.LogUnavailableException;
-import coop.sahkar.coordinator.state.ReplicatedLog;
+import coop.sahkar.coordinator.state.command.Command.RecordDayUsage;
+import coop.sahkar.coordinator.state.command.LogUnavailableException;
+import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.DailyUsage;
 import coop.sahkar.proto.time.Time;

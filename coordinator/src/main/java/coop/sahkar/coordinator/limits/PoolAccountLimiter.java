@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.limits;
 
-import coop.sahkar.coordinator.state.ReplicatedLog;
+import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 

@@ -1,10 +1,10 @@
 package coop.sahkar.coordinator.log;
 
 import com.google.protobuf.ByteString;
-import coop.sahkar.coordinator.state.Command.ChangeAccount;
-import coop.sahkar.coordinator.state.Command.ChangePolicy;
-import coop.sahkar.coordinator.state.Command.RevokeKey;
-import coop.sahkar.coordinator.state.Command.Setting;
+import coop.sahkar.coordinator.state.command.Command.ChangeAccount;
+import coop.sahkar.coordinator.state.command.Command.ChangePolicy;
+import coop.sahkar.coordinator.state.command.Command.RevokeKey;
+import coop.sahkar.coordinator.state.command.Command.Setting;
 import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;

@@ -2,14 +2,14 @@ package coop.sahkar.coordinator.log;
 
 import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.state.AssignedShard;
-import coop.sahkar.coordinator.state.Command.PublishModel;
-import coop.sahkar.coordinator.state.Command.ScheduleWithdrawal;
-import coop.sahkar.coordinator.state.Command.SetDraftModel;
 import coop.sahkar.coordinator.state.CoordinatorRecord;
 import coop.sahkar.coordinator.state.Encoded;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.TicketKeyRecord;
 import coop.sahkar.coordinator.state.WorkerRecord;
+import coop.sahkar.coordinator.state.command.Command.PublishModel;
+import coop.sahkar.coordinator.state.command.Command.ScheduleWithdrawal;
+import coop.sahkar.coordinator.state.command.Command.SetDraftModel;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.governance.ledger.LedgerPolicy;
 import coop.sahkar.proto.Span;

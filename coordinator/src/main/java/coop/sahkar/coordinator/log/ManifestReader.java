@@ -2,8 +2,8 @@ package coop.sahkar.coordinator.log;
 
 import com.google.protobuf.InvalidProtocolBufferException;
 import coop.sahkar.coordinator.state.Encoded;
-import coop.sahkar.coordinator.state.ManifestRules;
 import coop.sahkar.coordinator.state.ModelManifest;
+import coop.sahkar.coordinator.state.rules.ManifestRules;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.v1.Manifest;

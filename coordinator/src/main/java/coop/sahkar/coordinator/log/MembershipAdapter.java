@@ -1,14 +1,14 @@
 package coop.sahkar.coordinator.log;
 
 import com.google.protobuf.ByteString;
-import coop.sahkar.coordinator.state.Command.EnrolNode;
-import coop.sahkar.coordinator.state.Command.IssueToken;
-import coop.sahkar.coordinator.state.Command.RevokeNode;
 import coop.sahkar.coordinator.state.Encoded;
 import coop.sahkar.coordinator.state.Exclusion;
 import coop.sahkar.coordinator.state.JoinTokenRecord;
 import coop.sahkar.coordinator.state.Membership;
 import coop.sahkar.coordinator.state.NodeRecord;
+import coop.sahkar.coordinator.state.command.Command.EnrolNode;
+import coop.sahkar.coordinator.state.command.Command.IssueToken;
+import coop.sahkar.coordinator.state.command.Command.RevokeNode;
 import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.v1.EnrolEntry;
 import coop.sahkar.proto.v1.EnrolmentEntry;

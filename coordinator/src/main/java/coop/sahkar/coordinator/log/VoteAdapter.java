@@ -1,7 +1,7 @@
 package coop.sahkar.coordinator.log;
 
-import coop.sahkar.coordinator.state.Command.CastVote;
-import coop.sahkar.coordinator.state.Command.CloseProposal;
+import coop.sahkar.coordinator.state.command.Command.CastVote;
+import coop.sahkar.coordinator.state.command.Command.CloseProposal;
 import coop.sahkar.governance.vote.Proposal;
 import coop.sahkar.governance.vote.Proposal.Change;
 import coop.sahkar.governance.vote.Proposal.Outcome;

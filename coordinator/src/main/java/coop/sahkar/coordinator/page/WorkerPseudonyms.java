@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.page;
 
-import coop.sahkar.coordinator.HmacSecret;
+import coop.sahkar.coordinator.common.HmacSecret;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.RepairStatus;
 import coop.sahkar.proto.v1.WorkerStatus;

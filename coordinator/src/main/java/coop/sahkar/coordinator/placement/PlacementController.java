@@ -2,11 +2,11 @@ package coop.sahkar.coordinator.placement;
 
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
-import coop.sahkar.coordinator.state.Command;
-import coop.sahkar.coordinator.state.Command.AdoptPlacement;
-import coop.sahkar.coordinator.state.Command.ForgetWorker;
 import coop.sahkar.coordinator.state.Placement;
-import coop.sahkar.coordinator.state.Transition;
+import coop.sahkar.coordinator.state.command.Command;
+import coop.sahkar.coordinator.state.command.Command.AdoptPlacement;
+import coop.sahkar.coordinator.state.command.Command.ForgetWorker;
+import coop.sahkar.coordinator.state.rules.Transition;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;

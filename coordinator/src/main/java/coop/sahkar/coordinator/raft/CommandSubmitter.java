@@ -1,9 +1,9 @@
 package coop.sahkar.coordinator.raft;
 
 import coop.sahkar.coordinator.log.CommandCodec;
-import coop.sahkar.coordinator.state.LogBrokenException;
-import coop.sahkar.coordinator.state.LogUnavailableException;
-import coop.sahkar.coordinator.state.LoggedCommand;
+import coop.sahkar.coordinator.state.command.LogBrokenException;
+import coop.sahkar.coordinator.state.command.LogUnavailableException;
+import coop.sahkar.coordinator.state.command.LoggedCommand;
 import coop.sahkar.proto.time.Time;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;

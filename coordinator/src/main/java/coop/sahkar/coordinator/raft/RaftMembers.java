@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.raft;
 
-import coop.sahkar.coordinator.state.LogUnavailableException;
+import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.proto.time.Time;
 import java.io.IOException;
 import java.net.Socket;

@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.raft;
 
-import coop.sahkar.coordinator.state.ManifestRules;
+import coop.sahkar.coordinator.state.rules.ManifestRules;
 import coop.sahkar.proto.time.Time;
 import java.io.File;
 import java.util.List;

@@ -1,17 +1,18 @@
 package coop.sahkar.coordinator.raft;
 
+import coop.sahkar.coordinator.common.PortProbe;
 import coop.sahkar.coordinator.log.LogFormatException;
 import coop.sahkar.coordinator.log.OutcomeCodec;
 import coop.sahkar.coordinator.log.SnapshotCodec;
-import coop.sahkar.coordinator.state.Command;
 import coop.sahkar.coordinator.state.CommandId;
 import coop.sahkar.coordinator.state.FeatureLevel;
-import coop.sahkar.coordinator.state.LogBrokenException;
-import coop.sahkar.coordinator.state.LogUnavailableException;
-import coop.sahkar.coordinator.state.LoggedCommand;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal;
-import coop.sahkar.coordinator.state.ReplicatedLog;
+import coop.sahkar.coordinator.state.command.Command;
+import coop.sahkar.coordinator.state.command.LogBrokenException;
+import coop.sahkar.coordinator.state.command.LogUnavailableException;
+import coop.sahkar.coordinator.state.command.LoggedCommand;
+import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import java.io.File;

@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.raft;
 
-import coop.sahkar.coordinator.state.LogUnavailableException;
+import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.ReentrantLock;

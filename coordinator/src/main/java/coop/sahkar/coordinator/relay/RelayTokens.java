@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.relay;
 
-import coop.sahkar.coordinator.HmacSecret;
+import coop.sahkar.coordinator.common.HmacSecret;
 import java.nio.charset.StandardCharsets;
 import java.security.MessageDigest;
 

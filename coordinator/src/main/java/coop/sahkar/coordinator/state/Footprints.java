@@ -10,15 +10,15 @@ import java.util.regex.Pattern;
 
 /** Computes a model's memory footprint from the names and sizes of its tensors. */
 public final class Footprints {
-    static final String EMBEDDING = "token_embd.weight";
+    public static final String EMBEDDING = "token_embd.weight";
     static final String OUTPUT = "output.weight";
-    static final String OUTPUT_NORM = "output_norm.weight";
+    public static final String OUTPUT_NORM = "output_norm.weight";
 
     private static final Pattern BLOCK = Pattern.compile("blk\\.([0-9]{1,4})\\..+");
 
     private Footprints() {}
 
-    /** Returns the footprint of a manifest that has passed {@link ManifestRules}. */
+    /** Returns the footprint of a manifest that has passed {@code ManifestRules}. */
     public static ModelFootprint of(ModelManifest manifest) {
         long[] blocks = new long[manifest.blockCount()];
         long embedding = 0;
@@ -53,7 +53,7 @@ public final class Footprints {
     }
 
     /** Returns the index of the layer that a tensor belongs to; empty for other tensors. */
-    static OptionalInt blockIndex(String tensorName) {
+    public static OptionalInt blockIndex(String tensorName) {
         Matcher matcher = BLOCK.matcher(tensorName);
         return matcher.matches()
                 ? OptionalInt.of(Integer.parseInt(matcher.group(1)))

@@ -11,7 +11,7 @@ import coop.sahkar.proto.tls.Role;
  * @param expiresAtMillis the Unix time at which it expires
  */
 public record JoinTokenRecord(String hash, Role role, int usesLeft, long expiresAtMillis) {
-    JoinTokenRecord afterUse() {
+    public JoinTokenRecord afterUse() {
         return new JoinTokenRecord(hash, role, usesLeft - 1, expiresAtMillis);
     }
 }

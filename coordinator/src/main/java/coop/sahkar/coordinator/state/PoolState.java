@@ -15,7 +15,7 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The replicated state. Immutable; only {@link Transition} produces the next one. Maps are sorted,
+ * The replicated state. Immutable; only {@code Transition} produces the next one. Maps are sorted,
  * so that every coordinator iterates over them in the same order.
  *
  * @param policy the active policy
@@ -28,7 +28,7 @@ import org.jspecify.annotations.Nullable;
  * @param cluster the coordinators and the feature level
  * @param members enrolled nodes and join tokens
  * @param assembly proposals and voting rules
- * @param recent the last {@link Transition#MAX_RECENT} applied commands at most, oldest first; a
+ * @param recent the last {@code Transition.MAX_RECENT} applied commands at most, oldest first; a
  *     duplicate gets its result from here and is not applied again
  */
 public record PoolState(

@@ -6,12 +6,12 @@ import java.util.List;
  * Computes the byte size of a ggml tensor, which is all a coordinator needs to know about types.
  * For an unknown type the declared size is trusted, and workers verify it.
  */
-final class TensorSize {
+public final class TensorSize {
     /** The shape is invalid for the type. */
-    static final long IMPOSSIBLE = -1;
+    public static final long IMPOSSIBLE = -1;
 
     /** The type is newer than this table. */
-    static final long UNKNOWN_TYPE = -2;
+    public static final long UNKNOWN_TYPE = -2;
 
     /** Each entry is the ggml type id, elements per quantization block, and bytes per block. */
     private static final int[][] TYPES = {
@@ -25,7 +25,7 @@ final class TensorSize {
 
     private TensorSize() {}
 
-    static long bytes(int type, List<Long> shape) {
+    public static long bytes(int type, List<Long> shape) {
         long elements = 1;
         for (long length : shape) {
             if (length <= 0 || elements > Long.MAX_VALUE / 1024 / length) {

@@ -1,9 +1,9 @@
 package coop.sahkar.coordinator.usage;
 
-import coop.sahkar.coordinator.state.Command.PostUsage;
-import coop.sahkar.coordinator.state.LogUnavailableException;
 import coop.sahkar.coordinator.state.Refusal;
-import coop.sahkar.coordinator.state.ReplicatedLog;
+import coop.sahkar.coordinator.state.command.Command.PostUsage;
+import coop.sahkar.coordinator.state.command.LogUnavailableException;
+import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.governance.ledger.UsageBatch;
 import coop.sahkar.proto.time.Time;
 import java.util.Optional;

@@ -3,7 +3,7 @@ package coop.sahkar.coordinator.audit;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.audit.AuditedPool.Fault;
-import coop.sahkar.coordinator.state.Command.ReadmitWorker;
+import coop.sahkar.coordinator.state.command.Command.ReadmitWorker;
 import java.util.List;
 import java.util.Random;
 import org.junit.jupiter.api.Test;

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import coop.sahkar.coordinator.Coordinator;
-import coop.sahkar.coordinator.CoordinatorException;
+import coop.sahkar.coordinator.common.CoordinatorException;
 import coop.sahkar.coordinator.crash.CrashRunner.CrashState;
 import coop.sahkar.coordinator.crash.CrashRunner.FullDiskResult;
 import coop.sahkar.coordinator.crash.ParallelChecks.Check;

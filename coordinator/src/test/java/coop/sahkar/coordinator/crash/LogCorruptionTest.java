@@ -7,7 +7,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import coop.sahkar.coordinator.log.SnapshotCodec;
 import coop.sahkar.coordinator.raft.RaftLogScenario;
 import coop.sahkar.coordinator.raft.RatisLog;
-import coop.sahkar.coordinator.state.LogUnavailableException;
+import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;

@@ -1,7 +1,7 @@
 package coop.sahkar.coordinator.crash;
 
-import coop.sahkar.coordinator.CoordinatorException;
-import coop.sahkar.coordinator.state.LogUnavailableException;
+import coop.sahkar.coordinator.common.CoordinatorException;
+import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import java.io.IOException;
 
 /** The common {@code main} of the programs whose file operations are traced. */

@@ -2,6 +2,9 @@ package coop.sahkar.coordinator.gateway;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.coordinator.gateway.completion.CompletionHeaders;
+import coop.sahkar.coordinator.gateway.core.GatewayOptions;
+import coop.sahkar.coordinator.gateway.core.Problems;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.GenerateRequest;

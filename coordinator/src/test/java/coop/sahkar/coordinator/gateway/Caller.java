@@ -19,25 +19,25 @@ import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.ObjectMapper;
 
 /** An HTTP/1.1 test client for a gateway. */
-final class Caller implements AutoCloseable {
-    static final ObjectMapper JSON = new ObjectMapper();
+public final class Caller implements AutoCloseable {
+    public static final ObjectMapper JSON = new ObjectMapper();
 
     /** Status, headers and body. */
-    record Reply(int status, HttpResponse<String> raw) {
-        JsonNode json() {
+    public record Reply(int status, HttpResponse<String> raw) {
+        public JsonNode json() {
             return JSON.readTree(raw.body());
         }
 
-        String body() {
+        public String body() {
             return raw.body();
         }
 
-        String header(String name) {
+        public String header(String name) {
             return raw.headers().firstValue(name).orElse("");
         }
 
         /** The payload of each {@code data:} frame. */
-        List<String> frames() {
+        public List<String> frames() {
             List<String> frames = new ArrayList<>();
             for (String frame : raw.body().split("\n\n", -1)) {
                 if (frame.startsWith("data: ")) {
@@ -49,14 +49,14 @@ final class Caller implements AutoCloseable {
     }
 
     /** The lines of a response that have arrived so far. Closing it disconnects. */
-    record Streaming(List<String> lines, CompletableFuture<HttpResponse<Void>> response)
+    public record Streaming(List<String> lines, CompletableFuture<HttpResponse<Void>> response)
             implements AutoCloseable {
-        long count(String text) {
+        public long count(String text) {
             return lines.stream().filter(line -> line.contains(text)).count();
         }
 
         /** Waits for the end of the response. */
-        List<String> allLines() {
+        public List<String> allLines() {
             result(response);
             return lines;
         }
@@ -93,15 +93,15 @@ final class Caller implements AutoCloseable {
         this.url = url;
     }
 
-    Reply get(String path) {
+    public Reply get(String path) {
         return send(request(path).GET().build());
     }
 
-    Reply post(String path, String body) {
+    public Reply post(String path, String body) {
         return send(postRequest(path, body));
     }
 
-    Reply chat(String body) {
+    public Reply chat(String body) {
         return post("/v1/chat/completions", body);
     }
 
@@ -112,7 +112,7 @@ final class Caller implements AutoCloseable {
                 .thenApply(response -> new Reply(response.statusCode(), response));
     }
 
-    Streaming stream(HttpRequest request) {
+    public Streaming stream(HttpRequest request) {
         List<String> lines = new CopyOnWriteArrayList<>();
         return new Streaming(
                 lines,
@@ -122,7 +122,7 @@ final class Caller implements AutoCloseable {
     }
 
     /** Waits for a response, with the global timeout. */
-    static <T> T result(CompletableFuture<T> future) {
+    public static <T> T result(CompletableFuture<T> future) {
         try {
             return future.get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS);
         } catch (ExecutionException | TimeoutException failed) {
@@ -140,7 +140,7 @@ final class Caller implements AutoCloseable {
                 .build();
     }
 
-    HttpRequest.Builder request(String path) {
+    public HttpRequest.Builder request(String path) {
         return HttpRequest.newBuilder(URI.create(url + path)).timeout(TestDefaults.HANG);
     }
 
@@ -148,7 +148,7 @@ final class Caller implements AutoCloseable {
         return http;
     }
 
-    Reply send(HttpRequest request) {
+    public Reply send(HttpRequest request) {
         try {
             HttpResponse<String> response =
                     http.send(request, HttpResponse.BodyHandlers.ofString());

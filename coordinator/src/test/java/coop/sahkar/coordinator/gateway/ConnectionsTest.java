@@ -4,6 +4,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.FreePort;
+import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;

@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.gateway;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.coordinator.gateway.completion.CompletionHeaders;
 import coop.sahkar.proto.v1.GenerateRequest;
 import java.util.List;
 import org.junit.jupiter.api.Test;

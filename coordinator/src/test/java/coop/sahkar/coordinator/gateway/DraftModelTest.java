@@ -4,9 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import coop.sahkar.coordinator.Fixtures;
-import coop.sahkar.coordinator.state.Command.PublishModel;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.ModelRecord;
+import coop.sahkar.coordinator.state.command.Command.PublishModel;
 import coop.sahkar.proto.v1.AccountsGrpc;
 import coop.sahkar.proto.v1.SetDraftModelReply;
 import coop.sahkar.proto.v1.SetDraftModelRequest;

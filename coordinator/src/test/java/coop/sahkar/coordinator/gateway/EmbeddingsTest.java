@@ -20,7 +20,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 import tools.jackson.databind.JsonNode;
 
 /** {@code /v1/embeddings} and {@code /api/embed}. */
-class EmbeddingsTest {
+public class EmbeddingsTest {
     private static final String PATH = "/v1/embeddings";
 
     @RegisterExtension static final GatewayFixture.Shared SERVER = new GatewayFixture.Shared();
@@ -33,7 +33,7 @@ class EmbeddingsTest {
     }
 
     /** A head whose embedding is the vector (text length, 1). */
-    static ScriptedHead.Script embeddingTextLength() {
+    public static ScriptedHead.Script embeddingTextLength() {
         return (run, call) -> {
             call.started();
             call.out.onNext(

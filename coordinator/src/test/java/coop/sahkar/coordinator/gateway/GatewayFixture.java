@@ -2,6 +2,8 @@ package coop.sahkar.coordinator.gateway;
 
 import static org.awaitility.Awaitility.await;
 
+import coop.sahkar.coordinator.gateway.core.GatewayOptions;
+import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
 import coop.sahkar.testing.ManualTime;
 import coop.sahkar.testing.TestDefaults;
 import java.time.Duration;
@@ -19,15 +21,15 @@ import org.junit.jupiter.api.extension.ExtensionContext;
  * is sent until the test advances it. Failure detectors are stretched, because those inside gRPC
  * and Armeria run on real time.
  */
-final class GatewayFixture implements AutoCloseable {
+public final class GatewayFixture implements AutoCloseable {
     /** The default timeouts, except that closing does not wait for running generations. */
-    static final GatewayTimeouts TIMEOUTS = withDrain(1);
+    public static final GatewayTimeouts TIMEOUTS = withDrain(1);
 
     /** The interval at which a generation checks its timeouts. */
     static final Duration TICK = Duration.ofMillis(TIMEOUTS.tickMillis());
 
     /** A free loopback port and {@link #TIMEOUTS}. */
-    static final GatewayOptions OPTIONS =
+    public static final GatewayOptions OPTIONS =
             GatewayOptions.defaults().withAddress("127.0.0.1", 0).withTimeouts(TIMEOUTS);
 
     /**
@@ -35,11 +37,11 @@ final class GatewayFixture implements AutoCloseable {
      * extension. Metrics, the admission rate behind {@code Retry-After} and the cache of
      * fill-in-middle tokens are not reset, so tests of those start their own server.
      */
-    static final class Shared implements AfterEachCallback, AfterAllCallback {
+    public static final class Shared implements AfterEachCallback, AfterAllCallback {
         private final GatewayOptions options;
         private @Nullable GatewayFixture fixture;
 
-        Shared() {
+        public Shared() {
             this(OPTIONS);
         }
 
@@ -47,7 +49,7 @@ final class GatewayFixture implements AutoCloseable {
             this.options = options;
         }
 
-        GatewayFixture get() {
+        public GatewayFixture get() {
             if (fixture == null) {
                 fixture = new GatewayFixture(options);
             }
@@ -76,19 +78,19 @@ final class GatewayFixture implements AutoCloseable {
         }
     }
 
-    final ManualTime time = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR);
-    final ScriptedPool pool = new ScriptedPool(time);
-    final Gateway gateway;
-    final Caller caller;
+    public final ManualTime time = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR);
+    public final ScriptedPool pool = new ScriptedPool(time);
+    public final Gateway gateway;
+    public final Caller caller;
 
     /** They outlive a reset, so that no new head gets the port of a cached channel. */
     private final List<ScriptedHead> heads = new ArrayList<>();
 
-    GatewayFixture() {
+    public GatewayFixture() {
         this(OPTIONS);
     }
 
-    GatewayFixture(GatewayOptions options) {
+    public GatewayFixture(GatewayOptions options) {
         gateway = Gateway.start(pool, options);
         caller = new Caller(gateway.url());
         time.awaitScheduled(1); // PoolMonitor has taken its first snapshot
@@ -110,7 +112,7 @@ final class GatewayFixture implements AutoCloseable {
                 drainMillis);
     }
 
-    ScriptedHead head(String worker, ScriptedHead.Script script) {
+    public ScriptedHead head(String worker, ScriptedHead.Script script) {
         ScriptedHead head = new ScriptedHead(script);
         heads.add(head);
         pool.add(worker, head.endpoint());
@@ -118,7 +120,7 @@ final class GatewayFixture implements AutoCloseable {
     }
 
     /** A chat request body; {@code more} holds extra fields, each preceded by a comma. */
-    static String chat(String more) {
+    public static String chat(String more) {
         return """
         {"model":"%s","messages":[{"role":"user","content":"What is a worker?"}]%s}\
         """
@@ -126,7 +128,7 @@ final class GatewayFixture implements AutoCloseable {
     }
 
     /** Moves the clock in one step. */
-    void jump(long millis) {
+    public void jump(long millis) {
         time.jump(Duration.ofMillis(millis));
     }
 
@@ -134,7 +136,7 @@ final class GatewayFixture implements AutoCloseable {
      * Advances the clock by {@code millis}, then tick by tick until the condition holds. For
      * intervals whose start an HTTP client cannot observe.
      */
-    void advanceUntil(long millis, BooleanSupplier condition) {
+    public void advanceUntil(long millis, BooleanSupplier condition) {
         time.advance(Duration.ofMillis(millis));
         await().until(() -> {
             if (condition.getAsBoolean()) {

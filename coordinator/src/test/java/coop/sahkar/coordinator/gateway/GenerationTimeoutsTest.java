@@ -4,6 +4,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
+import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
+import coop.sahkar.coordinator.gateway.core.RequestRules;
+import coop.sahkar.coordinator.gateway.generation.GenerationListener;
+import coop.sahkar.coordinator.gateway.generation.GenerationRun;
+import coop.sahkar.coordinator.gateway.generation.GenerationRunner;
+import coop.sahkar.coordinator.gateway.generation.HeadMonitor;
 import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.GenerationEvent;

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.coordinator.accounts.ApiKeyFormat;
+import coop.sahkar.coordinator.gateway.completion.CompletionHeaders;
 import coop.sahkar.proto.v1.AccountsGrpc;
 import coop.sahkar.proto.v1.CreateKeyReply;
 import coop.sahkar.proto.v1.CreateKeyRequest;

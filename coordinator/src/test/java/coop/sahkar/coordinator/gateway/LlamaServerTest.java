@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.gateway;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.coordinator.gateway.grammar.GrammarValidator;
 import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.SamplingMessage;
 import java.util.List;

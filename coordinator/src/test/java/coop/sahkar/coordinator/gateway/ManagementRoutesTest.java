@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.Fixtures;
 import coop.sahkar.coordinator.log.PoolBackup;
-import coop.sahkar.coordinator.state.Command.CloseProposal;
-import coop.sahkar.coordinator.state.Command.RegisterWorker;
+import coop.sahkar.coordinator.state.command.Command.CloseProposal;
+import coop.sahkar.coordinator.state.command.Command.RegisterWorker;
 import java.net.http.HttpRequest;
 import java.net.http.HttpRequest.BodyPublishers;
 import java.net.http.HttpResponse.BodyHandlers;

@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.gateway;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.coordinator.gateway.completion.CompletionHeaders;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;

@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.gateway;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.sun.management.OperatingSystemMXBean;
+import coop.sahkar.coordinator.gateway.admin.PoolMonitor;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.ReachState;
 import coop.sahkar.proto.v1.ShardReport;

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.accounts.AccountService;
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
-import coop.sahkar.coordinator.state.Command.SetAccess;
+import coop.sahkar.coordinator.state.command.Command.SetAccess;
 import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Tier;
 import java.net.InetAddress;

@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.gateway;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.within;
 
+import coop.sahkar.coordinator.gateway.http.ApiPaths;
 import coop.sahkar.proto.v1.FinishReason;
 import java.util.List;
 import org.junit.jupiter.api.Test;

@@ -2,6 +2,10 @@ package coop.sahkar.coordinator.gateway;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.coordinator.gateway.core.GatewayLimits;
+import coop.sahkar.coordinator.gateway.core.Json;
+import coop.sahkar.coordinator.gateway.responses.ResponseStore;
+import coop.sahkar.coordinator.gateway.responses.ResponseToolsTest;
 import coop.sahkar.proto.v1.ChatMessage;
 import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.GenerateRequest;

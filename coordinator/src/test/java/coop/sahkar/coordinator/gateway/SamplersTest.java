@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.gateway;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.TextFormat;
+import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.proto.ExtendedSampling;
 import coop.sahkar.proto.v1.ExtendedSamplingMessage;
 import coop.sahkar.proto.v1.SamplingMessage;

@@ -41,9 +41,9 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /** A fake head stage that runs a test's script, served over real gRPC. */
-final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoCloseable {
+public final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoCloseable {
     /** The prompt length that scripts report by default. */
-    static final int PROMPT_TOKENS = 7;
+    public static final int PROMPT_TOKENS = 7;
 
     private static final RouteStageMessage STAGE =
             RouteStageMessage.newBuilder()
@@ -52,13 +52,13 @@ final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoCloseable 
                     .build();
 
     /** How the head responds to a call. */
-    interface Script {
+    public interface Script {
         void play(RunRequest request, Call call);
     }
 
     /** One generation call, with methods that send its events. */
-    static final class Call {
-        final ServerCallStreamObserver<GenerationEvent> out;
+    public static final class Call {
+        public final ServerCallStreamObserver<GenerationEvent> out;
         final CountDownLatch cancelled = new CountDownLatch(1);
         final AtomicInteger sent = new AtomicInteger();
 
@@ -67,11 +67,11 @@ final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoCloseable 
             out.setOnCancelHandler(cancelled::countDown);
         }
 
-        void started() {
+        public void started() {
             started(Started.newBuilder().setPromptTokens(PROMPT_TOKENS));
         }
 
-        void started(Started.Builder started) {
+        public void started(Started.Builder started) {
             out.onNext(
                     GenerationEvent.newBuilder()
                             .setStarted(started.setModelId(ScriptedPool.MODEL).addRoute(STAGE))
@@ -101,7 +101,7 @@ final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoCloseable 
         }
 
         /** Sends the completion token at {@code index}. */
-        void token(int index, String text) {
+        public void token(int index, String text) {
             out.onNext(
                     GenerationEvent.newBuilder()
                             .setDelta(
@@ -129,7 +129,7 @@ final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoCloseable 
         }
 
         /** Sends a token with logprobs for itself and one alternative. */
-        void tokenWithLogprobs(int index, String text) {
+        public void tokenWithLogprobs(int index, String text) {
             out.onNext(
                     GenerationEvent.newBuilder()
                             .setDelta(
@@ -183,7 +183,7 @@ final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoCloseable 
             out.onCompleted();
         }
 
-        void finished(FinishReason reason, int completionTokens) {
+        public void finished(FinishReason reason, int completionTokens) {
             out.onNext(
                     GenerationEvent.newBuilder()
                             .setFinished(
@@ -196,18 +196,18 @@ final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoCloseable 
         }
     }
 
-    final List<RunRequest> requests = new CopyOnWriteArrayList<>();
+    public final List<RunRequest> requests = new CopyOnWriteArrayList<>();
 
     /** Token id of the first entry in {@link #controlTokens}. */
     static final char FIRST_CONTROL_TOKEN = '\uE000';
 
     /** The texts of the model's control tokens. */
-    volatile List<String> controlTokens = List.of();
+    public volatile List<String> controlTokens = List.of();
 
     /** What the model's chat template puts before the messages. */
-    volatile String builtInPrompt = "";
+    public volatile String builtInPrompt = "";
 
-    final List<TokenizeRequest> tokenized = new CopyOnWriteArrayList<>();
+    public final List<TokenizeRequest> tokenized = new CopyOnWriteArrayList<>();
     final List<Call> calls = new CopyOnWriteArrayList<>();
 
     /** Leaves probes unanswered, as a stopped process does. */
@@ -232,7 +232,7 @@ final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoCloseable 
     }
 
     /** Returns a script that generates these tokens, starting at the first uncommitted one. */
-    static Script replying(String... words) {
+    public static Script replying(String... words) {
         return (request, call) -> {
             call.started();
             call.prefilled(PROMPT_TOKENS);
@@ -243,7 +243,7 @@ final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoCloseable 
         };
     }
 
-    void setScript(Script next) {
+    public void setScript(Script next) {
         script = next;
     }
 
@@ -267,7 +267,7 @@ final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoCloseable 
     }
 
     /** Returns the built-in prompt followed by the messages' contents, without control tokens. */
-    String rendered(Chat chat) {
+    public String rendered(Chat chat) {
         StringBuilder text = new StringBuilder(builtInPrompt);
         for (ChatMessage message : chat.getMessagesList()) {
             text.append(message.getThought()).append(message.getContent());

@@ -5,6 +5,7 @@ import coop.sahkar.coordinator.accounts.AccessControl;
 import coop.sahkar.coordinator.accounts.AccountService;
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.accounts.ApiKeyFormat;
+import coop.sahkar.coordinator.gateway.core.GatewayPool;
 import coop.sahkar.coordinator.limits.LocalAccountLimiter;
 import coop.sahkar.coordinator.routing.RepairLog;
 import coop.sahkar.coordinator.routing.RepairQuery;
@@ -47,20 +48,20 @@ import org.jspecify.annotations.Nullable;
  * A fake pool of scripted heads, each a single-stage route. It selects the first head that the
  * query does not avoid.
  */
-final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepairer {
+public final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepairer {
     private volatile RepairLog repairLog;
 
-    static final String NAME = "tiny-Q8_0";
-    static final String MODEL = NAME + "@" + "0123456789abcdef".repeat(4);
+    public static final String NAME = "tiny-Q8_0";
+    public static final String MODEL = NAME + "@" + "0123456789abcdef".repeat(4);
 
     /** Maximum positions per session. */
-    static final int CONTEXT_LENGTH = 512;
+    public static final int CONTEXT_LENGTH = 512;
 
     /** The token limit of a request that sets no {@code max_tokens}. */
     static final int DEFAULT_MAX_TOKENS = 200;
 
     /** A recorded route selection request. */
-    record Selection(
+    public record Selection(
             String model,
             int positions,
             Set<String> avoid,
@@ -68,10 +69,10 @@ final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepairer {
             int epoch) {}
 
     /** The id of the only worker in the pool status. */
-    static final String DONOR = "ashas-laptop";
+    public static final String DONOR = "ashas-laptop";
 
     /** The API key of this machine's operator. */
-    static final String HOST_KEY = ApiKeyFormat.PREFIX + "0".repeat(48);
+    public static final String HOST_KEY = ApiKeyFormat.PREFIX + "0".repeat(48);
 
     final FakeLog log = new FakeLog();
     private final Time time;
@@ -79,29 +80,29 @@ final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepairer {
 
     final RecordingUsageService usage = new RecordingUsageService();
     final Map<String, String> endpoints = new LinkedHashMap<>();
-    final List<Selection> selections = new CopyOnWriteArrayList<>();
-    final List<Integer> released = new CopyOnWriteArrayList<>();
+    public final List<Selection> selections = new CopyOnWriteArrayList<>();
+    public final List<Integer> released = new CopyOnWriteArrayList<>();
     final List<String> modelFailures = new CopyOnWriteArrayList<>();
     final Set<String> gone = new CopyOnWriteArraySet<>();
-    volatile @Nullable Problem refusal;
+    public volatile @Nullable Problem refusal;
 
     /** The key that signs tickets; null disables signing. */
-    volatile @Nullable KeyPair signer;
+    public volatile @Nullable KeyPair signer;
 
     volatile RouteOutlook outlook;
-    volatile boolean ready;
+    public volatile boolean ready;
 
     /**
      * Whether tickets grant the requested positions, as real ones do, instead of {@link
      * #CONTEXT_LENGTH}.
      */
-    volatile boolean exactTickets;
+    public volatile boolean exactTickets;
 
     volatile int maxConcurrent;
-    volatile int maxWaiting;
-    volatile int waitMillis;
-    volatile int sessionCacheMillis;
-    volatile long sunsetAtMillis;
+    public volatile int maxWaiting;
+    public volatile int waitMillis;
+    public volatile int sessionCacheMillis;
+    public volatile long sunsetAtMillis;
 
     /** The names of the published models. */
     volatile List<String> names;
@@ -109,7 +110,7 @@ final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepairer {
     /** Transforms the default pool status. */
     volatile UnaryOperator<PoolStatus> status;
 
-    ScriptedPool(Time time) {
+    public ScriptedPool(Time time) {
         this.time = time;
         LocalAccountLimiter limiter =
                 new LocalAccountLimiter(log, time::monotonicMillis, time::unixMillis);

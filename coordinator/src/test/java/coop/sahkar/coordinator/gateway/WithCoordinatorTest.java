@@ -7,6 +7,8 @@ import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.CoordinatorOptions;
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.accounts.HostKey;
+import coop.sahkar.coordinator.gateway.core.GatewayException;
+import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.proto.v1.ListModelsRequest;
 import coop.sahkar.proto.v1.ModelsGrpc;
 import coop.sahkar.proto.v1.PoolGrpc;

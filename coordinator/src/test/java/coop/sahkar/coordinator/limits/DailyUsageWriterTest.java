@@ -3,8 +3,8 @@ package coop.sahkar.coordinator.limits;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.FakeLog;
-import coop.sahkar.coordinator.state.Command.PutAccount;
-import coop.sahkar.coordinator.state.Command.SetAccess;
+import coop.sahkar.coordinator.state.command.Command.PutAccount;
+import coop.sahkar.coordinator.state.command.Command.SetAccess;
 import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.Role;

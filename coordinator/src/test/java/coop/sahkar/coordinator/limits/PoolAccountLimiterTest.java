@@ -3,7 +3,7 @@ package coop.sahkar.coordinator.limits;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.FakeLog;
-import coop.sahkar.coordinator.state.Command.SetAccess;
+import coop.sahkar.coordinator.state.command.Command.SetAccess;
 import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Tier;
 import java.util.ArrayList;

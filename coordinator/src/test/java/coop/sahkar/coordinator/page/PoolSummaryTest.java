@@ -2,7 +2,7 @@ package coop.sahkar.coordinator.page;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.coordinator.gateway.StatusFields;
+import coop.sahkar.coordinator.gateway.admin.StatusFields;
 import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.PoolStatus;

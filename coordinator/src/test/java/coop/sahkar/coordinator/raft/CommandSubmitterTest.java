@@ -2,7 +2,7 @@ package coop.sahkar.coordinator.raft;
 
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import coop.sahkar.coordinator.state.LogUnavailableException;
+import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import java.util.concurrent.CompletableFuture;
 import org.apache.ratis.protocol.RaftClientReply;
 import org.apache.ratis.protocol.exceptions.AlreadyClosedException;

@@ -6,8 +6,8 @@ import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.coordinator.Fixtures;
 import coop.sahkar.coordinator.FreePort;
-import coop.sahkar.coordinator.state.Command.RegisterWorker;
 import coop.sahkar.coordinator.state.CommandId;
+import coop.sahkar.coordinator.state.command.Command.RegisterWorker;
 import coop.sahkar.proto.tls.CertificateAuthority;
 import coop.sahkar.proto.tls.Credentials;
 import coop.sahkar.proto.tls.NodeName;

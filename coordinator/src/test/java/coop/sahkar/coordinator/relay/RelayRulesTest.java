@@ -2,7 +2,7 @@ package coop.sahkar.coordinator.relay;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.coordinator.HmacSecret;
+import coop.sahkar.coordinator.common.HmacSecret;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SessionId;

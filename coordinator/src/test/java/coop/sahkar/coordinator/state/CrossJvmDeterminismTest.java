@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.state;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.log.SnapshotCodec;
+import coop.sahkar.coordinator.state.command.TransitionPropertyTest;
 import coop.sahkar.testing.TestDefaults;
 import java.io.BufferedInputStream;
 import java.io.ByteArrayInputStream;

@@ -4,9 +4,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.log.CommandCodec;
 import coop.sahkar.coordinator.log.SnapshotCodec;
-import coop.sahkar.coordinator.state.Command.EnrolNode;
-import coop.sahkar.coordinator.state.Command.IssueToken;
-import coop.sahkar.coordinator.state.Command.RevokeNode;
+import coop.sahkar.coordinator.state.command.Command;
+import coop.sahkar.coordinator.state.command.Command.EnrolNode;
+import coop.sahkar.coordinator.state.command.Command.IssueToken;
+import coop.sahkar.coordinator.state.command.Command.RevokeNode;
+import coop.sahkar.coordinator.state.command.LoggedCommand;
+import coop.sahkar.coordinator.state.rules.MembershipRules;
+import coop.sahkar.coordinator.state.rules.Outcome;
+import coop.sahkar.coordinator.state.rules.Transition;
 import coop.sahkar.proto.tls.Role;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;

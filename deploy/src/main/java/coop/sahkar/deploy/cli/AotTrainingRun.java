@@ -1,5 +1,7 @@
 package coop.sahkar.deploy.cli;
 
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.ExitCode;
 import java.util.List;
 import java.util.Map;
 

@@ -1,13 +1,14 @@
 package coop.sahkar.deploy.cli;
 
 import coop.sahkar.client.InferenceException;
-import coop.sahkar.deploy.bench.Quantiles;
+import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.demo.ChaosRunner;
 import coop.sahkar.deploy.demo.ChaosRunner.Trial;
 import coop.sahkar.deploy.demo.ChaosRunner.Victim;
 import coop.sahkar.deploy.demo.DemoException;
 import coop.sahkar.deploy.judge.Verdict;
 import coop.sahkar.deploy.terminal.HumanFormat;
+import coop.sahkar.deploy.terminal.Quantiles;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.proto.RouteStage;
 import java.io.PrintWriter;

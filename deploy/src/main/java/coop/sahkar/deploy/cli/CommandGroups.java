@@ -2,6 +2,25 @@ package coop.sahkar.deploy.cli;
 
 import static java.util.Map.entry;
 
+import coop.sahkar.deploy.cli.admin.IdentityCommand;
+import coop.sahkar.deploy.cli.admin.KeysCommand;
+import coop.sahkar.deploy.cli.admin.LedgerCommand;
+import coop.sahkar.deploy.cli.admin.PolicyCommand;
+import coop.sahkar.deploy.cli.admin.StatusCommand;
+import coop.sahkar.deploy.cli.admin.UsageCommand;
+import coop.sahkar.deploy.cli.admin.VoteCommand;
+import coop.sahkar.deploy.cli.admin.WorkersCommand;
+import coop.sahkar.deploy.cli.coordinator.CoordinatorCommand;
+import coop.sahkar.deploy.cli.doctor.DoctorCommand;
+import coop.sahkar.deploy.cli.model.ModelsCommand;
+import coop.sahkar.deploy.cli.model.PublishCommand;
+import coop.sahkar.deploy.cli.prompt.ChatCommand;
+import coop.sahkar.deploy.cli.prompt.CompleteCommand;
+import coop.sahkar.deploy.cli.prompt.ProvidersCommand;
+import coop.sahkar.deploy.cli.support.CommandProvider;
+import coop.sahkar.deploy.cli.support.VersionCommand;
+import coop.sahkar.deploy.cli.worker.DrainCommand;
+import coop.sahkar.deploy.cli.worker.WorkerCommand;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;

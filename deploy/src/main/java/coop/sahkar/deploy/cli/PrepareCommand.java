@@ -1,5 +1,10 @@
 package coop.sahkar.deploy.cli;
 
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.deploy.cli.support.ResourceScope;
+import coop.sahkar.deploy.cli.support.SahkarHome;
+import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.demo.AotCacheRecorder;
 import coop.sahkar.deploy.demo.DemoException;
 import coop.sahkar.deploy.terminal.HumanFormat;

@@ -1,5 +1,12 @@
 package coop.sahkar.deploy.cli;
 
+import coop.sahkar.deploy.cli.support.BooleanConverter;
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.deploy.cli.support.Logging;
+import coop.sahkar.deploy.cli.support.Settings;
+import coop.sahkar.deploy.cli.support.VersionCommand;
+import coop.sahkar.deploy.cli.support.XdgFolders;
 import java.nio.file.Path;
 import java.util.LinkedHashMap;
 import java.util.Locale;

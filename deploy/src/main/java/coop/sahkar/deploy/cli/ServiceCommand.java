@@ -1,5 +1,11 @@
 package coop.sahkar.deploy.cli;
 
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.deploy.cli.support.FileErrors;
+import coop.sahkar.deploy.cli.support.SahkarHome;
+import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.deploy.cli.support.XdgFolders;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;

@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.cli;
 
+import coop.sahkar.deploy.cli.support.ExitCode;
 import java.nio.file.Path;
 import java.util.List;
 

@@ -4,11 +4,11 @@ package coop.sahkar.deploy.demo;
 public final class DemoException extends RuntimeException {
     private static final long serialVersionUID = 1;
 
-    DemoException(String message) {
+    public DemoException(String message) {
         super(message);
     }
 
-    DemoException(String message, Throwable cause) {
+    public DemoException(String message, Throwable cause) {
         super(message, cause);
     }
 }

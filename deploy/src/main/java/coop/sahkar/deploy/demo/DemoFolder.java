@@ -17,7 +17,7 @@ import org.slf4j.LoggerFactory;
  * A demo's temporary folder. Its name contains the process id, so that the next demo can find and
  * delete the folder of one that was killed.
  */
-final class DemoFolder implements AutoCloseable {
+public final class DemoFolder implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(DemoFolder.class);
     private static final String PREFIX = "sahkar-demo-";
     private static final Pattern NAME = Pattern.compile(PREFIX + "(\\d+)-.*");
@@ -29,13 +29,13 @@ final class DemoFolder implements AutoCloseable {
     }
 
     /** Creates a new folder under {@code parent} and deletes those of demos that have exited. */
-    static DemoFolder create(Path parent) throws IOException {
+    public static DemoFolder create(Path parent) throws IOException {
         deleteStale(parent);
         return new DemoFolder(
                 Files.createTempDirectory(parent, PREFIX + ProcessHandle.current().pid() + "-"));
     }
 
-    Path path() {
+    public Path path() {
         return path;
     }
 

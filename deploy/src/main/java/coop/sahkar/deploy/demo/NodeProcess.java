@@ -16,13 +16,13 @@ import org.jspecify.annotations.Nullable;
  * A worker or coordinator in a child process, started through the launcher as a user would. It
  * exits when its stdin pipe closes, so it cannot outlive this process.
  */
-final class NodeProcess implements AutoCloseable {
+public final class NodeProcess implements AutoCloseable {
     /** Environment variables that the launcher reads, rather than a command. */
     private static final Set<String> LAUNCHER_VARIABLES =
             Set.of(AotCacheRecorder.VARIABLE, "SAHKAR_JAVA_OPTS");
 
     /** Options that give a worker on loopback the codecs that separate machines negotiate. */
-    static final List<String> REMOTE_CODECS =
+    public static final List<String> REMOTE_CODECS =
             RingOptions.REMOTE_CODECS.stream().map(codec -> "--codec=" + codec).toList();
 
     private static final int STOP_SECONDS = 5;
@@ -52,7 +52,7 @@ final class NodeProcess implements AutoCloseable {
      * @param network provides its network namespace; null to share this machine's
      * @param options additional command-line options
      */
-    static NodeProcess worker(
+    public static NodeProcess worker(
             Path launcher,
             String id,
             DemoPool.WorkerConfig config,
@@ -113,7 +113,7 @@ final class NodeProcess implements AutoCloseable {
      * @param folder the parent folder for its data and output
      * @param network provides its network namespace; null to share this machine's
      */
-    static NodeProcess coordinator(
+    public static NodeProcess coordinator(
             Path launcher,
             String id,
             String listen,
@@ -154,12 +154,12 @@ final class NodeProcess implements AutoCloseable {
     }
 
     /** Starts the process, or restarts it after a kill. */
-    void start() throws IOException {
+    public void start() throws IOException {
         process = command.start();
     }
 
     /** Kills the process with SIGKILL. */
-    void kill() {
+    public void kill() {
         if (process != null) {
             process.destroyForcibly();
         }
@@ -174,7 +174,7 @@ final class NodeProcess implements AutoCloseable {
         new ProcessBuilder("kill", "-" + name, Long.toString(pid())).start();
     }
 
-    String id() {
+    public String id() {
         return id;
     }
 
@@ -182,12 +182,12 @@ final class NodeProcess implements AutoCloseable {
         return process == null ? 0 : process.pid();
     }
 
-    boolean isAlive() {
+    public boolean isAlive() {
         return process != null && process.isAlive();
     }
 
     /** The last lines of its output, for reporting an unexpected exit. */
-    String outputTail() {
+    public String outputTail() {
         return outputTail(log);
     }
 
@@ -202,7 +202,7 @@ final class NodeProcess implements AutoCloseable {
     }
 
     /** Sends SIGTERM without waiting. */
-    void requestStop() {
+    public void requestStop() {
         if (process != null) {
             process.destroy();
         }

@@ -5,11 +5,11 @@ import java.util.ArrayList;
 import java.util.List;
 
 /** Any number of loopback ports that refuse connections until this is closed. */
-final class ClosedPorts implements AutoCloseable {
+public final class ClosedPorts implements AutoCloseable {
     private final List<ReservedPort> ports = new ArrayList<>();
 
     /** Reserves another port. */
-    int port() {
+    public int port() {
         ports.add(new ReservedPort());
         return ports.getLast().port();
     }

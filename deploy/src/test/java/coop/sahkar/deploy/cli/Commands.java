@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.cli;
 
+import coop.sahkar.deploy.cli.support.ExitCode;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;

@@ -2,6 +2,10 @@ package coop.sahkar.deploy.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.deploy.cli.connect.SavedAddresses;
+import coop.sahkar.deploy.cli.support.Endpoint;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.deploy.cli.support.XdgFolders;
 import coop.sahkar.deploy.demo.Distribution;
 import java.io.IOException;
 import java.net.InetAddress;

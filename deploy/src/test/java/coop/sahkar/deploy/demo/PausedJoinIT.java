@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.coordinator.FreePort;
+import coop.sahkar.deploy.lab.faults.ClusterPool;
 import coop.sahkar.proto.v1.GroupReply;
 import coop.sahkar.testing.SystemStage;
 import java.io.IOException;

@@ -7,8 +7,8 @@ import coop.sahkar.client.ChatMessage;
 import coop.sahkar.client.Completion;
 import coop.sahkar.client.GenerationOptions;
 import coop.sahkar.client.InferenceRequest;
-import coop.sahkar.deploy.bench.MultiTurnBench;
 import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.deploy.lab.speed.MultiTurnBench;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.v1.ShardReport;
 import coop.sahkar.proto.v1.ShardState;
@@ -133,7 +133,7 @@ class MultiTurnCacheIT {
             pool().awaitPresent(6);
             pool().awaitOneShardEach(
                             6); // a worker that held two shards meanwhile drops one, and its cached
-                                // chats with it
+            // chats with it
         }
         assertThat(killed).as("stages with a spare").isPositive();
     }

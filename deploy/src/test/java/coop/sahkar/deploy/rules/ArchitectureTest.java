@@ -73,10 +73,10 @@ class ArchitectureTest {
                     "coop.sahkar.coordinator.audit.ProbeGenerator",
                     "coop.sahkar.coordinator.audit.SuspicionTracker",
                     "coop.sahkar.coordinator.audit.AuditTrial",
-                    "coop.sahkar.coordinator.gateway.AdmissionQueue",
-                    "coop.sahkar.coordinator.gateway.HeadMonitor",
-                    "coop.sahkar.coordinator.gateway.RequestRules",
-                    "coop.sahkar.coordinator.gateway.ResumePlan",
+                    "coop.sahkar.coordinator.gateway.generation.AdmissionQueue",
+                    "coop.sahkar.coordinator.gateway.generation.HeadMonitor",
+                    "coop.sahkar.coordinator.gateway.core.RequestRules",
+                    "coop.sahkar.coordinator.gateway.generation.ResumePlan",
                     "coop.sahkar.coordinator.relay.BandwidthPacer",
                     "coop.sahkar.coordinator.relay.RelayRules",
                     "coop.sahkar.coordinator.routing.Coverage",
@@ -91,19 +91,19 @@ class ArchitectureTest {
                     "coop.sahkar.coordinator.usage.UsageBatchBuilder",
                     "coop.sahkar.proto.Cuts",
                     "coop.sahkar.proto.LlamaRelease",
-                    "coop.sahkar.worker.agent.Reconciler",
-                    "coop.sahkar.worker.engine.Admission",
-                    "coop.sahkar.worker.engine.BatchPolicy",
-                    "coop.sahkar.worker.engine.BoundaryLog",
-                    "coop.sahkar.worker.engine.FrameSlicer",
-                    "coop.sahkar.worker.engine.LogBudget",
-                    "coop.sahkar.worker.engine.LogPage",
-                    "coop.sahkar.worker.engine.ReplayFrames",
-                    "coop.sahkar.worker.engine.FrameRules",
-                    "coop.sahkar.worker.engine.StageSession",
+                    "coop.sahkar.worker.agent.reconcile.Reconciler",
+                    "coop.sahkar.worker.engine.session.Admission",
+                    "coop.sahkar.worker.engine.batch.BatchPolicy",
+                    "coop.sahkar.worker.boundarylog.BoundaryLog",
+                    "coop.sahkar.worker.stage.FrameSlicer",
+                    "coop.sahkar.worker.boundarylog.LogBudget",
+                    "coop.sahkar.worker.boundarylog.LogPage",
+                    "coop.sahkar.worker.boundarylog.ReplayFrames",
+                    "coop.sahkar.worker.engine.session.FrameRules",
+                    "coop.sahkar.worker.engine.session.StageSession",
                     "coop.sahkar.worker.gguf.ModelManifest",
                     "coop.sahkar.worker.gguf.ShardPlan",
-                    "coop.sahkar.worker.head.TextAssembler",
+                    "coop.sahkar.worker.prompt.TextAssembler",
                     "coop.sahkar.worker.peers.PeerLatencyTable");
 
     /** The modules whose timeouts run on the injected clock; {@code deploy} supplies that clock. */
@@ -150,7 +150,7 @@ class ArchitectureTest {
                     "coop.sahkar.proto.tls.Renewal",
                     "coop.sahkar.proto.tls.Transport",
                     "coop.sahkar.worker.agent.JitWarmUp",
-                    "coop.sahkar.worker.agent.SpeedProbe",
+                    "coop.sahkar.worker.agent.host.SpeedProbe",
                     "coop.sahkar.worker.draft.DraftModel",
                     "coop.sahkar.worker.engine.StageWarmup",
                     "coop.sahkar.worker.engine.StageEngine",
@@ -159,7 +159,7 @@ class ArchitectureTest {
                     "coop.sahkar.worker.llama.DeferredInput",
                     "coop.sahkar.worker.llama.LlamaStage",
                     "coop.sahkar.worker.peers.GrpcPinger",
-                    "coop.sahkar.worker.store.RemoteModel");
+                    "coop.sahkar.worker.store.publish.RemoteModel");
 
     private static JavaClasses projectClasses = new ClassFileImporter().importPackages();
 

@@ -1,7 +1,7 @@
 package coop.sahkar.worker.agent;
 
 import coop.sahkar.proto.time.Time;
-import coop.sahkar.worker.ring.RingWarmup;
+import coop.sahkar.worker.warmup.RingWarmup;
 import java.security.GeneralSecurityException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;

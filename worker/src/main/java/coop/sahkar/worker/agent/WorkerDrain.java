@@ -1,7 +1,8 @@
 package coop.sahkar.worker.agent;
 
 import coop.sahkar.proto.time.Time;
-import coop.sahkar.worker.store.ShardKey;
+import coop.sahkar.worker.agent.host.ShardHost;
+import coop.sahkar.worker.store.piece.ShardKey;
 import java.util.List;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;

@@ -1,6 +1,8 @@
 package coop.sahkar.worker.agent;
 
-import coop.sahkar.worker.engine.StageStats;
+import coop.sahkar.worker.agent.config.WorkerDescriptor;
+import coop.sahkar.worker.agent.reconcile.ShardStatus;
+import coop.sahkar.worker.engine.session.StageStats;
 import coop.sahkar.worker.ring.RingCounters;
 import io.micrometer.prometheusmetrics.PrometheusConfig;
 import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;

@@ -2,12 +2,12 @@ package coop.sahkar.worker.draft;
 
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.time.Time;
-import coop.sahkar.worker.engine.BatchInput;
-import coop.sahkar.worker.engine.LoadedStage;
-import coop.sahkar.worker.engine.Stage;
-import coop.sahkar.worker.engine.StageException;
-import coop.sahkar.worker.engine.StageFactory;
-import coop.sahkar.worker.engine.TokenLogprob;
+import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.LoadedStage;
+import coop.sahkar.worker.stage.Stage;
+import coop.sahkar.worker.stage.StageException;
+import coop.sahkar.worker.stage.StageFactory;
+import coop.sahkar.worker.stage.TokenLogprob;
 import java.lang.foreign.Arena;
 import java.time.Duration;
 import java.util.ArrayList;

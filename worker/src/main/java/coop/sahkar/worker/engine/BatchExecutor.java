@@ -1,5 +1,14 @@
 package coop.sahkar.worker.engine;
 
+import coop.sahkar.worker.engine.batch.BatchOutputSender;
+import coop.sahkar.worker.engine.batch.BatchScheduler;
+import coop.sahkar.worker.engine.session.BatchSlice;
+import coop.sahkar.worker.engine.session.SessionTable;
+import coop.sahkar.worker.engine.session.StageMetrics;
+import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.Stage;
+import coop.sahkar.worker.stage.StageException;
+import coop.sahkar.worker.stage.StageMessage;
 import java.util.List;
 import java.util.function.BiConsumer;
 import java.util.function.LongSupplier;

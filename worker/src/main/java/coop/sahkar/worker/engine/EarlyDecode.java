@@ -1,11 +1,18 @@
 package coop.sahkar.worker.engine;
 
 import coop.sahkar.proto.SessionId;
-import coop.sahkar.worker.engine.StageMessage.Frame;
-import coop.sahkar.worker.engine.StageMessage.Frames;
-import coop.sahkar.worker.engine.StageMessage.Token;
-import coop.sahkar.worker.engine.StageMessage.Tokens;
+import coop.sahkar.worker.engine.session.BatchSlice;
+import coop.sahkar.worker.engine.session.FrameTensors;
+import coop.sahkar.worker.engine.session.StageSession;
 import coop.sahkar.worker.head.HeadGeneration;
+import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.Stage;
+import coop.sahkar.worker.stage.StageException;
+import coop.sahkar.worker.stage.StageMessage;
+import coop.sahkar.worker.stage.StageMessage.Frame;
+import coop.sahkar.worker.stage.StageMessage.Frames;
+import coop.sahkar.worker.stage.StageMessage.Token;
+import coop.sahkar.worker.stage.StageMessage.Tokens;
 import java.lang.foreign.MemorySegment;
 import java.util.List;
 import java.util.function.BooleanSupplier;

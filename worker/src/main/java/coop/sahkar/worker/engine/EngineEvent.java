@@ -3,6 +3,7 @@ package coop.sahkar.worker.engine;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.worker.head.GenerationStart;
 import coop.sahkar.worker.head.RerouteResult;
+import coop.sahkar.worker.stage.StageMessage;
 
 /** An event in an engine's mailbox. */
 sealed interface EngineEvent {

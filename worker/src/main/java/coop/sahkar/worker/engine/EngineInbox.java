@@ -3,8 +3,13 @@ package coop.sahkar.worker.engine;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
+import coop.sahkar.worker.engine.session.StageMetrics;
 import coop.sahkar.worker.head.GenerationStart;
 import coop.sahkar.worker.head.RouteProvider;
+import coop.sahkar.worker.stage.EngineLimits;
+import coop.sahkar.worker.stage.Links;
+import coop.sahkar.worker.stage.StageInbox;
+import coop.sahkar.worker.stage.StageMessage;
 import java.util.Set;
 
 /** The producer side of an engine's mailbox, shared by the threaded and the simulated engine. */

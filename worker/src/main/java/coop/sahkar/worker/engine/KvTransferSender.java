@@ -3,8 +3,16 @@ package coop.sahkar.worker.engine;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.Ticket;
-import coop.sahkar.worker.engine.StageMessage.KvChunk;
-import coop.sahkar.worker.engine.StageMessage.KvRequest;
+import coop.sahkar.worker.engine.batch.BatchScheduler;
+import coop.sahkar.worker.engine.session.Outbox;
+import coop.sahkar.worker.engine.session.OutgoingKvTransfer;
+import coop.sahkar.worker.engine.session.SessionTable;
+import coop.sahkar.worker.engine.session.StageSession;
+import coop.sahkar.worker.stage.EngineLimits;
+import coop.sahkar.worker.stage.OffloadedKv;
+import coop.sahkar.worker.stage.Stage;
+import coop.sahkar.worker.stage.StageMessage.KvChunk;
+import coop.sahkar.worker.stage.StageMessage.KvRequest;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
@@ -13,9 +21,9 @@ import org.jspecify.annotations.Nullable;
  * successor in the next coordinator-signed route, then frees it. Best effort: a successor that
  * receives nothing has the positions recomputed.
  */
-final class KvTransferSender {
+public final class KvTransferSender {
     /** How long the KV cache is retained for a successor's requests. */
-    static final int RETENTION_MILLIS = 3_000;
+    public static final int RETENTION_MILLIS = 3_000;
 
     /** Memory limit for one stage's outgoing transfers, outside the KV cache. */
     static final long MAX_BYTES = 2L * Limits.MAX_KV_BYTES;

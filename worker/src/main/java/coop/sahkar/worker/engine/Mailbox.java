@@ -1,5 +1,6 @@
 package coop.sahkar.worker.engine;
 
+import coop.sahkar.worker.stage.StageMessage;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.List;

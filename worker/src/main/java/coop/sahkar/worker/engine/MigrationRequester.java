@@ -1,7 +1,10 @@
 package coop.sahkar.worker.engine;
 
-import coop.sahkar.worker.engine.StageMessage.Leaving;
+import coop.sahkar.worker.engine.session.Outbox;
+import coop.sahkar.worker.engine.session.SessionTable;
+import coop.sahkar.worker.engine.session.StageSession;
 import coop.sahkar.worker.head.HeadGeneration;
+import coop.sahkar.worker.stage.StageMessage.Leaving;
 import java.util.concurrent.TimeUnit;
 
 /**

@@ -1,9 +1,16 @@
 package coop.sahkar.worker.engine;
 
 import coop.sahkar.proto.RouteStage;
-import coop.sahkar.worker.engine.StageMessage.Frame;
-import coop.sahkar.worker.engine.StageMessage.Progress;
-import coop.sahkar.worker.engine.StageMessage.ResendRequest;
+import coop.sahkar.worker.boundarylog.BoundaryLog;
+import coop.sahkar.worker.engine.batch.BatchPolicy;
+import coop.sahkar.worker.engine.session.FrameRules;
+import coop.sahkar.worker.engine.session.Outbox;
+import coop.sahkar.worker.engine.session.StageMetrics;
+import coop.sahkar.worker.engine.session.StageSession;
+import coop.sahkar.worker.stage.EngineLimits;
+import coop.sahkar.worker.stage.StageMessage.Frame;
+import coop.sahkar.worker.stage.StageMessage.Progress;
+import coop.sahkar.worker.stage.StageMessage.ResendRequest;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 

@@ -2,9 +2,15 @@ package coop.sahkar.worker.engine;
 
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
-import coop.sahkar.worker.engine.StageMessage.Close;
-import coop.sahkar.worker.engine.StageMessage.Failed;
+import coop.sahkar.worker.engine.batch.BatchScheduler;
+import coop.sahkar.worker.engine.session.Admission;
+import coop.sahkar.worker.engine.session.Outbox;
+import coop.sahkar.worker.engine.session.PrefixCache;
+import coop.sahkar.worker.engine.session.SessionTable;
+import coop.sahkar.worker.engine.session.StageSession;
 import coop.sahkar.worker.head.HeadGeneration;
+import coop.sahkar.worker.stage.StageMessage.Close;
+import coop.sahkar.worker.stage.StageMessage.Failed;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;

@@ -4,24 +4,44 @@ import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Ticket;
-import coop.sahkar.worker.engine.StageMessage.Close;
-import coop.sahkar.worker.engine.StageMessage.Failed;
-import coop.sahkar.worker.engine.StageMessage.Frame;
-import coop.sahkar.worker.engine.StageMessage.Frames;
-import coop.sahkar.worker.engine.StageMessage.KvChunk;
-import coop.sahkar.worker.engine.StageMessage.KvRequest;
-import coop.sahkar.worker.engine.StageMessage.Leaving;
-import coop.sahkar.worker.engine.StageMessage.Open;
-import coop.sahkar.worker.engine.StageMessage.Probe;
-import coop.sahkar.worker.engine.StageMessage.ProbeResponse;
-import coop.sahkar.worker.engine.StageMessage.Progress;
-import coop.sahkar.worker.engine.StageMessage.ResendRequest;
-import coop.sahkar.worker.engine.StageMessage.Token;
-import coop.sahkar.worker.engine.StageMessage.Tokens;
+import coop.sahkar.worker.boundarylog.LogStorage;
+import coop.sahkar.worker.engine.batch.BatchOutputSender;
+import coop.sahkar.worker.engine.batch.BatchPolicy;
+import coop.sahkar.worker.engine.batch.BatchScheduler;
+import coop.sahkar.worker.engine.session.Admission;
+import coop.sahkar.worker.engine.session.BatchSlice;
+import coop.sahkar.worker.engine.session.FrameRules;
+import coop.sahkar.worker.engine.session.FrameTensors;
+import coop.sahkar.worker.engine.session.Outbox;
+import coop.sahkar.worker.engine.session.OutgoingKvTransfer;
+import coop.sahkar.worker.engine.session.SessionTable;
+import coop.sahkar.worker.engine.session.StageMetrics;
+import coop.sahkar.worker.engine.session.StageSession;
 import coop.sahkar.worker.head.Chunk;
 import coop.sahkar.worker.head.GenerationStart;
 import coop.sahkar.worker.head.HeadGeneration;
 import coop.sahkar.worker.head.RerouteResult;
+import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.EngineLimits;
+import coop.sahkar.worker.stage.Links;
+import coop.sahkar.worker.stage.LoadedStage;
+import coop.sahkar.worker.stage.Stage;
+import coop.sahkar.worker.stage.StageMessage;
+import coop.sahkar.worker.stage.StageMessage.Close;
+import coop.sahkar.worker.stage.StageMessage.Failed;
+import coop.sahkar.worker.stage.StageMessage.Frame;
+import coop.sahkar.worker.stage.StageMessage.Frames;
+import coop.sahkar.worker.stage.StageMessage.KvChunk;
+import coop.sahkar.worker.stage.StageMessage.KvRequest;
+import coop.sahkar.worker.stage.StageMessage.Leaving;
+import coop.sahkar.worker.stage.StageMessage.Open;
+import coop.sahkar.worker.stage.StageMessage.Probe;
+import coop.sahkar.worker.stage.StageMessage.ProbeResponse;
+import coop.sahkar.worker.stage.StageMessage.Progress;
+import coop.sahkar.worker.stage.StageMessage.ResendRequest;
+import coop.sahkar.worker.stage.StageMessage.Token;
+import coop.sahkar.worker.stage.StageMessage.Tokens;
+import coop.sahkar.worker.stage.StageShape;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
@@ -32,7 +52,7 @@ import org.jspecify.annotations.Nullable;
  * A stage's logic without a thread: handles messages, computes one batch at a time and forwards the
  * results. Driven by the engine's single thread, or by a simulation's loop.
  */
-final class StageCore {
+public final class StageCore {
     private static final long ORPHAN_TIMEOUT_NANOS =
             TimeUnit.MILLISECONDS.toNanos(EngineLimits.ORPHAN_MILLIS);
 
@@ -115,7 +135,7 @@ final class StageCore {
     }
 
     /** Handles a message from a peer. */
-    void accept(StageMessage message, long arrivedNanos) {
+    public void accept(StageMessage message, long arrivedNanos) {
         switch (message) {
             case Open open -> onOpen(open);
             case Frames(List<Frame> frames) ->
@@ -180,7 +200,7 @@ final class StageCore {
     }
 
     /** Cancels the generation that was started in {@code epoch}. */
-    void cancel(SessionId id, int epoch) {
+    public void cancel(SessionId id, int epoch) {
         StageSession session = table.find(id);
         HeadGeneration generation = session == null ? null : session.generation();
         if (session != null && generation != null && generation.startEpoch() == epoch) {
@@ -231,18 +251,18 @@ final class StageCore {
     }
 
     /** Stops accepting new sessions and clears the prefix cache. */
-    void drain() {
+    public void drain() {
         admission.drain();
         table.clearCache();
     }
 
     /** Sets the lent memory that cached sessions may use. */
-    void setSpareBytes(long bytes) {
+    public void setSpareBytes(long bytes) {
         table.setSpareBytes(bytes);
     }
 
     /** Starts migrating running sessions to other workers, where there are any. */
-    void leave() {
+    public void leave() {
         migration.start(nanoClock.getAsLong());
     }
 
@@ -280,7 +300,7 @@ final class StageCore {
         return !scheduler.isEmpty();
     }
 
-    List<StageSession> sessions() {
+    public List<StageSession> sessions() {
         return table.all();
     }
 
@@ -293,7 +313,7 @@ final class StageCore {
         return table.nanosToExpiry(nanoClock.getAsLong());
     }
 
-    int waitingRows() {
+    public int waitingRows() {
         return scheduler.waitingRows();
     }
 

@@ -2,7 +2,7 @@ package coop.sahkar.worker.head;
 
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SealedTicket;
-import coop.sahkar.worker.engine.TokenLogprob;
+import coop.sahkar.worker.stage.TokenLogprob;
 import java.util.List;
 
 /**

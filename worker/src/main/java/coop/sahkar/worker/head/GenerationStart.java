@@ -2,7 +2,8 @@ package coop.sahkar.worker.head;
 
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.worker.draft.Drafter;
-import coop.sahkar.worker.engine.Sampling;
+import coop.sahkar.worker.prompt.TextAssembler;
+import coop.sahkar.worker.stage.Sampling;
 import java.util.Arrays;
 
 /**

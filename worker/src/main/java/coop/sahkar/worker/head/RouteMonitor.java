@@ -1,6 +1,6 @@
 package coop.sahkar.worker.head;
 
-import coop.sahkar.worker.engine.StageMessage.ProbeResponse;
+import coop.sahkar.worker.stage.StageMessage.ProbeResponse;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Arrays;

@@ -1,6 +1,6 @@
 package coop.sahkar.worker.head;
 
-import coop.sahkar.worker.engine.Vocabulary;
+import coop.sahkar.worker.stage.Vocabulary;
 import java.util.List;
 
 /**

@@ -5,8 +5,8 @@ import static java.lang.foreign.ValueLayout.ADDRESS;
 import static java.lang.foreign.ValueLayout.JAVA_BYTE;
 import static java.lang.foreign.ValueLayout.JAVA_INT;
 
-import coop.sahkar.worker.engine.BatchInput;
-import coop.sahkar.worker.engine.StageShape;
+import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.StageShape;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 

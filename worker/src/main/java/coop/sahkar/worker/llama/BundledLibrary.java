@@ -1,6 +1,6 @@
 package coop.sahkar.worker.llama;
 
-import coop.sahkar.worker.engine.StageException;
+import coop.sahkar.worker.stage.StageException;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;

@@ -4,7 +4,7 @@ import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import coop.sahkar.proto.Limits;
-import coop.sahkar.worker.engine.Sampling;
+import coop.sahkar.worker.stage.Sampling;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;

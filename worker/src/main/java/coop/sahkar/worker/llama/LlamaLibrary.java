@@ -2,7 +2,7 @@ package coop.sahkar.worker.llama;
 
 import static java.lang.foreign.ValueLayout.ADDRESS;
 
-import coop.sahkar.worker.engine.StageException;
+import coop.sahkar.worker.stage.StageException;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;

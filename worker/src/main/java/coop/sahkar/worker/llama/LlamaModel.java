@@ -3,7 +3,7 @@ package coop.sahkar.worker.llama;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import coop.sahkar.proto.Span;
-import coop.sahkar.worker.engine.StageException;
+import coop.sahkar.worker.stage.StageException;
 import java.io.IOException;
 import java.io.InputStream;
 import java.lang.foreign.Arena;

@@ -1,6 +1,6 @@
 package coop.sahkar.worker.llama;
 
-import coop.sahkar.worker.engine.OffloadedKv;
+import coop.sahkar.worker.stage.OffloadedKv;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;

@@ -4,8 +4,8 @@ import static java.lang.foreign.ValueLayout.JAVA_FLOAT;
 import static java.lang.foreign.ValueLayout.JAVA_INT;
 
 import coop.sahkar.proto.LogitBias;
-import coop.sahkar.worker.engine.Sampling;
-import coop.sahkar.worker.engine.TokenSampler;
+import coop.sahkar.worker.stage.Sampling;
+import coop.sahkar.worker.stage.TokenSampler;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.util.BitSet;

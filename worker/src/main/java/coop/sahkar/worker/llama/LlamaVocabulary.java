@@ -4,8 +4,8 @@ import static java.lang.foreign.ValueLayout.JAVA_BYTE;
 import static java.lang.foreign.ValueLayout.JAVA_INT;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import coop.sahkar.worker.engine.Markers;
-import coop.sahkar.worker.engine.Vocabulary;
+import coop.sahkar.worker.stage.Markers;
+import coop.sahkar.worker.stage.Vocabulary;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.util.ArrayList;

@@ -1,6 +1,6 @@
 package coop.sahkar.worker.llama;
 
-import coop.sahkar.worker.engine.Sampling;
+import coop.sahkar.worker.stage.Sampling;
 import java.lang.foreign.MemorySegment;
 import java.util.Objects;
 

@@ -2,9 +2,9 @@ package coop.sahkar.worker.llama;
 
 import static java.lang.foreign.ValueLayout.JAVA_INT;
 
-import coop.sahkar.worker.engine.BatchInput;
-import coop.sahkar.worker.engine.StageException;
-import coop.sahkar.worker.engine.StageShape;
+import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.StageException;
+import coop.sahkar.worker.stage.StageShape;
 import java.lang.foreign.MemorySegment;
 
 /**

@@ -1,7 +1,7 @@
 package coop.sahkar.worker.llama;
 
 import coop.sahkar.proto.SamplerType;
-import coop.sahkar.worker.engine.Sampling;
+import coop.sahkar.worker.stage.Sampling;
 import java.lang.foreign.MemorySegment;
 import java.util.ArrayList;
 import java.util.List;

@@ -1,6 +1,6 @@
 package coop.sahkar.worker.ring;
 
-import coop.sahkar.worker.engine.StageMessage;
+import coop.sahkar.worker.stage.StageMessage;
 
 /**
  * A message with its target stage; one worker may serve several stages of a route.

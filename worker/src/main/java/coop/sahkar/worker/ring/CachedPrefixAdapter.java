@@ -4,8 +4,8 @@ import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.v1.OpenSession;
 import coop.sahkar.proto.v1.SharedBeginning;
-import coop.sahkar.worker.engine.CachedPrefix;
-import coop.sahkar.worker.engine.SharedPrefix;
+import coop.sahkar.worker.stage.CachedPrefix;
+import coop.sahkar.worker.stage.SharedPrefix;
 
 /** Converts the {@link OpenSession} fields that describe positions a stage has already cached. */
 final class CachedPrefixAdapter {

@@ -14,7 +14,7 @@ import coop.sahkar.proto.v1.LinkHello;
 import coop.sahkar.proto.v1.LinkReply;
 import coop.sahkar.proto.v1.LinkWelcome;
 import coop.sahkar.proto.v1.RingMessage;
-import coop.sahkar.worker.engine.StageInbox;
+import coop.sahkar.worker.stage.StageInbox;
 import java.util.ArrayDeque;
 import java.util.List;
 import java.util.Optional;

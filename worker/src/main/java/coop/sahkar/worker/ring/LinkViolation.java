@@ -4,7 +4,7 @@ import coop.sahkar.proto.Problem;
 import java.io.Serial;
 
 /** A peer violated the protocol, which ends its link. The message describes the violation. */
-final class LinkViolation extends Exception {
+public final class LinkViolation extends Exception {
     @Serial private static final long serialVersionUID = 1L;
 
     private final Problem.Kind kind;

@@ -13,7 +13,7 @@ import org.jspecify.annotations.Nullable;
  * length of 0 is a keepalive. The buffer grows with the bytes received, never with a claimed
  * length. Not thread-safe.
  */
-final class MessageFramer {
+public final class MessageFramer {
     /** The size of the length prefix. */
     static final int HEADER_BYTES = Integer.BYTES;
 
@@ -28,7 +28,7 @@ final class MessageFramer {
      *
      * @param size the message's serialized size
      */
-    static void write(MessageLite message, int size, ByteBuffer target) {
+    public static void write(MessageLite message, int size, ByteBuffer target) {
         target.putInt(size);
         try {
             CodedOutputStream coded = CodedOutputStream.newInstance(target);
@@ -40,7 +40,7 @@ final class MessageFramer {
     }
 
     /** Returns space for the next bytes; call {@link #commit} with the number written. */
-    ByteBuffer reserve(int count) {
+    public ByteBuffer reserve(int count) {
         if (readIndex == writeIndex
                 && buffer.length > DEFAULT_CAPACITY
                 && count <= DEFAULT_CAPACITY) {
@@ -62,12 +62,12 @@ final class MessageFramer {
     }
 
     /** Marks this many reserved bytes as written. */
-    void commit(int count) {
+    public void commit(int count) {
         writeIndex += count;
     }
 
     /** The next complete message, or null if more bytes are needed. */
-    byte @Nullable [] next() throws LinkViolation {
+    public byte @Nullable [] next() throws LinkViolation {
         while (writeIndex - readIndex >= HEADER_BYTES) {
             int length = ByteBuffer.wrap(buffer, readIndex, HEADER_BYTES).getInt();
             if (length < 0 || length > Limits.MAX_MESSAGE_BYTES) {

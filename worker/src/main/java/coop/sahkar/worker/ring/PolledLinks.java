@@ -1,6 +1,6 @@
 package coop.sahkar.worker.ring;
 
-import coop.sahkar.worker.engine.StageInbox;
+import coop.sahkar.worker.stage.StageInbox;
 import java.util.concurrent.CopyOnWriteArrayList;
 
 /**

@@ -4,7 +4,7 @@ import coop.sahkar.proto.PoolClock;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Revocations;
 import coop.sahkar.proto.tls.Transport;
-import coop.sahkar.worker.engine.Links;
+import coop.sahkar.worker.stage.Links;
 import io.grpc.BindableService;
 import java.io.IOException;
 import java.net.InetAddress;

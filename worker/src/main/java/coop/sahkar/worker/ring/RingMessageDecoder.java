@@ -23,11 +23,11 @@ import coop.sahkar.proto.v1.SessionFailed;
 import coop.sahkar.proto.v1.StageLeaving;
 import coop.sahkar.proto.v1.Token;
 import coop.sahkar.proto.v1.Tokens;
-import coop.sahkar.worker.engine.Links;
-import coop.sahkar.worker.engine.Sampling;
-import coop.sahkar.worker.engine.StageInbox;
-import coop.sahkar.worker.engine.StageMessage;
-import coop.sahkar.worker.engine.TokenLogprob;
+import coop.sahkar.worker.stage.Links;
+import coop.sahkar.worker.stage.Sampling;
+import coop.sahkar.worker.stage.StageInbox;
+import coop.sahkar.worker.stage.StageMessage;
+import coop.sahkar.worker.stage.TokenLogprob;
 import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -37,13 +37,13 @@ import org.jspecify.annotations.Nullable;
  * and selects the target stage. Messages for a finished session or another epoch are dropped
  * without error, because they occur normally whenever a session ends.
  */
-final class RingMessageDecoder {
+public final class RingMessageDecoder {
     private final SessionDirectory directory;
     private final Links links;
     private final RingCounters counters;
     private final String workerId;
 
-    RingMessageDecoder(
+    public RingMessageDecoder(
             String workerId, SessionDirectory directory, Links links, RingCounters counters) {
         this.workerId = workerId;
         this.directory = directory;
@@ -57,7 +57,8 @@ final class RingMessageDecoder {
      * @param sender the worker at the other end of the link
      * @param codec the link's negotiated codec; F32 frames are valid on any link
      */
-    List<Delivery> read(RingMessage wire, String sender, HiddenCodec codec) throws LinkViolation {
+    public List<Delivery> read(RingMessage wire, String sender, HiddenCodec codec)
+            throws LinkViolation {
         int block = wire.hasFirstBlock() ? wire.getFirstBlock() : SessionStages.ANY;
         return switch (wire.getMessageCase()) {
             case OPEN -> open(wire.getOpen(), sender);

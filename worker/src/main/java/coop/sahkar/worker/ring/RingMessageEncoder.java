@@ -21,17 +21,17 @@ import coop.sahkar.proto.v1.StageLeaving;
 import coop.sahkar.proto.v1.Token;
 import coop.sahkar.proto.v1.TokenChance;
 import coop.sahkar.proto.v1.Tokens;
-import coop.sahkar.worker.engine.StageMessage;
+import coop.sahkar.worker.stage.StageMessage;
 
 /** Encodes stage messages as protobuf. Hidden states are wrapped, not copied. */
-final class RingMessageEncoder {
+public final class RingMessageEncoder {
     private static final int ENVELOPE_BYTES = 64;
     private static final int LOGPROB_BYTES = 32;
 
     private RingMessageEncoder() {}
 
     /** Encodes a message for a link whose frames use {@code codec}. */
-    static RingMessage toWire(AddressedMessage message, HiddenCodec codec) {
+    public static RingMessage toWire(AddressedMessage message, HiddenCodec codec) {
         return toWire(message.message(), codec).setFirstBlock(message.firstBlock()).build();
     }
 
@@ -214,7 +214,7 @@ final class RingMessageEncoder {
         return wire;
     }
 
-    private static TokenChance logprob(coop.sahkar.worker.engine.TokenLogprob logprob) {
+    private static TokenChance logprob(coop.sahkar.worker.stage.TokenLogprob logprob) {
         return TokenChance.newBuilder()
                 .setToken(logprob.token())
                 .setLogProbability(logprob.logprob())

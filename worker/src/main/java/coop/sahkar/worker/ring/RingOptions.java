@@ -2,7 +2,7 @@ package coop.sahkar.worker.ring;
 
 import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.Limits;
-import coop.sahkar.worker.engine.EngineLimits;
+import coop.sahkar.worker.stage.EngineLimits;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 

@@ -3,8 +3,8 @@ package coop.sahkar.worker.ring;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Ticket;
-import coop.sahkar.worker.engine.StageInbox;
-import coop.sahkar.worker.engine.StageShape;
+import coop.sahkar.worker.stage.StageInbox;
+import coop.sahkar.worker.stage.StageShape;
 import java.util.List;
 
 /**

@@ -6,7 +6,7 @@ import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.v1.ExtendedSamplingMessage;
 import coop.sahkar.proto.v1.SamplingMessage;
-import coop.sahkar.worker.engine.Sampling;
+import coop.sahkar.worker.stage.Sampling;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;

@@ -4,7 +4,7 @@ import com.google.protobuf.MessageLite;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.NodeName;
 import coop.sahkar.proto.tls.NodeTls;
-import coop.sahkar.worker.engine.StageInbox;
+import coop.sahkar.worker.stage.StageInbox;
 import io.grpc.netty.shaded.io.netty.buffer.ByteBuf;
 import io.grpc.netty.shaded.io.netty.buffer.Unpooled;
 import io.grpc.netty.shaded.io.netty.channel.Channel;

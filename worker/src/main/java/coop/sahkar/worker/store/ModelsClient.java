@@ -14,6 +14,8 @@ import coop.sahkar.proto.v1.PublishReply;
 import coop.sahkar.proto.v1.PublishRequest;
 import coop.sahkar.worker.gguf.GgufException;
 import coop.sahkar.worker.gguf.ModelManifest;
+import coop.sahkar.worker.store.piece.ManifestCodec;
+import coop.sahkar.worker.store.piece.StoreException;
 import io.grpc.ManagedChannel;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
@@ -51,13 +53,14 @@ public final class ModelsClient {
      *
      * @throws StoreException if the request is rejected or no coordinator responds
      */
-    PublishReply publish(PublishRequest request) throws StoreException, InterruptedException {
+    public PublishReply publish(PublishRequest request)
+            throws StoreException, InterruptedException {
         long millis = CALL_TIMEOUT_MILLIS + request.getSerializedSize() / MIN_BYTES_PER_MILLI;
         return callWithRetry(
                 "the model cannot be published", millis, stub -> stub.publish(request));
     }
 
-    List<String> findIdsByName(String name) throws StoreException, InterruptedException {
+    public List<String> findIdsByName(String name) throws StoreException, InterruptedException {
         return callWithRetry(
                         "the models cannot be listed",
                         CALL_TIMEOUT_MILLIS,

@@ -11,6 +11,19 @@ import coop.sahkar.worker.gguf.ModelManifest;
 import coop.sahkar.worker.gguf.ShardPlan;
 import coop.sahkar.worker.gguf.ShardTensor;
 import coop.sahkar.worker.gguf.TensorEntry;
+import coop.sahkar.worker.store.disk.ShardLayout;
+import coop.sahkar.worker.store.disk.StoredFile;
+import coop.sahkar.worker.store.disk.StoredKey;
+import coop.sahkar.worker.store.disk.TensorStore;
+import coop.sahkar.worker.store.fetch.LocalSource;
+import coop.sahkar.worker.store.fetch.PieceFetcher;
+import coop.sahkar.worker.store.fetch.Sources;
+import coop.sahkar.worker.store.piece.Cancellation;
+import coop.sahkar.worker.store.piece.FetchPolicy;
+import coop.sahkar.worker.store.piece.FetchProgress;
+import coop.sahkar.worker.store.piece.Piece;
+import coop.sahkar.worker.store.piece.Source;
+import coop.sahkar.worker.store.piece.StoreException;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
@@ -80,12 +93,12 @@ public final class ShardStore {
         }
     }
 
-    static Piece keyValues(ModelManifest manifest) {
+    public static Piece keyValues(ModelManifest manifest) {
         KeyValueSection section = manifest.keyValues();
         return new Piece(Piece.KEY_VALUES, section.offset(), section.bytes(), section.sha256());
     }
 
-    static Piece piece(TensorEntry tensor) {
+    public static Piece piece(TensorEntry tensor) {
         return new Piece(tensor.name(), tensor.offset(), tensor.bytes(), tensor.sha256());
     }
 

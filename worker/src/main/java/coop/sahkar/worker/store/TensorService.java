@@ -5,6 +5,8 @@ import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.v1.FetchChunk;
 import coop.sahkar.proto.v1.FetchRequest;
 import coop.sahkar.proto.v1.TensorsGrpc;
+import coop.sahkar.worker.store.piece.RunOnce;
+import coop.sahkar.worker.store.piece.TensorCatalog;
 import io.grpc.Status;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.StreamObserver;

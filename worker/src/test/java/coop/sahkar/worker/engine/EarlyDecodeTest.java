@@ -3,6 +3,8 @@ package coop.sahkar.worker.engine;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.proto.RouteStage;
+import coop.sahkar.worker.engine.session.GenerationRingTest;
+import coop.sahkar.worker.stage.Routes;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 

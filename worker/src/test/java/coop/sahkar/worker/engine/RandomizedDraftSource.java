@@ -3,6 +3,7 @@ package coop.sahkar.worker.engine;
 import coop.sahkar.worker.draft.DraftSource;
 import coop.sahkar.worker.draft.DraftTokens;
 import coop.sahkar.worker.head.GenerationStart;
+import coop.sahkar.worker.stage.FakeStage;
 import java.util.Arrays;
 import java.util.Random;
 import java.util.concurrent.TimeUnit;

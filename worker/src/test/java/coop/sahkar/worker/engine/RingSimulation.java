@@ -6,9 +6,20 @@ import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
+import coop.sahkar.worker.boundarylog.FakeDisk;
+import coop.sahkar.worker.boundarylog.LogStorage;
+import coop.sahkar.worker.engine.batch.BatchPolicy;
+import coop.sahkar.worker.engine.session.StageMetrics;
+import coop.sahkar.worker.engine.session.StageStats;
 import coop.sahkar.worker.head.GenerationStart;
 import coop.sahkar.worker.head.RouteProvider;
-import coop.sahkar.worker.simulate.LetterVocabulary;
+import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.EngineLimits;
+import coop.sahkar.worker.stage.FakeStage;
+import coop.sahkar.worker.stage.Links;
+import coop.sahkar.worker.stage.LoadedStage;
+import coop.sahkar.worker.stage.StageMessage;
+import coop.sahkar.worker.warmup.LetterVocabulary;
 import java.lang.foreign.Arena;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -25,13 +36,13 @@ import java.util.function.UnaryOperator;
  * Simulates stages connected by in-memory links, on one thread and in virtual time. A seed decides
  * which link delivers and which stage computes next. Like real links, each one preserves order.
  */
-final class RingSimulation {
+public final class RingSimulation {
     private static final long STEP_NANOS = TimeUnit.MICROSECONDS.toNanos(100);
     private static final long TICK_NANOS = TimeUnit.MILLISECONDS.toNanos(250);
     private static final int MAX_STEPS = 2_000_000;
 
-    final Map<String, Worker> workers = new LinkedHashMap<>();
-    final List<StageMessage> sent = new ArrayList<>();
+    public final Map<String, Worker> workers = new LinkedHashMap<>();
+    public final List<StageMessage> sent = new ArrayList<>();
     private final Map<String, ArrayDeque<StageMessage>> links = new LinkedHashMap<>();
     private final Set<String> broken = new LinkedHashSet<>();
     private final Set<String> frozen = new LinkedHashSet<>();
@@ -40,10 +51,10 @@ final class RingSimulation {
     private final EngineLimits limits;
     private final BatchPolicy policy;
     private final ArrayDeque<Runnable> callbacks = new ArrayDeque<>();
-    RouteProvider routing = RouteProvider.NONE;
+    public RouteProvider routing = RouteProvider.NONE;
 
     /** Transforms messages in transit. */
-    UnaryOperator<StageMessage> tamper = UnaryOperator.identity();
+    public UnaryOperator<StageMessage> tamper = UnaryOperator.identity();
 
     private long logBytes = LogStorage.MEMORY_BYTES;
     private int diskPages;
@@ -52,7 +63,7 @@ final class RingSimulation {
     private long nowNanos = 1;
 
     /** Whether workers that are added later have a recurrent state. */
-    boolean recurrent;
+    public boolean recurrent;
 
     /** Whether half of the generations have a draft model. */
     boolean drafting;
@@ -61,18 +72,18 @@ final class RingSimulation {
     int draftWaits;
 
     /** A stage with its logs, mailbox and metrics. */
-    final class Worker {
-        final RouteStage routeStage;
+    public final class Worker {
+        public final RouteStage routeStage;
         final int kvCells;
         final int maxSequences;
         StageMetrics metrics = new StageMetrics(limits);
-        FakeStage stage;
-        FakeDisk disk;
-        LogStorage logs;
-        StageCore core;
+        public FakeStage stage;
+        public FakeDisk disk;
+        public LogStorage logs;
+        public StageCore core;
         EarlyDecode earlyDecode;
-        int largestBatch;
-        int earlyDecodes;
+        public int largestBatch;
+        public int earlyDecodes;
         private final Mailbox mailbox = new Mailbox(100, 1000);
         private final BatchInput rows =
                 new BatchInput(Arena.ofAuto(), FakeStage.ROWS, FakeStage.WIDTH);
@@ -101,7 +112,7 @@ final class RingSimulation {
         }
 
         /** Restarts with an empty KV cache and no sessions. */
-        void restart() {
+        public void restart() {
             metrics = new StageMetrics(limits);
             stage = newStage();
             disk = new FakeDisk(diskPages, pageBytes);
@@ -138,7 +149,7 @@ final class RingSimulation {
             }
         }
 
-        StageStats stats() {
+        public StageStats stats() {
             return metrics.snapshot(kvCells, core.waitingRows(), nowNanos);
         }
 
@@ -180,18 +191,18 @@ final class RingSimulation {
         }
     }
 
-    RingSimulation(long seed, EngineLimits limits, BatchPolicy policy) {
+    public RingSimulation(long seed, EngineLimits limits, BatchPolicy policy) {
         this.random = new Random(seed);
         this.limits = limits;
         this.policy = policy;
     }
 
-    RingSimulation(long seed) {
+    public RingSimulation(long seed) {
         this(seed, EngineLimits.DEFAULT, new BatchPolicy(8, 4, 2, 4, 3));
     }
 
     /** Limits the boundary logs of workers that are added later. */
-    RingSimulation logs(long memoryBytes, int pages, int bytesPerPage) {
+    public RingSimulation logs(long memoryBytes, int pages, int bytesPerPage) {
         logBytes = memoryBytes;
         diskPages = pages;
         pageBytes = bytesPerPage;
@@ -199,19 +210,19 @@ final class RingSimulation {
     }
 
     /** Sets the size of an offloaded KV position for workers that are added later. */
-    RingSimulation withOffloadBytes(long bytesPerPosition) {
+    public RingSimulation withOffloadBytes(long bytesPerPosition) {
         offloadBytesPerPosition = bytesPerPosition;
         return this;
     }
 
-    RingSimulation with(List<RouteStage> route, int kvCells, int maxSequences) {
+    public RingSimulation with(List<RouteStage> route, int kvCells, int maxSequences) {
         for (RouteStage routeStage : route) {
             workers.put(routeStage.workerId(), new Worker(routeStage, kvCells, maxSequences));
         }
         return this;
     }
 
-    Worker worker(String id) {
+    public Worker worker(String id) {
         Worker worker = workers.get(id);
         if (worker == null) {
             throw new AssertionError("no worker " + id);
@@ -220,11 +231,11 @@ final class RingSimulation {
     }
 
     /** Makes each batch of a worker take the given virtual time. */
-    void setBatchMicros(String id, long micros) {
+    public void setBatchMicros(String id, long micros) {
         worker(id).stage.beforeCompute = () -> nowNanos += TimeUnit.MICROSECONDS.toNanos(micros);
     }
 
-    void start(GenerationStart start) {
+    public void start(GenerationStart start) {
         StageCore head = worker(start.ticket().ticket().head().workerId()).core;
         if (drafting && random.nextBoolean()) {
             Runnable onDraftWait =
@@ -240,7 +251,7 @@ final class RingSimulation {
     }
 
     /** Drops all messages in flight to and from a worker, and notifies its peers. */
-    void kill(String id) {
+    public void kill(String id) {
         broken.add(id);
         links.entrySet().removeIf(link -> touches(link.getKey(), id));
         workers.values().stream()
@@ -259,23 +270,23 @@ final class RingSimulation {
     }
 
     /** Pauses a worker like SIGSTOP: its links stay open, but it processes nothing. */
-    void freeze(String id) {
+    public void freeze(String id) {
         frozen.add(id);
     }
 
     /** Resumes a paused worker. */
-    void thaw(String id) {
+    public void thaw(String id) {
         frozen.remove(id);
     }
 
     /** Silently drops all current and future messages from one worker to another. */
-    void cut(String from, String to) {
+    public void cut(String from, String to) {
         cut.add(from + ">" + to);
         links.remove(from + ">" + to);
     }
 
     /** Runs one random step; returns false if the ring is idle. */
-    boolean step() {
+    public boolean step() {
         nowNanos += STEP_NANOS;
         List<Runnable> choices = new ArrayList<>();
         if (!callbacks.isEmpty()) {
@@ -302,7 +313,7 @@ final class RingSimulation {
     }
 
     /** Runs steps until the ring is idle. */
-    void settle() {
+    public void settle() {
         for (int i = 0; i < MAX_STEPS; i++) {
             if (!step()) {
                 return;
@@ -312,7 +323,7 @@ final class RingSimulation {
     }
 
     /** Advances the clock tick by tick, and runs the ring until it is idle after each tick. */
-    void advance(long millis) {
+    public void advance(long millis) {
         long until = nowNanos + TimeUnit.MILLISECONDS.toNanos(millis);
         while (nowNanos < until) {
             tick(TimeUnit.NANOSECONDS.toMillis(TICK_NANOS));
@@ -321,7 +332,7 @@ final class RingSimulation {
     }
 
     /** Advances the clock and ticks once; messages and batches stay where they are. */
-    void tick(long millis) {
+    public void tick(long millis) {
         nowNanos += TimeUnit.MILLISECONDS.toNanos(millis);
         for (Worker worker : workers.values()) {
             if (isRunning(worker.routeStage.workerId())) {

@@ -6,6 +6,7 @@ import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.worker.head.RerouteResult;
 import coop.sahkar.worker.head.RouteProvider;
+import coop.sahkar.worker.stage.Routes;
 import java.util.ArrayList;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -19,21 +20,21 @@ import java.util.function.Consumer;
  * worker that has the same layers. It knows which workers are killed or leaving, but not which are
  * paused.
  */
-final class SpareRouting implements RouteProvider {
+public final class SpareRouting implements RouteProvider {
     private final RingSimulation ring;
     private final Random random;
-    int requestCount;
+    public int requestCount;
 
     /** Workers that accept no new sessions. */
     final Set<String> leaving = new LinkedHashSet<>();
 
-    SpareRouting(RingSimulation ring, Random random) {
+    public SpareRouting(RingSimulation ring, Random random) {
         this.ring = ring;
         this.random = random;
     }
 
     /** Creates {@code replicas} spares for each stage of a route: w1 gets w1a, w1b, and so on. */
-    static List<RouteStage> spares(List<RouteStage> route, int replicas) {
+    public static List<RouteStage> spares(List<RouteStage> route, int replicas) {
         List<RouteStage> spares = new ArrayList<>();
         for (RouteStage stage : route) {
             for (int i = 0; i < replicas; i++) {
@@ -59,7 +60,7 @@ final class SpareRouting implements RouteProvider {
     }
 
     /** The next route; empty when a lost stage has no spare. */
-    Optional<SealedTicket> next(Ticket current, Set<String> lost, int epoch) {
+    public Optional<SealedTicket> next(Ticket current, Set<String> lost, int epoch) {
         List<RouteStage> stages = new ArrayList<>();
         for (RouteStage stage : current.stages()) {
             boolean healthy = !lost.contains(stage.workerId()) && ring.isAlive(stage.workerId());

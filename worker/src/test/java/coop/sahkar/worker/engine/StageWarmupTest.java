@@ -3,7 +3,9 @@ package coop.sahkar.worker.engine;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.proto.Span;
-import coop.sahkar.worker.simulate.LetterVocabulary;
+import coop.sahkar.worker.stage.FakeStage;
+import coop.sahkar.worker.stage.LoadedStage;
+import coop.sahkar.worker.warmup.LetterVocabulary;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;

@@ -1,14 +1,14 @@
 package coop.sahkar.worker.head;
 
-import coop.sahkar.worker.engine.Vocabulary;
 import coop.sahkar.worker.llama.TestVocabularies;
+import coop.sahkar.worker.stage.Vocabulary;
 import java.util.List;
 
 /** llama.cpp's tokenizer with one token per byte, and the control tokens BOS and EOS. */
-final class ByteVocabulary {
-    static final int BEGIN = TestVocabularies.FIRST_SPECIAL;
-    static final int END = BEGIN + 1;
-    static final Vocabulary INSTANCE =
+public final class ByteVocabulary {
+    public static final int BEGIN = TestVocabularies.FIRST_SPECIAL;
+    public static final int END = BEGIN + 1;
+    public static final Vocabulary INSTANCE =
             TestVocabularies.bytePairs(List.of("<s>", "</s>"), List.of());
 
     private ByteVocabulary() {}

@@ -3,12 +3,12 @@ package coop.sahkar.worker.head;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.proto.SessionId;
-import coop.sahkar.worker.engine.StageMessage.ProbeResponse;
 import coop.sahkar.worker.head.RouteMonitor.Healthy;
 import coop.sahkar.worker.head.RouteMonitor.Lost;
 import coop.sahkar.worker.head.RouteMonitor.ProbeAll;
 import coop.sahkar.worker.head.RouteMonitor.Retransmit;
 import coop.sahkar.worker.head.RouteMonitor.Verdict;
+import coop.sahkar.worker.stage.StageMessage.ProbeResponse;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;

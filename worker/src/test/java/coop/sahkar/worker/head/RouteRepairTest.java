@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
-import coop.sahkar.worker.engine.Routes;
+import coop.sahkar.worker.stage.Routes;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;

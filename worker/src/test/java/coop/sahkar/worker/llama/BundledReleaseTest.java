@@ -6,7 +6,7 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.testing.SystemStage;
-import coop.sahkar.worker.engine.StageException;
+import coop.sahkar.worker.stage.StageException;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.SymbolLookup;

@@ -7,8 +7,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import coop.sahkar.proto.Span;
-import coop.sahkar.worker.engine.BatchInput;
-import coop.sahkar.worker.engine.StageShape;
+import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.StageShape;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.SymbolLookup;

@@ -2,9 +2,9 @@ package coop.sahkar.worker.llama;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.worker.engine.BatchInput;
-import coop.sahkar.worker.engine.StageException;
-import coop.sahkar.worker.engine.TokenSampler;
+import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.StageException;
+import coop.sahkar.worker.stage.TokenSampler;
 import java.lang.foreign.Arena;
 import java.util.ArrayList;
 import java.util.List;

@@ -5,12 +5,12 @@ import static coop.sahkar.worker.llama.TestModels.token;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.within;
 
-import coop.sahkar.worker.engine.BatchInput;
-import coop.sahkar.worker.engine.StageException;
 import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.gguf.TensorType;
 import coop.sahkar.worker.gguf.synthetic.RandomModel;
+import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.StageException;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.ValueLayout;

@@ -3,7 +3,7 @@ package coop.sahkar.worker.llama;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import coop.sahkar.worker.engine.StageException;
+import coop.sahkar.worker.stage.StageException;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

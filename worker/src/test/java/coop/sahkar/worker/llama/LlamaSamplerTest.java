@@ -5,9 +5,9 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.within;
 
 import coop.sahkar.proto.v1.SamplingMessage;
-import coop.sahkar.worker.engine.Sampling;
-import coop.sahkar.worker.engine.TokenSampler;
 import coop.sahkar.worker.ring.SamplingAdapter;
+import coop.sahkar.worker.stage.Sampling;
+import coop.sahkar.worker.stage.TokenSampler;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;

@@ -4,9 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.within;
 
-import coop.sahkar.worker.engine.BatchInput;
-import coop.sahkar.worker.engine.OffloadedKv;
-import coop.sahkar.worker.engine.StageException;
+import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.OffloadedKv;
+import coop.sahkar.worker.stage.StageException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.ValueLayout;
 import java.nio.ByteBuffer;

@@ -5,8 +5,8 @@ import static org.assertj.core.api.Assertions.within;
 
 import com.google.protobuf.TextFormat;
 import coop.sahkar.proto.v1.SamplingMessage;
-import coop.sahkar.worker.engine.TokenSampler;
 import coop.sahkar.worker.ring.SamplingAdapter;
+import coop.sahkar.worker.stage.TokenSampler;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;

@@ -6,8 +6,6 @@ import static org.assertj.core.api.Assertions.within;
 
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.Span;
-import coop.sahkar.worker.engine.BatchInput;
-import coop.sahkar.worker.engine.StageException;
 import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.gguf.EditedModel;
 import coop.sahkar.worker.gguf.GgufFile;
@@ -19,6 +17,8 @@ import coop.sahkar.worker.gguf.ShardPlan;
 import coop.sahkar.worker.gguf.TensorSource;
 import coop.sahkar.worker.gguf.TensorType;
 import coop.sahkar.worker.gguf.synthetic.RandomModel;
+import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.StageException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;

@@ -1,8 +1,8 @@
 package coop.sahkar.worker.llama;
 
-import coop.sahkar.worker.engine.BatchInput;
-import coop.sahkar.worker.engine.Sampling;
-import coop.sahkar.worker.engine.StageException;
+import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.Sampling;
+import coop.sahkar.worker.stage.StageException;
 import java.lang.foreign.ValueLayout;
 import java.net.URISyntaxException;
 import java.net.URL;

@@ -1,7 +1,5 @@
 package coop.sahkar.worker.llama;
 
-import coop.sahkar.worker.engine.StageException;
-import coop.sahkar.worker.engine.Vocabulary;
 import coop.sahkar.worker.gguf.GgufFile;
 import coop.sahkar.worker.gguf.GgufLayout;
 import coop.sahkar.worker.gguf.GgufWriter;
@@ -11,6 +9,8 @@ import coop.sahkar.worker.gguf.MetadataValue;
 import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.gguf.TensorType;
 import coop.sahkar.worker.gguf.ValueType;
+import coop.sahkar.worker.stage.StageException;
+import coop.sahkar.worker.stage.Vocabulary;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;

@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import coop.sahkar.proto.CallSyntax;
-import coop.sahkar.worker.engine.Sampling;
-import coop.sahkar.worker.engine.TokenSampler;
+import coop.sahkar.worker.stage.Sampling;
+import coop.sahkar.worker.stage.TokenSampler;
 import java.io.ByteArrayOutputStream;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;

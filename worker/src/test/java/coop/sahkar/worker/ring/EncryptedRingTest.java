@@ -19,7 +19,7 @@ import coop.sahkar.proto.v1.OpenSession;
 import coop.sahkar.proto.v1.RingMessage;
 import coop.sahkar.testing.ManualTime;
 import coop.sahkar.testing.TestDefaults;
-import coop.sahkar.worker.engine.StageMessage;
+import coop.sahkar.worker.stage.StageMessage;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.Socket;

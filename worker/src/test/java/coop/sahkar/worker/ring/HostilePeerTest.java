@@ -25,7 +25,7 @@ import coop.sahkar.proto.v1.SessionFailed;
 import coop.sahkar.proto.v1.Token;
 import coop.sahkar.proto.v1.Tokens;
 import coop.sahkar.testing.TestDefaults;
-import coop.sahkar.worker.engine.StageMessage;
+import coop.sahkar.worker.stage.StageMessage;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.Socket;

@@ -3,7 +3,7 @@ package coop.sahkar.worker.ring;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.proto.SessionId;
-import coop.sahkar.worker.engine.StageMessage.Close;
+import coop.sahkar.worker.stage.StageMessage.Close;
 import org.junit.jupiter.api.Test;
 
 class RecentClosesTest {

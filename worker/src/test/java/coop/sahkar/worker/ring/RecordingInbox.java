@@ -1,7 +1,7 @@
 package coop.sahkar.worker.ring;
 
-import coop.sahkar.worker.engine.StageInbox;
-import coop.sahkar.worker.engine.StageMessage;
+import coop.sahkar.worker.stage.StageInbox;
+import coop.sahkar.worker.stage.StageMessage;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
 

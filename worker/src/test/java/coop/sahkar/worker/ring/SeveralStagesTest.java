@@ -9,11 +9,11 @@ import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Tickets;
-import coop.sahkar.worker.engine.StageMessage.Close;
-import coop.sahkar.worker.engine.StageMessage.Open;
-import coop.sahkar.worker.engine.StageMessage.Progress;
-import coop.sahkar.worker.engine.StageMessage.ResendRequest;
-import coop.sahkar.worker.engine.StageShape;
+import coop.sahkar.worker.stage.StageMessage.Close;
+import coop.sahkar.worker.stage.StageMessage.Open;
+import coop.sahkar.worker.stage.StageMessage.Progress;
+import coop.sahkar.worker.stage.StageMessage.ResendRequest;
+import coop.sahkar.worker.stage.StageShape;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 

@@ -8,7 +8,7 @@ import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 
 /** A paused clock that each sleep advances, so that backoffs take no real time. */
-final class SleepSkippingTime implements Time {
+public final class SleepSkippingTime implements Time {
     private final ManualTime time = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR);
 
     @Override

@@ -1,8 +1,0 @@
-package coop.sahkar.coordinator.gateway;
-
-/** Thrown when the gateway cannot start. The message is written for the operator. */
-public final class GatewayException extends RuntimeException {
-    public GatewayException(String message, Throwable cause) {
-        super(message, cause);
-    }
-}

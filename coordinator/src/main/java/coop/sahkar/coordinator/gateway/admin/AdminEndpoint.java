@@ -1,0 +1,101 @@
+package coop.sahkar.coordinator.gateway.admin;
+
+import com.linecorp.armeria.common.AggregatedHttpRequest;
+import com.linecorp.armeria.common.HttpMethod;
+import com.linecorp.armeria.common.HttpResponse;
+import com.linecorp.armeria.server.ServiceRequestContext;
+import coop.sahkar.coordinator.accounts.AccountService;
+import coop.sahkar.coordinator.accounts.Caller;
+import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
+import coop.sahkar.coordinator.gateway.core.Json;
+import coop.sahkar.coordinator.gateway.core.JsonFields;
+import coop.sahkar.coordinator.gateway.http.Callers;
+import coop.sahkar.coordinator.gateway.http.JsonService;
+import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
+import coop.sahkar.coordinator.state.command.LogUnavailableException;
+import coop.sahkar.proto.Problem;
+import io.grpc.StatusRuntimeException;
+import java.util.Map;
+import java.util.stream.Collectors;
+
+/**
+ * An administrative HTTP path that dispatches by method and maps refusals to HTTP errors.
+ * Authorization and replication go through the same services as the command line's requests. The
+ * caller is identified only by the API key in a header, so another site cannot forge requests from
+ * a browser that stores one.
+ */
+final class AdminEndpoint extends JsonService {
+    private static final int RETRY_AFTER_MILLIS = 2_000;
+
+    private final Map<HttpMethod, Handler> handlers;
+
+    /** Handles one HTTP method of the path. May block on the replicated log. */
+    @FunctionalInterface
+    interface Handler {
+        HttpResponse handle(AdminRequest request);
+    }
+
+    /** An authenticated request. */
+    record AdminRequest(
+            Caller caller, ServiceRequestContext context, AggregatedHttpRequest request) {
+        String pathParam(String name) {
+            return String.valueOf(context.pathParam(name));
+        }
+
+        JsonFields body() {
+            return new JsonFields(Json.object(request.content().array()));
+        }
+    }
+
+    AdminEndpoint(Map<HttpMethod, Handler> handlers) {
+        this.handlers = handlers;
+    }
+
+    @Override
+    public HttpResponse handle(ServiceRequestContext context, AggregatedHttpRequest request) {
+        Handler handler = handlers.get(request.method());
+        if (handler == null) {
+            String allowed =
+                    handlers.keySet().stream()
+                            .map(HttpMethod::name)
+                            .sorted()
+                            .collect(Collectors.joining(" or "));
+            return OpenAiErrors.httpError(
+                    405, "This path takes %s, not %s.".formatted(allowed, request.method()), null);
+        }
+        Caller caller = Callers.of(context);
+        try {
+            return handler.handle(new AdminRequest(caller, context, request));
+        } catch (AccountService.RefusedException refused) {
+            return refused(caller, refused.reason(), String.valueOf(refused.getMessage()));
+        } catch (InvalidRequestException invalid) {
+            return OpenAiErrors.response(invalid.problem());
+        } catch (IllegalArgumentException invalid) {
+            return refused(
+                    caller, AccountService.Reason.INVALID, String.valueOf(invalid.getMessage()));
+        } catch (StatusRuntimeException refused) {
+            return OpenAiErrors.httpError(
+                    503, "%s.".formatted(refused.getStatus().getDescription()), null);
+        } catch (LogUnavailableException unavailable) {
+            return OpenAiErrors.response(
+                    new Problem(
+                            Problem.Kind.NOT_LEADER,
+                            String.valueOf(unavailable.getMessage()),
+                            "",
+                            RETRY_AFTER_MILLIS));
+        }
+    }
+
+    private static HttpResponse refused(
+            Caller caller, AccountService.Reason reason, String message) {
+        return switch (reason) {
+            case FORBIDDEN ->
+                    caller.authenticated()
+                            ? OpenAiErrors.forbidden(message, "")
+                            : OpenAiErrors.response(Problem.of(Problem.Kind.UNAUTHORIZED, message));
+            case INVALID ->
+                    OpenAiErrors.response(Problem.of(Problem.Kind.INVALID_REQUEST, message));
+            case CONFLICT -> OpenAiErrors.httpError(409, message, "overtaken");
+        };
+    }
+}

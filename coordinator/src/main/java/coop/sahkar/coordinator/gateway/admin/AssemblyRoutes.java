@@ -1,0 +1,129 @@
+package coop.sahkar.coordinator.gateway.admin;
+
+import com.linecorp.armeria.common.HttpMethod;
+import com.linecorp.armeria.common.HttpResponse;
+import com.linecorp.armeria.server.HttpService;
+import coop.sahkar.coordinator.accounts.AccountService;
+import coop.sahkar.coordinator.accounts.Caller;
+import coop.sahkar.coordinator.gateway.admin.AdminEndpoint.AdminRequest;
+import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
+import coop.sahkar.coordinator.gateway.core.Json;
+import coop.sahkar.coordinator.gateway.core.JsonFields;
+import coop.sahkar.governance.vote.Proposal;
+import coop.sahkar.governance.vote.Proposal.Change;
+import coop.sahkar.proto.v1.PolicySetting;
+import coop.sahkar.proto.v1.ProposalMessage;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.function.IntFunction;
+import tools.jackson.databind.node.ArrayNode;
+import tools.jackson.databind.node.ObjectNode;
+
+/** The HTTP endpoints for members: the caller's account, join tokens, proposals and votes. */
+public final class AssemblyRoutes {
+    private static final int JOIN_TOKEN_TTL_MINUTES = 60;
+
+    private final AccountService accounts;
+    private final IntFunction<String> joinTokens;
+
+    /**
+     * Creates the endpoints.
+     *
+     * @param joinTokens creates a join token for one worker, valid for the given minutes
+     */
+    public AssemblyRoutes(AccountService accounts, IntFunction<String> joinTokens) {
+        this.accounts = accounts;
+        this.joinTokens = joinTokens;
+    }
+
+    /** Returns the services by path. */
+    public Map<String, HttpService> services() {
+        return Map.of(
+                "/v1/account",
+                new AdminEndpoint(Map.of(HttpMethod.GET, this::account)),
+                "/v1/join-tokens",
+                new AdminEndpoint(Map.of(HttpMethod.POST, this::invite)),
+                "/v1/proposals",
+                new AdminEndpoint(
+                        Map.of(HttpMethod.GET, this::list, HttpMethod.POST, this::propose)),
+                "/v1/proposals/{id}/vote",
+                new AdminEndpoint(Map.of(HttpMethod.POST, this::vote)));
+    }
+
+    /** Describes the caller's account and permissions. */
+    private HttpResponse account(AdminRequest request) {
+        Caller caller = request.caller();
+        ObjectNode json = Json.object().put("object", "account");
+        json.put("account", caller.authenticated() ? caller.name() : null);
+        json.put("role", caller.authenticated() ? caller.role().label() : null);
+        json.put("tier", caller.tier().name());
+        json.put("votes", caller.canManageOwnKeys());
+        json.put("invites", accounts.mayInvite(caller));
+        return Json.response(200, json);
+    }
+
+    private HttpResponse invite(AdminRequest request) {
+        accounts.requireMayInvite(request.caller());
+        ObjectNode json = Json.object().put("object", "join_token");
+        json.put("token", joinTokens.apply(JOIN_TOKEN_TTL_MINUTES));
+        return Json.response(200, json.put("minutes", JOIN_TOKEN_TTL_MINUTES));
+    }
+
+    private HttpResponse list(AdminRequest request) {
+        ObjectNode json = Json.object().put("object", "list");
+        json.put("members_decide", accounts.policy().votes().membersDecide());
+        ArrayNode data = json.putArray("data");
+        accounts.assembly().proposals().forEach(p -> data.add(json(p, request.caller())));
+        return Json.response(200, json);
+    }
+
+    private HttpResponse propose(AdminRequest request) {
+        JsonFields body = request.body();
+        List<Change> changes = new ArrayList<>();
+        body.settings("changes").forEach((name, value) -> changes.add(new Change(name, value)));
+        Proposal created =
+                accounts.assembly().propose(request.caller(), body.text("why", ""), changes);
+        return Json.response(200, json(created, request.caller()));
+    }
+
+    private HttpResponse vote(AdminRequest request) {
+        JsonFields body = request.body();
+        if (!body.has("in_favour")) {
+            throw new InvalidRequestException(
+                    "in_favour", "in_favour is missing; it must be true or false.");
+        }
+        Proposal updated =
+                accounts.assembly()
+                        .vote(request.caller(), request.pathParam("id"), body.flag("in_favour"));
+        return Json.response(200, json(updated, request.caller()));
+    }
+
+    private ObjectNode json(Proposal proposal, Caller caller) {
+        ProposalMessage message = ProposalMessages.toMessage(accounts, proposal);
+        ObjectNode json = Json.object().put("object", "proposal").put("id", message.getId());
+        json.put("author", message.getAuthor());
+        json.put("why", message.getWhy());
+        Map<String, String> currentSettings = accounts.policy().all();
+        ArrayNode changes = json.putArray("changes");
+        for (PolicySetting change : message.getChangesList()) {
+            ObjectNode changeJson = changes.addObject().put("name", change.getName());
+            changeJson.put("value", change.getValue());
+            changeJson.put("now", currentSettings.get(change.getName()));
+        }
+        json.put("opened_at", message.getOpenedAtMillis() / 1_000);
+        json.put("closes_at", message.getClosesAtMillis() / 1_000);
+        json.put("outcome", message.getOutcome());
+        json.put("yes", message.getYes());
+        json.put("no", message.getNo());
+        json.put("members", message.getMembers());
+        json.put("votes_needed", message.getVotesNeeded());
+        json.put("log_index", message.getLogIndex() == 0 ? null : message.getLogIndex());
+        json.put(
+                "may_vote",
+                proposal.isOpen()
+                        && accounts.assembly().voters(proposal).contains(caller.account()));
+        json.put("own_vote", proposal.votes().get(caller.account()));
+        return json;
+    }
+}

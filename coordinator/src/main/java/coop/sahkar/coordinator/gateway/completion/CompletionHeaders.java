@@ -1,0 +1,111 @@
+package coop.sahkar.coordinator.gateway.completion;
+
+import com.linecorp.armeria.common.HttpHeadersBuilder;
+import com.linecorp.armeria.common.HttpResponse;
+import com.linecorp.armeria.common.ResponseHeadersBuilder;
+import coop.sahkar.coordinator.gateway.core.GatewayLimits;
+import coop.sahkar.proto.v1.Finished;
+import coop.sahkar.proto.v1.RouteStageMessage;
+import coop.sahkar.proto.v1.Started;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.function.UnaryOperator;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Response headers that report a completion's route and latency, unless the operator has disabled
+ * them. With several choices, they report the first known route and the last choice's latency.
+ * Guarded by the response that owns this object.
+ */
+public final class CompletionHeaders {
+    /** The worker and layers of each stage, head first. */
+    public static final String ROUTE = "x-sahkar-route";
+
+    /** Time to first token, measured at the head, in milliseconds. */
+    public static final String FIRST_TOKEN = "x-sahkar-first-token-ms";
+
+    /** Time from the first to the last token, in milliseconds. */
+    public static final String DECODE = "x-sahkar-decode-ms";
+
+    /** Request parameters that were ignored or only partly honored. */
+    public static final String ADJUSTED = "x-sahkar-adjusted";
+
+    /** The id of the serving model, whichever name or alias the caller used. */
+    public static final String MODEL = "x-sahkar-model";
+
+    private static final Pattern UNSAFE_CHARS = Pattern.compile("[^A-Za-z0-9._:-]");
+
+    private final @Nullable UnaryOperator<String> workerNames;
+    private final String historyField;
+    private @Nullable String route;
+    private boolean historyRewritten;
+
+    /**
+     * Creates the headers of one response.
+     *
+     * @param workerNames maps a worker id to the name shown to the caller; null if routes are
+     *     hidden
+     * @param historyField the request field that holds the conversation
+     */
+    CompletionHeaders(@Nullable UnaryOperator<String> workerNames, String historyField) {
+        this.historyField = historyField;
+        this.workerNames = workerNames;
+    }
+
+    /** Adds the {@link #ADJUSTED} header for the given parameters, if there are any. */
+    static HttpResponse withAdjusted(HttpResponse response, List<String> parameters) {
+        return parameters.isEmpty()
+                ? response
+                : response.mapHeaders(
+                        headers -> headers.withMutations(all -> addAdjusted(all, parameters)));
+    }
+
+    private static void addAdjusted(HttpHeadersBuilder headers, List<String> parameters) {
+        Set<String> all = new LinkedHashSet<>(parameters);
+        all.addAll(headers.getAll(ADJUSTED));
+        headers.set(ADJUSTED, String.join(", ", all));
+    }
+
+    void onStarted(Started started) {
+        historyRewritten |= started.getHistoryRewritten();
+        UnaryOperator<String> displayName = workerNames;
+        if (route == null && displayName != null) {
+            route =
+                    started.getRouteList().stream()
+                            .map(stage -> formatStage(stage, displayName))
+                            .collect(Collectors.joining(", "));
+        }
+    }
+
+    private static String formatStage(RouteStageMessage stage, UnaryOperator<String> displayName) {
+        // The name comes from another machine, so sanitize it to prevent header injection.
+        String worker =
+                UNSAFE_CHARS.matcher(displayName.apply(stage.getWorkerId())).replaceAll("_");
+        return "%s;blocks=%d-%d"
+                .formatted(worker, stage.getSpan().getFirst(), stage.getSpan().getEnd() - 1);
+    }
+
+    /** Adds the headers that are known when the completion starts. */
+    void addTo(ResponseHeadersBuilder headers) {
+        if (historyRewritten) {
+            headers.set(ADJUSTED, historyField);
+        }
+        String knownRoute = route;
+        if (knownRoute != null
+                && !knownRoute.isEmpty()
+                && knownRoute.length() <= GatewayLimits.MAX_ROUTE_HEADER_CHARS) {
+            headers.set(ROUTE, knownRoute);
+        }
+    }
+
+    /** Adds the latency headers of a finished completion. */
+    void addTimings(ResponseHeadersBuilder headers, Finished finished) {
+        if (workerNames != null) {
+            headers.setLong(FIRST_TOKEN, finished.getFirstTokenMicros() / 1_000);
+            headers.setLong(DECODE, finished.getDecodeMicros() / 1_000);
+        }
+    }
+}

@@ -1,0 +1,109 @@
+package coop.sahkar.coordinator.gateway.completion;
+
+import com.linecorp.armeria.common.HttpData;
+import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
+import coop.sahkar.coordinator.gateway.core.Json;
+import coop.sahkar.coordinator.gateway.generation.AdmissionController;
+import coop.sahkar.coordinator.gateway.http.ServerSentEvents;
+import coop.sahkar.proto.v1.GenerationEvent;
+import coop.sahkar.proto.v1.RouteStageMessage;
+import java.util.List;
+import java.util.function.UnaryOperator;
+import org.jspecify.annotations.Nullable;
+import tools.jackson.databind.node.ArrayNode;
+import tools.jackson.databind.node.ObjectNode;
+
+/**
+ * Progress events for a client that asked for them: queue position, prefill progress, the route,
+ * and route repairs. Each is an ordinary stream event with {@code "object": "sahkar.progress"} and
+ * no choices. Guarded by the response that owns this object.
+ */
+public final class ProgressEvents {
+    /** The request header that enables progress events. */
+    public static final String REQUEST_HEADER = "x-sahkar-progress";
+
+    private static final int PING_MILLIS = 1_000;
+    private static final int HEADERS_MILLIS = 300;
+
+    private final AdmissionController admission;
+    private final @Nullable UnaryOperator<String> workerNames;
+    private AdmissionController.@Nullable Applicant run;
+    private int promptTokens;
+
+    /**
+     * Creates the progress events of one response.
+     *
+     * @param workerNames maps a worker id to the name shown to the client; null if routes are
+     *     hidden
+     */
+    public ProgressEvents(
+            AdmissionController admission, @Nullable UnaryOperator<String> workerNames) {
+        this.admission = admission;
+        this.workerNames = workerNames;
+    }
+
+    /** Shortens the ping and header delays so that progress arrives promptly. */
+    public static GatewayTimeouts withFastPings(GatewayTimeouts defaults) {
+        return defaults.withPings(PING_MILLIS, HEADERS_MILLIS);
+    }
+
+    public void onRunBegin(AdmissionController.Applicant newRun) {
+        run = newRun;
+    }
+
+    /** Returns the progress events, if any, for a generation event. */
+    public List<HttpData> eventsFor(GenerationEvent event) {
+        return switch (event.getEventCase()) {
+            case STARTED -> {
+                promptTokens = event.getStarted().getPromptTokens();
+                yield routeEvents(event.getStarted().getRouteList());
+            }
+            case REROUTED -> routeEvents(event.getRerouted().getRouteList());
+            case PREFILLED -> {
+                ObjectNode json = progress("reading");
+                json.put("done", event.getPrefilled().getPositions());
+                json.put("total", promptTokens);
+                yield List.of(ServerSentEvents.event(Json.bytes(json)));
+            }
+            case DELTA, FINISHED, FAILED, LEAVING, EVENT_NOT_SET -> List.of();
+        };
+    }
+
+    private List<HttpData> routeEvents(List<RouteStageMessage> stages) {
+        UnaryOperator<String> displayName = workerNames;
+        if (displayName == null || stages.isEmpty()) {
+            return List.of();
+        }
+        ObjectNode json = progress("answering");
+        ArrayNode route = json.putArray("route");
+        for (RouteStageMessage stage : stages) {
+            ObjectNode stageJson =
+                    route.addObject().put("machine", displayName.apply(stage.getWorkerId()));
+            stageJson
+                    .putArray("blocks")
+                    .add(stage.getSpan().getFirst())
+                    .add(stage.getSpan().getEnd());
+        }
+        return List.of(ServerSentEvents.event(Json.bytes(json)));
+    }
+
+    /**
+     * Returns the event to send after a period of silence.
+     *
+     * @param reason the reason why there is no route; otherwise empty
+     */
+    public HttpData waitingEvent(String reason) {
+        int queuePosition = run == null ? 0 : admission.queuePosition(run);
+        if (queuePosition > 0) {
+            return ServerSentEvents.event(
+                    Json.bytes(progress("waiting").put("place", queuePosition)));
+        }
+        return reason.isEmpty()
+                ? ApiFormat.pingComment(reason)
+                : ServerSentEvents.event(Json.bytes(progress("mending")));
+    }
+
+    private static ObjectNode progress(String state) {
+        return Json.object().put("object", "sahkar.progress").put("state", state);
+    }
+}

@@ -1,0 +1,144 @@
+package coop.sahkar.coordinator.gateway.completion;
+
+import com.linecorp.armeria.common.HttpResponse;
+import com.linecorp.armeria.common.HttpStatus;
+import com.linecorp.armeria.common.stream.SubscriptionOption;
+import coop.sahkar.coordinator.gateway.core.GatewayLimits;
+import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
+import coop.sahkar.proto.Problem;
+import java.security.SecureRandom;
+import java.util.HexFormat;
+import java.util.LinkedHashMap;
+import java.util.Map;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Holds the streams that clients asked to be able to resume after a lost connection. Their number
+ * and lifetime are limited. Thread-safe.
+ */
+public final class ResumableStreamRegistry {
+    /** The request header that asks for a resumable stream. */
+    public static final String REQUEST_HEADER = "x-sahkar-resumable";
+
+    /** The request header that names the last event received. */
+    public static final String LAST_EVENT_ID_HEADER = "last-event-id";
+
+    private static final int ID_BYTES = 16;
+
+    /**
+     * An id has a stream id, an event number and, for other coordinators, a resume token and a
+     * position.
+     */
+    private static final int ID_PARTS = 4;
+
+    private final SecureRandom random = new SecureRandom();
+    private final ScheduledExecutorService timer;
+    private final Map<String, ResumableStream> streams = new LinkedHashMap<>();
+
+    public ResumableStreamRegistry(ScheduledExecutorService timer) {
+        this.timer = timer;
+    }
+
+    /**
+     * Registers a stream and attaches the first client.
+     *
+     * @return the response, or an error response if too many streams are open
+     */
+    public HttpResponse register(HttpResponse stream) {
+        byte[] bytes = new byte[ID_BYTES];
+        random.nextBytes(bytes);
+        String id = HexFormat.of().formatHex(bytes);
+        ResumableStream resumable =
+                new ResumableStream(
+                        id,
+                        () ->
+                                schedule(
+                                        GatewayLimits.RECONNECT_TIMEOUT_MILLIS,
+                                        () -> cancelIfAbandoned(id)),
+                        () -> schedule(GatewayLimits.FINISHED_STREAM_TTL_MILLIS, () -> remove(id)));
+        synchronized (this) {
+            if (streams.size() >= GatewayLimits.MAX_RESUMABLE_STREAMS) {
+                stream.abort();
+                return OpenAiErrors.response(
+                        Problem.of(
+                                Problem.Kind.OVERLOADED,
+                                ("%d resumable streams are open, the maximum for this coordinator;"
+                                                + " try again soon, or without %s.")
+                                        .formatted(
+                                                GatewayLimits.MAX_RESUMABLE_STREAMS,
+                                                REQUEST_HEADER)));
+            }
+            streams.put(id, resumable);
+        }
+        HttpResponse response = resumable.attach(0);
+        stream.subscribe(resumable, SubscriptionOption.NOTIFY_CANCELLATION);
+        return response == null ? notFound() : response;
+    }
+
+    /**
+     * Resumes a stream after the given event.
+     *
+     * @return null if this coordinator does not hold the stream
+     */
+    public @Nullable HttpResponse resume(String lastEventId) {
+        String[] parts = lastEventId.split("\\.", ID_PARTS);
+        ResumableStream resumable = parts.length < 2 ? null : find(parts[0]);
+        return resumable == null ? null : resumable.attach(parseNumber(parts[1]));
+    }
+
+    /**
+     * Decodes the resume state that any coordinator can read from an event id.
+     *
+     * @return null if the id has none, or belongs to another caller or request
+     */
+    public static ResumeTokens.@Nullable ResumeState decodeResumeState(
+            String lastEventId, ResumeTokens resumeTokens, ResumeTokens.RawRequest request) {
+        String[] parts = lastEventId.split("\\.", ID_PARTS);
+        return parts.length < ID_PARTS ? null : resumeTokens.decode(request, parts[2], parts[3]);
+    }
+
+    private static long parseNumber(String text) {
+        try {
+            return Long.parseLong(text);
+        } catch (NumberFormatException _) {
+            return -1;
+        }
+    }
+
+    public static HttpResponse notFound() {
+        return OpenAiErrors.httpError(
+                HttpStatus.NOT_FOUND.code(),
+                ("No stream can be resumed from this Last-Event-ID: it has expired, or started without"
+                                + " %s: true, or belongs to another request or key, or it has several"
+                                + " choices or logprobs and its coordinator was lost.")
+                        .formatted(REQUEST_HEADER),
+                "stream_not_found");
+    }
+
+    private synchronized @Nullable ResumableStream find(String id) {
+        return streams.get(id);
+    }
+
+    private void cancelIfAbandoned(String id) {
+        ResumableStream resumable = find(id);
+        if (resumable != null && resumable.isAbandoned()) {
+            remove(id);
+            resumable.cancel();
+        }
+    }
+
+    private synchronized void remove(String id) {
+        streams.remove(id);
+    }
+
+    private void schedule(long millis, Runnable task) {
+        try {
+            var _ = timer.schedule(task, millis, TimeUnit.MILLISECONDS);
+        } catch (RejectedExecutionException closing) {
+            task.run();
+        }
+    }
+}

@@ -1,0 +1,177 @@
+package coop.sahkar.coordinator.gateway.core;
+
+import coop.sahkar.coordinator.accounts.AccessControl;
+import coop.sahkar.coordinator.audit.AuditCounts;
+import coop.sahkar.coordinator.operator.OperatorTools;
+import coop.sahkar.coordinator.routing.RepairTracker;
+import coop.sahkar.coordinator.routing.RouteRepairer;
+import coop.sahkar.coordinator.routing.RouteSelector;
+import coop.sahkar.coordinator.state.ModelNames;
+import coop.sahkar.coordinator.usage.UsageService;
+import coop.sahkar.proto.SealedTicket;
+import coop.sahkar.proto.Ticket;
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.proto.v1.ModelStatus;
+import coop.sahkar.proto.v1.PoolStatus;
+import coop.sahkar.proto.v1.SignedTicket;
+import io.grpc.BindableService;
+import java.net.InetSocketAddress;
+import java.util.List;
+import java.util.Optional;
+import java.util.OptionalLong;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The gateway's view of its coordinator. Methods return from memory without blocking, unless
+ * documented otherwise.
+ */
+public interface GatewayPool {
+    /** The coordinator's clock and timeout factor. */
+    Time time();
+
+    /** Selects routes for new requests. */
+    RouteSelector routes();
+
+    /** Authenticates callers and tracks their rate limits. */
+    AccessControl accessControl();
+
+    /** Selects replacement routes for running generations. */
+    RouteRepairer repairs();
+
+    /** Records the repairs that the gateway starts, and those that succeed. */
+    RepairTracker repairLog();
+
+    /** Resolves payers and queue weights, and records usage. */
+    UsageService usage();
+
+    /** Counts of audit outcomes. */
+    default AuditCounts auditCounts() {
+        return new AuditCounts();
+    }
+
+    /** Reports that a request for a model hit a compute fault on every route. */
+    default void modelFailed(String modelId, String cause) {}
+
+    /** Reports that a model completed a response. */
+    default void modelResponded(String modelId) {}
+
+    /** Every published model, by name. */
+    List<ModelStatus> models();
+
+    /**
+     * Returns the models that match {@code idOrName}: none, one, or several with the same name. A
+     * tag appended by Ollama clients is ignored.
+     */
+    default List<ModelStatus> modelsNamed(String idOrName) {
+        List<ModelStatus> all = models();
+        List<ModelStatus> exact =
+                all.stream().filter(model -> model.getModelId().equals(idOrName)).toList();
+        String name = ModelNames.stripLatestTag(idOrName);
+        return exact.isEmpty()
+                ? all.stream().filter(model -> model.getName().equals(name)).toList()
+                : exact;
+    }
+
+    PoolStatus status();
+
+    /** True if the coordinator knows a leader and has applied all committed entries. */
+    boolean isReady();
+
+    /** Free space on the disk that holds the coordinator's state; empty if it has no disk state. */
+    default OptionalLong freeDiskBytes() {
+        return OptionalLong.empty();
+    }
+
+    /** How this process connects to workers and authenticates peers. */
+    default Transport transport() {
+        return Transport.OPEN;
+    }
+
+    /**
+     * Creates a one-line join token for one worker. Blocks on the Raft log.
+     *
+     * @throws IllegalArgumentException if the pool needs no join tokens
+     */
+    default String createJoinToken(int minutes) {
+        throw new IllegalArgumentException(
+                "This pool has no certificates: a machine joins it without a token.");
+    }
+
+    /** The actions that operators can run on the coordinator's machine. */
+    default OperatorTools operatorTools() {
+        return OperatorTools.NONE;
+    }
+
+    /** The coordinator's own gRPC services, served beside the gateway's. */
+    List<BindableService> services();
+
+    /**
+     * Returns the local address of a worker relayed by this coordinator; empty for other workers.
+     */
+    default Optional<InetSocketAddress> relayAddress(String workerId) {
+        return Optional.empty();
+    }
+
+    /**
+     * Returns the ticket if a coordinator of the pool signed it, even if it expired recently;
+     * otherwise null.
+     */
+    default @Nullable Ticket verifyTicket(SignedTicket signed) {
+        return null;
+    }
+
+    /** Signs a ticket for resuming its session; null if no signing key is available. */
+    default @Nullable SealedTicket signTicket(Ticket ticket) {
+        return null;
+    }
+
+    /** The addresses of the pool's coordinators, as {@code host:port}. */
+    default List<String> coordinators() {
+        return List.of();
+    }
+
+    /**
+     * True if this coordinator has just started and the model's workers, which are probably still
+     * serving, have not reported yet.
+     *
+     * @param model the model's id or unique name
+     */
+    default boolean isAwaitingWorkers(String model) {
+        return false;
+    }
+
+    /**
+     * Returns the Unix time in milliseconds at which a model is withdrawn; 0 if none is scheduled.
+     *
+     * @param model the model's id or unique name
+     */
+    default long sunsetAtMillis(String model) {
+        return 0;
+    }
+
+    /** The maximum number of generations running through this gateway. */
+    int maxConcurrentGenerations();
+
+    /** The maximum number of requests in the admission queue. */
+    int maxWaitingGenerations();
+
+    /** How long a request may wait in the admission queue. */
+    int maxWaitMillis();
+
+    /** The completion token limit for requests that set none. */
+    int defaultMaxTokens();
+
+    /**
+     * How long workers may cache a finished chat's session for its next turn; 0 disables caching.
+     */
+    int sessionCacheMillis();
+
+    /**
+     * Returns the maximum number of prompt and completion tokens in a session.
+     *
+     * @param model the model's id or unique name
+     * @return 0 if there is no such model
+     */
+    int contextLength(String model);
+}

@@ -1,0 +1,178 @@
+package coop.sahkar.coordinator.gateway.core;
+
+import coop.sahkar.coordinator.limits.LimitDecision;
+import coop.sahkar.governance.Tier;
+import coop.sahkar.proto.ComputeFaults;
+import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.SpokenTime;
+import coop.sahkar.proto.Wire;
+import coop.sahkar.proto.v1.GenerationEvent;
+import coop.sahkar.proto.v1.GenerationFailed;
+import io.grpc.Status;
+import java.util.Locale;
+
+/** Creates the gateway's {@link Problem}s, and converts from gRPC statuses and to wire events. */
+public final class Problems {
+    private Problems() {}
+
+    /** Returns the final event of a failed generation. */
+    public static GenerationEvent failedEvent(Problem problem, String workerId) {
+        return GenerationEvent.newBuilder()
+                .setFailed(
+                        GenerationFailed.newBuilder()
+                                .setProblem(Wire.toWire(problem))
+                                .setWorkerId(workerId))
+                .build();
+    }
+
+    /** Returns the failure's label for metrics and traces, such as {@code worker_lost}. */
+    public static String label(GenerationFailed failed) {
+        String code = failed.getProblem().getCode().name();
+        return code.replace("PROBLEM_CODE_", "").toLowerCase(Locale.ROOT);
+    }
+
+    /**
+     * Translates a head's error for the caller. A worker that rejects the ticket, does not know its
+     * assigned model or speaks another protocol counts as lost, and not as the caller's error. A
+     * compute fault keeps its cause.
+     */
+    public static Problem fromHead(Problem reported, String worker) {
+        if (ComputeFaults.matches(reported)) {
+            return ComputeFaults.of(reported.message());
+        }
+        return switch (reported.kind()) {
+            case UNAUTHORIZED, PROTOCOL, NOT_LEADER, MODEL_NOT_FOUND, CANCELLED, RATE_LIMITED ->
+                    Problem.of(
+                            Problem.Kind.WORKER_LOST,
+                            "Worker %s did not serve the request: %s"
+                                    .formatted(worker, reported.message()));
+            case INVALID_REQUEST,
+                    CONTEXT_LENGTH_EXCEEDED,
+                    OVERLOADED,
+                    MODEL_INCOMPLETE,
+                    WORKER_LOST,
+                    DEADLINE_EXCEEDED,
+                    INTERNAL ->
+                    reported;
+        };
+    }
+
+    /** Translates the status of a head call that ended without a final event. */
+    public static Problem fromStatus(Status status, String worker) {
+        return switch (status.getCode()) {
+            case RESOURCE_EXHAUSTED ->
+                    Problem.of(Problem.Kind.OVERLOADED, "Worker %s is full.".formatted(worker));
+            case DEADLINE_EXCEEDED -> deadlineExceeded();
+            case UNAVAILABLE ->
+                    workerLost("Worker %s was lost or cannot be reached.".formatted(worker));
+            case OK -> workerLost("Worker %s ended the generation prematurely.".formatted(worker));
+            case CANCELLED,
+                    UNKNOWN,
+                    INVALID_ARGUMENT,
+                    NOT_FOUND,
+                    ALREADY_EXISTS,
+                    PERMISSION_DENIED,
+                    FAILED_PRECONDITION,
+                    ABORTED,
+                    OUT_OF_RANGE,
+                    UNIMPLEMENTED,
+                    INTERNAL,
+                    DATA_LOSS,
+                    UNAUTHENTICATED ->
+                    workerLost(
+                            "Worker %s aborted the call (%s).".formatted(worker, status.getCode()));
+        };
+    }
+
+    public static Problem coordinatorStopping() {
+        return new Problem(
+                Problem.Kind.NOT_LEADER,
+                "This coordinator is stopping; ask another one, or try again soon.",
+                "",
+                1_000);
+    }
+
+    /** This coordinator does not track usage, because it is not the leader. */
+    public static Problem notLeader() {
+        return new Problem(
+                Problem.Kind.NOT_LEADER,
+                "Another coordinator is the leader and tracks usage; send the request there.",
+                "",
+                1_000);
+    }
+
+    /** The caller has reached a limit of its tier. */
+    public static Problem rateLimited(Tier tier, LimitDecision.Refused refused) {
+        long allowed =
+                switch (refused.limit()) {
+                    case REQUESTS_PER_MINUTE -> tier.requestsPerMinute();
+                    case TOKENS_PER_MINUTE -> tier.tokensPerMinute();
+                    case TOKENS_PER_DAY -> tier.tokensPerDay();
+                    case CONCURRENT_SESSIONS -> tier.concurrentSessions();
+                };
+        int retryMillis = (int) Math.min(Integer.MAX_VALUE, refused.retryAfterMillis());
+        return new Problem(
+                Problem.Kind.RATE_LIMITED,
+                "The limit of %d %s for tier '%s' is reached; try again in %s."
+                        .formatted(
+                                allowed,
+                                refused.limit().label(),
+                                tier.name(),
+                                SpokenTime.of(retryMillis)),
+                "",
+                retryMillis);
+    }
+
+    public static Problem queueFull(int retryMillis) {
+        return new Problem(
+                Problem.Kind.OVERLOADED,
+                "All workers are busy, and the queue, or your part of it, is full; try again in %d s."
+                        .formatted(ceilSeconds(retryMillis)),
+                "",
+                retryMillis);
+    }
+
+    public static Problem queueTimeout(int waitedMillis, int retryMillis) {
+        return new Problem(
+                Problem.Kind.OVERLOADED,
+                "All workers were busy for %d s; try again in %d s."
+                        .formatted(ceilSeconds(waitedMillis), ceilSeconds(retryMillis)),
+                "",
+                retryMillis);
+    }
+
+    /** Returns the problem with a retry delay of at least {@code retryMillis}. */
+    public static Problem withMinRetryDelay(Problem problem, int retryMillis) {
+        return new Problem(
+                problem.kind(),
+                problem.message(),
+                problem.field(),
+                Math.max(retryMillis, problem.retryAfterMillis()));
+    }
+
+    private static int ceilSeconds(int millis) {
+        return (int) ((millis + 999L) / 1_000);
+    }
+
+    public static Problem slowClient(int millis) {
+        return Problem.of(
+                Problem.Kind.CANCELLED,
+                "The client read nothing for %d s.".formatted(millis / 1000));
+    }
+
+    /** An internal error of the gateway. */
+    public static Problem gatewayFailed() {
+        return Problem.of(
+                Problem.Kind.INTERNAL, "The gateway failed; see its log for details. Try again.");
+    }
+
+    public static Problem workerLost(String message) {
+        return Problem.of(Problem.Kind.WORKER_LOST, message);
+    }
+
+    public static Problem deadlineExceeded() {
+        return Problem.of(
+                Problem.Kind.DEADLINE_EXCEEDED,
+                "The request's deadline passed before it was done.");
+    }
+}

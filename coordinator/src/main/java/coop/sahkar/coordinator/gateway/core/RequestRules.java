@@ -1,0 +1,357 @@
+package coop.sahkar.coordinator.gateway.core;
+
+import coop.sahkar.proto.ExtendedSampling;
+import coop.sahkar.proto.Grammar;
+import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.LogitBias;
+import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.v1.Chat;
+import coop.sahkar.proto.v1.ChatCall;
+import coop.sahkar.proto.v1.ChatMessage;
+import coop.sahkar.proto.v1.ChatTool;
+import coop.sahkar.proto.v1.GenerateRequest;
+import coop.sahkar.proto.v1.SamplingMessage;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Validates generation requests from any API, applies defaults and estimates their size. All
+ * methods are pure. Errors use the field names of the HTTP API.
+ */
+public final class RequestRules {
+    static final float MAX_TEMPERATURE = 5;
+
+    /** Larger than any vocabulary. */
+    public static final int MAX_TOP_K = 1 << 24;
+
+    static final float MAX_REPETITION_PENALTY = 10;
+
+    /** The maximum absolute value of the frequency and presence penalties. */
+    static final float MAX_PENALTY = 2;
+
+    /** The default penalty window: all tokens of the session. */
+    public static final int WHOLE_SESSION = -1;
+
+    /** A generous limit on the length of a model id, including its digest. */
+    static final int MAX_MODEL_CHARS = 256;
+
+    /** Positions that most chat templates add at most; {@code SessionSizer} handles the rest. */
+    private static final int TEMPLATE_POSITIONS = 256;
+
+    /** A generous estimate of the positions that the chat template adds per message. */
+    private static final int MESSAGE_POSITIONS = 32;
+
+    /** A generous estimate of the positions that the chat template adds for tool instructions. */
+    private static final int TOOLS_POSITIONS = 1024;
+
+    /** A generous estimate of the positions that the chat template adds per tool. */
+    private static final int TOOL_POSITIONS = 64;
+
+    /** Typical for English text in most vocabularies. */
+    private static final int TYPICAL_BYTES_PER_TOKEN = 4;
+
+    private static final Set<String> ROLES = Set.of("system", "user", "assistant", "tool");
+
+    private RequestRules() {}
+
+    /** Returns the first problem with a request, or null if it is valid. */
+    public static @Nullable Problem check(GenerateRequest request) {
+        if (request.getModel().isEmpty() || request.getModel().length() > MAX_MODEL_CHARS) {
+            return Problem.inField("model", "Name a model; GET /v1/models lists them.");
+        }
+        if (request.getMaxTokens() < 0 || request.getMaxTokens() > Limits.MAX_POSITIONS) {
+            return Problem.inField(
+                    "max_tokens", "max_tokens must be 1 to %d.".formatted(Limits.MAX_POSITIONS));
+        }
+        Problem input = checkInput(request);
+        if (input != null) {
+            return input;
+        }
+        Problem prediction = checkSize("prediction", utf8Bytes(request.getPrediction()));
+        if (prediction != null) {
+            return prediction;
+        }
+        Problem stop = checkStop(request.getStopList());
+        return stop != null ? stop : checkSampling(request.getSampling());
+    }
+
+    /**
+     * Clamps {@code max_tokens} to the context length, because many clients ask for 32,000 tokens
+     * regardless of the model. A completion that still runs out of context ends with "length".
+     *
+     * @param contextLength the model's context length; 0 if unknown
+     */
+    public static GenerateRequest clampToContext(GenerateRequest request, int contextLength) {
+        return contextLength == 0 || request.getMaxTokens() <= contextLength
+                ? request
+                : request.toBuilder().setMaxTokens(contextLength).build();
+    }
+
+    private static @Nullable Problem checkInput(GenerateRequest request) {
+        return switch (request.getInputCase()) {
+            case CHAT -> checkChat(request.getChat());
+            case PROMPT -> checkPrompt(request.getPrompt());
+            case TOKENS -> checkTokens(request.getTokens().getTokensCount());
+            case INPUT_NOT_SET -> Problem.inField("messages", "Give messages or a prompt.");
+        };
+    }
+
+    private static @Nullable Problem checkPrompt(String prompt) {
+        return prompt.isEmpty()
+                ? Problem.inField("prompt", "The prompt is empty; give some text to complete.")
+                : checkSize("prompt", utf8Bytes(prompt));
+    }
+
+    private static @Nullable Problem checkTokens(int count) {
+        return count > 0 && count <= Limits.MAX_POSITIONS
+                ? null
+                : Problem.inField(
+                        "prompt",
+                        "prompt must have 1 to %d tokens.".formatted(Limits.MAX_POSITIONS));
+    }
+
+    private static @Nullable Problem checkChat(Chat chat) {
+        if (chat.getMessagesCount() < 1 || chat.getMessagesCount() > Limits.MAX_CHAT_MESSAGES) {
+            return Problem.inField(
+                    "messages",
+                    "messages must hold 1 to %d items.".formatted(Limits.MAX_CHAT_MESSAGES));
+        }
+        long bytes = 0;
+        for (int i = 0; i < chat.getMessagesCount(); i++) {
+            ChatMessage message = chat.getMessages(i);
+            if (!ROLES.contains(message.getRole())) {
+                return Problem.inField(
+                        "messages[%d].role".formatted(i),
+                        "messages[%d].role must be system, user, assistant or tool.".formatted(i));
+            }
+            bytes += messageBytes(message);
+        }
+        Problem sizeProblem = checkSize("messages", bytes);
+        return sizeProblem != null ? sizeProblem : checkTools(chat);
+    }
+
+    private static @Nullable Problem checkTools(Chat chat) {
+        return chat.getToolsCount() <= Limits.MAX_TOOLS && toolBytes(chat) <= Limits.MAX_TOOLS_BYTES
+                ? null
+                : Problem.inField(
+                        "tools",
+                        "tools may hold at most %d tools with %d bytes in total."
+                                .formatted(Limits.MAX_TOOLS, Limits.MAX_TOOLS_BYTES));
+    }
+
+    private static long toolBytes(Chat chat) {
+        long bytes = 0;
+        for (ChatTool tool : chat.getToolsList()) {
+            bytes += tool.getSerializedSize();
+        }
+        return bytes;
+    }
+
+    private static long messageBytes(ChatMessage message) {
+        long bytes =
+                utf8Bytes(message.getContent())
+                        + utf8Bytes(message.getCallId())
+                        + utf8Bytes(message.getThought());
+        for (ChatCall call : message.getCallsList()) {
+            bytes += call.getSerializedSize();
+        }
+        return bytes;
+    }
+
+    private static @Nullable Problem checkSize(String field, long bytes) {
+        return bytes <= Limits.MAX_PROMPT_BYTES
+                ? null
+                : Problem.inField(
+                        field,
+                        "The size of %s is %d bytes; at most %d are allowed."
+                                .formatted(field, bytes, Limits.MAX_PROMPT_BYTES));
+    }
+
+    private static @Nullable Problem checkStop(List<String> stops) {
+        if (stops.size() > Limits.MAX_STOPS) {
+            return Problem.inField(
+                    "stop", "stop may hold at most %d strings.".formatted(Limits.MAX_STOPS));
+        }
+        for (String stop : stops) {
+            if (stop.isEmpty() || stop.length() > Limits.MAX_STOP_CHARS) {
+                return Problem.inField(
+                        "stop",
+                        "A stop string must have 1 to %d characters."
+                                .formatted(Limits.MAX_STOP_CHARS));
+            }
+        }
+        return null;
+    }
+
+    private static @Nullable Problem checkSampling(SamplingMessage sampling) {
+        Problem[] problems = {
+            checkRange("temperature", sampling.getTemperature(), 0, MAX_TEMPERATURE),
+            checkRange("top_k", sampling.getTopK(), 0, MAX_TOP_K),
+            checkRange("top_p", sampling.getTopP(), 0, 1),
+            checkRange("min_p", sampling.getMinP(), 0, 1),
+            checkRange("typical_p", sampling.getTypicalP(), 0, 1),
+            checkRange(
+                    "repetition_penalty",
+                    sampling.getRepetitionPenalty(),
+                    0.01f,
+                    MAX_REPETITION_PENALTY),
+            checkRange(
+                    "frequency_penalty", sampling.getFrequencyPenalty(), -MAX_PENALTY, MAX_PENALTY),
+            checkRange(
+                    "presence_penalty", sampling.getPresencePenalty(), -MAX_PENALTY, MAX_PENALTY),
+            checkRange(
+                    "penalty_window",
+                    sampling.getPenaltyWindow(),
+                    WHOLE_SESSION,
+                    Limits.MAX_POSITIONS),
+            checkBias(sampling.getLogitBiasMap()),
+            ExtendedSampling.check(sampling).orElse(null),
+            checkRange("top_logprobs", sampling.getChances(), 0, Limits.MAX_TOP_CHANCES + 1),
+            checkGrammar(sampling.getGrammar())
+        };
+        for (Problem problem : problems) {
+            if (problem != null) {
+                return problem;
+            }
+        }
+        return null;
+    }
+
+    private static @Nullable Problem checkBias(Map<Integer, Float> bias) {
+        if (bias.size() > Limits.MAX_LOGIT_BIAS) {
+            return Problem.inField(
+                    "logit_bias",
+                    "logit_bias may name at most %d tokens.".formatted(Limits.MAX_LOGIT_BIAS));
+        }
+        for (Map.Entry<Integer, Float> entry : bias.entrySet()) {
+            Problem problem =
+                    checkRange("logit_bias", entry.getValue(), LogitBias.BAN, LogitBias.MAX);
+            if (problem != null || entry.getKey() < 0) {
+                return problem != null
+                        ? problem
+                        : Problem.inField("logit_bias", "logit_bias has an invalid token id.");
+            }
+        }
+        return null;
+    }
+
+    private static @Nullable Problem checkGrammar(String grammar) {
+        return Grammar.fault(grammar)
+                .map(error ->
+                        Problem.inField(
+                                "response_format", "The grammar " + error + "; simplify it."))
+                .orElse(null);
+    }
+
+    private static @Nullable Problem checkRange(
+            String field, double value, double min, double max) {
+        return value >= min && value <= max
+                ? null
+                : Problem.inField(
+                        field, "%s must be a number from %s to %s.".formatted(field, min, max));
+    }
+
+    /**
+     * Returns the positions to reserve for a request, which suffice unless its chat template is
+     * unusually long. A token is at least one byte.
+     *
+     * @param request a request that went through {@link #withDefaultMaxTokens}
+     */
+    public static int positionsToReserve(GenerateRequest request) {
+        return (int)
+                Math.min(
+                        Limits.MAX_POSITIONS,
+                        maxPromptTokens(request) + TEMPLATE_POSITIONS + request.getMaxTokens());
+    }
+
+    /** Estimates the prompt's token count; the exact count is known only after tokenization. */
+    public static int estimatePromptTokens(GenerateRequest request) {
+        long tokens =
+                request.hasTokens()
+                        ? request.getTokens().getTokensCount()
+                        : maxPromptTokens(request) / TYPICAL_BYTES_PER_TOKEN;
+        return (int) Math.min(Limits.MAX_POSITIONS, 1 + tokens);
+    }
+
+    /**
+     * Returns an upper bound on the prompt's tokens, apart from a few that a chat template adds.
+     */
+    public static long maxPromptTokens(GenerateRequest request) {
+        return switch (request.getInputCase()) {
+            case CHAT -> maxChatTokens(request.getChat());
+            case TOKENS -> request.getTokens().getTokensCount();
+            case PROMPT, INPUT_NOT_SET -> utf8Bytes(request.getPrompt());
+        };
+    }
+
+    /** JSON is rendered with a space after each comma and colon, so its size may double. */
+    private static long maxChatTokens(Chat chat) {
+        long bytes = chat.getToolsCount() == 0 ? 0 : TOOLS_POSITIONS + 2 * toolBytes(chat);
+        for (ChatMessage message : chat.getMessagesList()) {
+            bytes += utf8Bytes(message.getContent()) + MESSAGE_POSITIONS;
+            bytes += utf8Bytes(message.getThought());
+            for (ChatCall call : message.getCallsList()) {
+                bytes += 2L * call.getSerializedSize() + MESSAGE_POSITIONS;
+            }
+        }
+        return bytes + (long) TOOL_POSITIONS * chat.getToolsCount();
+    }
+
+    /** Returns the UTF-8 length of a text without encoding it. */
+    private static long utf8Bytes(String text) {
+        long bytes = 0;
+        for (int i = 0; i < text.length(); i++) {
+            char c = text.charAt(i);
+            if (c < 0x80) {
+                bytes += 1;
+            } else if (c < 0x800 || Character.isSurrogate(c)) {
+                bytes += 2;
+            } else {
+                bytes += 3;
+            }
+        }
+        return bytes;
+    }
+
+    /**
+     * Sets {@code max_tokens} if the request has none, as most do. Each stage reserves capacity for
+     * the longest possible completion, so a few unlimited requests would fill every worker.
+     *
+     * @param defaultMaxTokens the limit for a request that sets none
+     */
+    public static GenerateRequest withDefaultMaxTokens(
+            GenerateRequest request, int defaultMaxTokens) {
+        return request.getMaxTokens() == 0
+                ? request.toBuilder().setMaxTokens(defaultMaxTokens).build()
+                : request;
+    }
+
+    /**
+     * Fills in the sampling fields that a gRPC caller left unset: parameters that are neutral at 1
+     * become 1, and a missing seed is replaced.
+     *
+     * @param seed a random nonzero number
+     */
+    public static GenerateRequest withSamplingDefaults(GenerateRequest request, long seed) {
+        SamplingMessage given = request.getSampling();
+        SamplingMessage.Builder sampling = given.toBuilder();
+        if (given.getTopP() == 0) {
+            sampling.setTopP(1);
+        }
+        if (given.getTypicalP() == 0) {
+            sampling.setTypicalP(1);
+        }
+        if (given.getRepetitionPenalty() == 0) {
+            sampling.setRepetitionPenalty(1);
+        }
+        if (given.getPenaltyWindow() == 0) {
+            sampling.setPenaltyWindow(WHOLE_SESSION);
+        }
+        if (given.getSeed() == 0) {
+            sampling.setSeed(seed);
+        }
+        return request.toBuilder().setSampling(sampling).build();
+    }
+}

@@ -1,0 +1,268 @@
+package coop.sahkar.coordinator.gateway.generation;
+
+import coop.sahkar.coordinator.gateway.core.GatewayPool;
+import coop.sahkar.coordinator.gateway.core.Problems;
+import coop.sahkar.coordinator.gateway.generation.AdmissionQueue.Waiter;
+import coop.sahkar.coordinator.routing.RouteQuery;
+import coop.sahkar.coordinator.routing.RouteResult;
+import coop.sahkar.coordinator.routing.RouteSelector;
+import coop.sahkar.proto.Problem;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import java.util.function.LongSupplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Admits a generation when a route has capacity for it. Other requests wait in a fair queue of
+ * limited length, for a limited time.
+ *
+ * <p>Capacity is checked when a generation ends, and also periodically, because workers and other
+ * coordinators free capacity too. Thread-safe; callbacks never run under the lock.
+ */
+public final class AdmissionController {
+    /** The interval between capacity checks while requests are waiting. */
+    public static final int POLL_MILLIS = 200;
+
+    private final GatewayPool pool;
+    private final ScheduledExecutorService timer;
+    private final LongSupplier clockMillis;
+    private final AdmissionQueue<Entry> queue;
+    private final Map<Applicant, Entry> admitted = new LinkedHashMap<>();
+    private boolean pollScheduled;
+    private boolean closed;
+
+    /** A request that asks for admission. */
+    public interface Applicant {
+        /** Receives a route, or the reason why there is none. Called at most once per enqueue. */
+        void onRouted(RouteResult result);
+    }
+
+    private record Entry(
+            Applicant applicant, String account, RouteQuery request, long sinceMillis) {
+        Waiter<Entry> waiter() {
+            return new Waiter<>(this, account, request.model(), sinceMillis);
+        }
+    }
+
+    private record Reply(Applicant applicant, RouteResult result) {}
+
+    AdmissionController(
+            GatewayPool pool, ScheduledExecutorService timer, LongSupplier clockMillis) {
+        this.pool = pool;
+        this.timer = timer;
+        this.clockMillis = clockMillis;
+        this.queue = new AdmissionQueue<>(account -> pool.usage().schedulingWeight(account));
+    }
+
+    /** Selects a route. If the estimated size exceeds the context, retries without a size. */
+    static RouteResult selectRoute(RouteSelector routes, RouteQuery request) {
+        RouteResult result = routes.select(request);
+        boolean tooLong =
+                result instanceof RouteResult.NoRoute(var problem, var _)
+                        && problem.kind() == Problem.Kind.CONTEXT_LENGTH_EXCEEDED;
+        // The estimate counts bytes, so the request may still fit. The head counts tokens and
+        // decides.
+        return tooLong && request.positions() > 0
+                ? routes.select(request.withPositions(0))
+                : result;
+    }
+
+    /**
+     * Asks for admission; the applicant is notified immediately or later. It must call {@link
+     * #release} when done.
+     *
+     * @param account the account used for fair queuing
+     */
+    void enqueue(Applicant applicant, String account, RouteQuery request) {
+        List<Reply> replies = new ArrayList<>();
+        synchronized (this) {
+            Entry entry = new Entry(applicant, account, request, clockMillis.getAsLong());
+            boolean othersWaiting = queue.hasWaiters(request.model());
+            queue.add(entry.waiter());
+            Map<String, Problem> full = othersWaiting ? Map.of() : admitWaiting(replies);
+            if (!admitted.containsKey(applicant)
+                    && (closed || queue.isOverLimit(account, pool.maxWaitingGenerations()))) {
+                queue.removeIf(waiter -> waiter.item().equals(entry));
+                replies.add(new Reply(applicant, reject(full.get(request.model()))));
+            }
+            schedulePoll();
+        }
+        sendReplies(replies);
+    }
+
+    /**
+     * Requeues an admitted request whose workers turned out to be full, ahead of the others of its
+     * account.
+     *
+     * @return false if it has timed out or queuing is disabled; the applicant is not notified then
+     */
+    synchronized boolean requeue(Applicant applicant, RouteQuery request) {
+        Entry previous = admitted.get(applicant);
+        long now = clockMillis.getAsLong();
+        if (previous == null
+                || closed
+                || pool.maxWaitingGenerations() == 0
+                || hasTimedOut(previous, now)) {
+            return false;
+        }
+        Entry entry = new Entry(applicant, previous.account(), request, previous.sinceMillis());
+        admitted.put(applicant, entry);
+        queue.addFirst(entry.waiter());
+        schedulePoll();
+        return true;
+    }
+
+    /** Admits, without queuing, a generation that another coordinator had admitted. */
+    synchronized void admitResumed(Applicant applicant, String account, RouteQuery request) {
+        admitted.put(applicant, new Entry(applicant, account, request, clockMillis.getAsLong()));
+    }
+
+    /** Removes an applicant that has finished or given up, and admits waiting ones. */
+    void release(Applicant applicant) {
+        List<Reply> replies = new ArrayList<>();
+        synchronized (this) {
+            queue.removeIf(waiter -> waiter.item().applicant().equals(applicant));
+            if (admitted.remove(applicant) != null) {
+                admitWaiting(replies);
+            }
+        }
+        sendReplies(replies);
+    }
+
+    synchronized int admittedCount() {
+        return admitted.size();
+    }
+
+    synchronized int queuedCount() {
+        return queue.size();
+    }
+
+    /** Returns the approximate 1-based queue position; 0 if the applicant is not queued. */
+    public synchronized int queuePosition(Applicant applicant) {
+        return queue.position(waiter -> waiter.item().applicant().equals(applicant));
+    }
+
+    /** Stops admitting and rejects all queued requests. */
+    void close() {
+        List<Reply> replies = new ArrayList<>();
+        synchronized (this) {
+            closed = true;
+            for (Waiter<Entry> waiter : queue.removeIf(_ -> true)) {
+                replies.add(
+                        new Reply(
+                                waiter.item().applicant(),
+                                new RouteResult.NoRoute(Problems.coordinatorStopping())));
+            }
+        }
+        sendReplies(replies);
+    }
+
+    /**
+     * Admits requests in queue order until capacity runs out.
+     *
+     * @return the models without capacity, each with the reason
+     */
+    private Map<String, Problem> admitWaiting(List<Reply> replies) {
+        Map<String, Problem> full = new LinkedHashMap<>();
+        Set<String> skipped = new TreeSet<>();
+        Optional<Waiter<Entry>> next = queue.next(skipped);
+        while (next.isPresent()) {
+            Entry entry = next.get().item();
+            Problem rejection = tryAdmit(next.get(), entry, replies);
+            if (rejection != null) {
+                full.put(entry.request().model(), rejection);
+                skipped.add(entry.request().model());
+            }
+            next = queue.next(skipped);
+        }
+        return full;
+    }
+
+    private @Nullable Problem tryAdmit(Waiter<Entry> waiter, Entry entry, List<Reply> replies) {
+        int maxRunning = pool.maxConcurrentGenerations();
+        if (!admitted.containsKey(entry.applicant()) && admitted.size() >= maxRunning) {
+            return Problem.of(
+                    Problem.Kind.OVERLOADED,
+                    "%d generations are running, as many as this coordinator allows; try again soon."
+                            .formatted(maxRunning));
+        }
+        RouteResult result = selectRoute(pool.routes(), entry.request());
+        if (result instanceof RouteResult.NoRoute(var problem, var _)
+                && shouldWait(entry, problem)) {
+            return problem;
+        }
+        queue.markServed(waiter, clockMillis.getAsLong());
+        admitted.put(entry.applicant(), entry);
+        replies.add(new Reply(entry.applicant(), result));
+        return null;
+    }
+
+    /**
+     * True if waiting is likely to help: the workers are full, or this coordinator has just
+     * started.
+     */
+    private boolean shouldWait(Entry entry, Problem problem) {
+        return switch (problem.kind()) {
+            case OVERLOADED -> true;
+            case MODEL_INCOMPLETE -> pool.isAwaitingWorkers(entry.request().model());
+            default -> false;
+        };
+    }
+
+    private RouteResult reject(@Nullable Problem cause) {
+        if (closed) {
+            return new RouteResult.NoRoute(Problems.coordinatorStopping());
+        }
+        int retryMillis = queue.retryAfterMillis(clockMillis.getAsLong());
+        return cause == null
+                ? new RouteResult.NoRoute(Problems.queueFull(retryMillis))
+                : new RouteResult.NoRoute(Problems.withMinRetryDelay(cause, retryMillis));
+    }
+
+    private boolean hasTimedOut(Entry entry, long nowMillis) {
+        return nowMillis - entry.sinceMillis() >= pool.maxWaitMillis();
+    }
+
+    private void schedulePoll() {
+        if (queue.size() > 0 && !pollScheduled && !closed) {
+            pollScheduled = true;
+            try {
+                var _ = timer.schedule(this::poll, POLL_MILLIS, TimeUnit.MILLISECONDS);
+            } catch (RejectedExecutionException closing) {
+                pollScheduled = false; // closing: the runner rejects queued requests
+            }
+        }
+    }
+
+    private void poll() {
+        List<Reply> replies = new ArrayList<>();
+        synchronized (this) {
+            pollScheduled = false;
+            admitWaiting(replies);
+            long now = clockMillis.getAsLong();
+            for (Waiter<Entry> waiter : queue.removeIf(w -> hasTimedOut(w.item(), now))) {
+                replies.add(
+                        new Reply(
+                                waiter.item().applicant(),
+                                new RouteResult.NoRoute(
+                                        Problems.queueTimeout(
+                                                pool.maxWaitMillis(),
+                                                queue.retryAfterMillis(now)))));
+            }
+            schedulePoll();
+        }
+        sendReplies(replies);
+    }
+
+    private static void sendReplies(List<Reply> replies) {
+        replies.forEach(reply -> reply.applicant().onRouted(reply.result()));
+    }
+}

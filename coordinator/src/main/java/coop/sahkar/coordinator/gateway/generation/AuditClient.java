@@ -1,0 +1,186 @@
+package coop.sahkar.coordinator.gateway.generation;
+
+import coop.sahkar.coordinator.audit.ProbeRequest;
+import coop.sahkar.coordinator.audit.ProbeResult;
+import coop.sahkar.coordinator.audit.ProbeRunner;
+import coop.sahkar.coordinator.gateway.core.RequestRules;
+import coop.sahkar.coordinator.gateway.http.RequestIds;
+import coop.sahkar.coordinator.routing.PreferredStage;
+import coop.sahkar.coordinator.routing.RouteQuery;
+import coop.sahkar.coordinator.routing.RouteResult;
+import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.RouteStage;
+import coop.sahkar.proto.SealedTicket;
+import coop.sahkar.proto.v1.Chat;
+import coop.sahkar.proto.v1.ChatMessage;
+import coop.sahkar.proto.v1.GenerateRequest;
+import coop.sahkar.proto.v1.GenerationEvent;
+import coop.sahkar.proto.v1.SamplingMessage;
+import io.grpc.Deadline;
+import io.grpc.Status;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import java.util.random.RandomGenerator;
+
+/**
+ * Sends audit requests to heads with the same calls, tickets and parameters as user requests, so
+ * that workers cannot tell them apart. The commons account pays. A generation whose route needs
+ * repair is discarded, and user requests take priority.
+ */
+public final class AuditClient implements ProbeRunner {
+    private static final int TIMEOUT_SECONDS = 60;
+
+    private final GenerationRunner runner;
+    private final RandomGenerator random;
+
+    public AuditClient(GenerationRunner runner, RandomGenerator random) {
+        this.runner = runner;
+        this.random = random;
+    }
+
+    @Override
+    public ProbeResult run(
+            ProbeRequest question, Collection<String> avoid, Collection<String> prefer)
+            throws InterruptedException {
+        if (runner.queuedCount() > 0) {
+            return new ProbeResult.Failed("user requests are queued");
+        }
+        GenerateRequest request = request(question);
+        RouteQuery routeRequest =
+                new RouteQuery(
+                        question.modelId(),
+                        RequestRules.positionsToReserve(request),
+                        Set.copyOf(avoid),
+                        prefer.stream().map(worker -> new PreferredStage(worker, null)).toList(),
+                        null,
+                        0,
+                        "");
+        return switch (AdmissionController.selectRoute(runner.routes(), routeRequest)) {
+            case RouteResult.Found(var route) -> ask(route.ticket(), request);
+            case RouteResult.NoRoute(var problem, var _)
+                    when problem.kind() == Problem.Kind.MODEL_INCOMPLETE ->
+                    new ProbeResult.NoRoute();
+            case RouteResult.NoRoute(var problem, var _) ->
+                    new ProbeResult.Failed(problem.message());
+        };
+    }
+
+    private GenerateRequest request(ProbeRequest question) {
+        GenerateRequest.Builder request =
+                GenerateRequest.newBuilder()
+                        .setModel(question.modelId())
+                        .setMaxTokens(question.maxTokens())
+                        .setRequestId(RequestIds.generate())
+                        .setSampling(
+                                SamplingMessage.newBuilder()
+                                        .setTemperature(question.seed() == 0 ? 0 : 1)
+                                        .setSeed(question.seed()));
+        if (question.chat()) {
+            request.setChat(
+                    Chat.newBuilder()
+                            .addMessages(
+                                    ChatMessage.newBuilder()
+                                            .setRole("user")
+                                            .setContent(question.prompt())));
+        } else {
+            request.setPrompt(question.prompt());
+        }
+        return RequestRules.withSamplingDefaults(request.build(), random.nextLong());
+    }
+
+    private ProbeResult ask(SealedTicket ticket, GenerateRequest request)
+            throws InterruptedException {
+        RouteStage head = ticket.ticket().head();
+        ResumePlan plan = new ResumePlan(runner.timeouts());
+        plan.onRoute(ticket.ticket());
+        Collector collector = new Collector(ticket, request);
+        HeadCall call =
+                new HeadCall(head.workerId(), runner.address(head), collector, runner.time());
+        long timeoutSeconds = runner.time().stretch(TIMEOUT_SECONDS);
+        try {
+            call.start(
+                    runner.heads().get(call.workerId(), call.endpoint()),
+                    HeadRequests.run(
+                            ticket,
+                            request,
+                            plan,
+                            runner.time().unixMillis(),
+                            runner.sessionCacheMillis()),
+                    Deadline.after(timeoutSeconds, TimeUnit.SECONDS));
+            call.requestNext();
+            return collector.reply.get(timeoutSeconds, TimeUnit.SECONDS);
+        } catch (IllegalArgumentException
+                | IllegalStateException
+                | ExecutionException unreachable) {
+            return new ProbeResult.Failed(head.workerId() + " cannot be reached");
+        } catch (TimeoutException timeout) {
+            call.cancel("it took too long");
+            return new ProbeResult.Failed(head.workerId() + " took too long");
+        } finally {
+            runner.routes().release(ticket.ticket());
+        }
+    }
+
+    /** Collects one completion. The callbacks of one stream are serialized. */
+    private final class Collector implements HeadCall.Receiver {
+        private final CompletableFuture<ProbeResult> reply = new CompletableFuture<>();
+        private final List<Integer> tokens = new ArrayList<>();
+        private final StringBuilder text = new StringBuilder();
+        private final List<String> workers;
+        private final int maxTokens;
+        private final GenerationMeter meter;
+
+        Collector(SealedTicket ticket, GenerateRequest request) {
+            workers = ticket.ticket().stages().stream().map(RouteStage::workerId).toList();
+            maxTokens = request.getMaxTokens();
+            meter = runner.newMeter("", request);
+            meter.onRoute(ticket.ticket());
+        }
+
+        @Override
+        public void onEvent(HeadCall call, GenerationEvent event) {
+            if (event.hasRerouted()) {
+                abort(call, "its route was repaired");
+            } else if (event.hasFailed()) {
+                abort(call, event.getFailed().getProblem().getMessage());
+            } else if (event.hasFinished()) {
+                meter.onFinished(nowMillis());
+                meter.settle();
+                reply.complete(new ProbeResult.Completed(workers, tokens, text.toString()));
+            } else {
+                meter.onEvent(event, null, nowMillis());
+                tokens.addAll(event.getDelta().getTokensList());
+                text.append(event.getDelta().getText());
+                if (tokens.size() > maxTokens) {
+                    abort(call, call.workerId() + " sent more tokens than requested");
+                } else {
+                    call.requestNext();
+                }
+            }
+        }
+
+        private void abort(HeadCall call, String reason) {
+            meter.settle();
+            reply.complete(new ProbeResult.Failed(reason));
+            call.cancel(reason);
+        }
+
+        @Override
+        public void onClose(HeadCall call, Status status) {
+            if (reply.complete(
+                    new ProbeResult.Failed(call.workerId() + " aborted the call: " + status))) {
+                meter.settle();
+            }
+        }
+
+        private long nowMillis() {
+            return runner.time().monotonicMillis();
+        }
+    }
+}

@@ -1,0 +1,274 @@
+package coop.sahkar.coordinator.gateway.generation;
+
+import coop.sahkar.coordinator.accounts.Caller;
+import coop.sahkar.coordinator.common.HmacSecret;
+import coop.sahkar.coordinator.gateway.core.GatewayLimits;
+import coop.sahkar.coordinator.gateway.core.GatewayPool;
+import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
+import coop.sahkar.coordinator.gateway.core.ModelResolver;
+import coop.sahkar.coordinator.gateway.core.Problems;
+import coop.sahkar.coordinator.gateway.core.RequestRules;
+import coop.sahkar.coordinator.gateway.prefix.PrefixCacheIndex;
+import coop.sahkar.coordinator.gateway.prefix.PrefixHasher;
+import coop.sahkar.coordinator.gateway.prefix.PrefixReuse;
+import coop.sahkar.coordinator.gateway.prefix.SharedPrefix;
+import coop.sahkar.coordinator.routing.RepairTracker;
+import coop.sahkar.coordinator.routing.RouteRepairer;
+import coop.sahkar.coordinator.routing.RouteSelector;
+import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.RelayEndpoint;
+import coop.sahkar.proto.RouteStage;
+import coop.sahkar.proto.SealedTicket;
+import coop.sahkar.proto.Ticket;
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.v1.GenerateRequest;
+import coop.sahkar.proto.v1.SignedTicket;
+import io.grpc.Deadline;
+import java.security.SecureRandom;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Runs generations for HTTP and gRPC, from the request to the final event. Its {@link
+ * AdmissionController} decides when each may start. Thread-safe.
+ */
+public final class GenerationRunner implements AutoCloseable {
+    private final GatewayPool pool;
+    private final GatewayTimeouts timeouts;
+    private final ModelResolver models;
+    private final HeadChannels heads;
+    private final Time time;
+    private final ScheduledExecutorService timer;
+    private final AdmissionController admission;
+    private final SessionSizer sizer = new SessionSizer(new TokenizerClient(this));
+    private final PrefixCacheIndex conversations =
+            new PrefixCacheIndex(GatewayLimits.MAX_CACHED_CHATS);
+    private final HmacSecret chatKey = HmacSecret.generate(new SecureRandom());
+    private final Set<GenerationRun> running = ConcurrentHashMap.newKeySet();
+    private final CountDownLatch drained = new CountDownLatch(1);
+    private volatile boolean closing;
+
+    public GenerationRunner(GatewayPool pool, GatewayTimeouts timeouts) {
+        this(pool, timeouts, new ModelResolver(pool, Map.of()));
+    }
+
+    public GenerationRunner(GatewayPool pool, GatewayTimeouts timeouts, ModelResolver models) {
+        this.models = models;
+        this.pool = pool;
+        this.time = pool.time();
+        this.timer = time.newScheduler("gateway-timer");
+        this.timeouts = timeouts.scaled(time);
+        this.heads = new HeadChannels(pool.transport(), time);
+        this.admission = new AdmissionController(pool, timer, time::monotonicMillis);
+    }
+
+    /**
+     * Starts a generation. Every outcome, including a rejection, is reported to the listener.
+     *
+     * @param caller the account used for fair queuing
+     * @param deadline the caller's deadline; null for none
+     */
+    public void start(
+            GenerateRequest original,
+            Caller caller,
+            @Nullable Deadline deadline,
+            GenerationListener listener) {
+        GenerateRequest request = withModelId(original);
+        GenerateRequest clamped =
+                RequestRules.clampToContext(request, contextLength(request.getModel(), caller));
+        GenerateRequest bounded =
+                RequestRules.withDefaultMaxTokens(clamped, pool.defaultMaxTokens());
+        GenerationRun run = new GenerationRun(this, bounded, caller, deadline, listener);
+        Problem rejection = validate(request);
+        if (rejection == null) {
+            running.add(run);
+            run.start();
+        } else {
+            listener.onBegin(run);
+            run.fail(rejection);
+        }
+    }
+
+    /** Replaces the requested model name or alias with the model's id. */
+    private GenerateRequest withModelId(GenerateRequest original) {
+        return models.resolveId(original.getModel())
+                .map(id -> original.toBuilder().setModel(id).build())
+                .orElse(original);
+    }
+
+    /** The completion token limit for requests that set none. */
+    public int defaultMaxTokens() {
+        return pool.defaultMaxTokens();
+    }
+
+    public ModelResolver models() {
+        return models;
+    }
+
+    /** The number of admitted generations, excluding queued ones. */
+    public int runningCount() {
+        return admission.admittedCount();
+    }
+
+    public int queuedCount() {
+        return admission.queuedCount();
+    }
+
+    /**
+     * Returns the ticket of a session to resume; null unless a coordinator of the pool signed it.
+     */
+    public @Nullable Ticket verifyTicket(SignedTicket signed) {
+        return pool.verifyTicket(signed);
+    }
+
+    /** The Unix time at which a model is withdrawn; 0 if none is scheduled. */
+    public long sunsetAtMillis(String model) {
+        return pool.sunsetAtMillis(model);
+    }
+
+    /** Signs a ticket for resuming its session. */
+    public @Nullable SealedTicket signTicket(Ticket ticket) {
+        return pool.signTicket(ticket);
+    }
+
+    /** The addresses of the pool's coordinators. */
+    List<String> coordinators() {
+        return pool.coordinators();
+    }
+
+    /** The model's context length, capped by the caller's tier; 0 if unknown. */
+    public int contextLength(String model, Caller caller) {
+        int context = pool.contextLength(model);
+        int tierLimit = caller.tier().contextTokens();
+        return tierLimit == 0 || context == 0 ? context : Math.min(context, tierLimit);
+    }
+
+    private @Nullable Problem validate(GenerateRequest request) {
+        Problem problem = RequestRules.check(request);
+        if (problem == null && request.hasResume()) {
+            problem =
+                    ResumePoints.validate(
+                            request.getResume(),
+                            verifyTicket(request.getResume().getPoint().getTicket()));
+        }
+        if (problem != null) {
+            return problem;
+        }
+        return closing ? Problems.coordinatorStopping() : null;
+    }
+
+    void onRunEnded(GenerationRun run) {
+        running.remove(run);
+        admission.release(run);
+        signalIfDrained();
+    }
+
+    private void signalIfDrained() {
+        if (closing && running.isEmpty()) {
+            drained.countDown();
+        }
+    }
+
+    /** Returns the prefix cache lookup for a request; null if it cannot use the cache. */
+    @Nullable PrefixReuse prefixReuse(Caller caller, GenerateRequest request) {
+        int sessionCacheMillis = sessionCacheMillis();
+        if (sessionCacheMillis == 0) {
+            return null;
+        }
+        return PrefixReuse.of(
+                conversations,
+                PrefixHasher.of(chatKey, caller.account(), request),
+                SharedPrefix.of(chatKey, caller, request),
+                sessionCacheMillis,
+                time.monotonicMillis());
+    }
+
+    /** How long workers may cache a finished session for its next turn; 0 disables caching. */
+    int sessionCacheMillis() {
+        return pool.sessionCacheMillis();
+    }
+
+    GenerationMeter newMeter(String account, GenerateRequest request) {
+        return new GenerationMeter(pool.usage(), account, request);
+    }
+
+    public Time time() {
+        return time;
+    }
+
+    public AdmissionController admission() {
+        return admission;
+    }
+
+    SessionSizer sizer() {
+        return sizer;
+    }
+
+    RouteSelector routes() {
+        return pool.routes();
+    }
+
+    /** Returns a stage's {@code host:port}; for a relayed stage, this process's relay port. */
+    String address(RouteStage stage) {
+        return RelayEndpoint.read(stage.endpoint())
+                .flatMap(relayed -> pool.relayAddress(relayed.workerId()))
+                .map(local -> local.getAddress().getHostAddress() + ":" + local.getPort())
+                .orElse(stage.endpoint());
+    }
+
+    RouteRepairer repairs() {
+        return pool.repairs();
+    }
+
+    RepairTracker repairLog() {
+        return pool.repairLog();
+    }
+
+    void modelFailed(String modelId, String cause) {
+        pool.modelFailed(modelId, cause);
+    }
+
+    void modelResponded(String modelId) {
+        pool.modelResponded(modelId);
+    }
+
+    public GatewayTimeouts timeouts() {
+        return timeouts;
+    }
+
+    HeadChannels heads() {
+        return heads;
+    }
+
+    public ScheduledExecutorService timer() {
+        return timer;
+    }
+
+    /** Rejects new requests, lets running generations drain for a while, then ends them. */
+    @Override
+    public void close() {
+        closing = true;
+        admission.close();
+        signalIfDrained();
+        try {
+            // Real time, so that closing also ends on a paused clock.
+            var _ = drained.await(timeouts.drainMillis(), TimeUnit.MILLISECONDS);
+        } catch (InterruptedException _) {
+            Thread.currentThread().interrupt();
+        }
+        for (GenerationRun run : running) {
+            run.abandon(
+                    Problem.of(
+                            Problem.Kind.NOT_LEADER,
+                            "The coordinator stopped during the generation; send the request again."));
+        }
+        heads.close();
+        timer.shutdownNow();
+    }
+}

@@ -1,0 +1,181 @@
+package coop.sahkar.coordinator.gateway.generation;
+
+import coop.sahkar.coordinator.gateway.core.GatewayLimits;
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.v1.GenerationEvent;
+import coop.sahkar.proto.v1.HeadGrpc;
+import coop.sahkar.proto.v1.HeadProbe;
+import coop.sahkar.proto.v1.HeadProbeAnswer;
+import coop.sahkar.proto.v1.RunRequest;
+import coop.sahkar.proto.v1.SignedTicket;
+import coop.sahkar.proto.v1.StopReply;
+import coop.sahkar.proto.v1.StopRequest;
+import io.grpc.Deadline;
+import io.grpc.Status;
+import io.grpc.stub.ClientCallStreamObserver;
+import io.grpc.stub.ClientResponseObserver;
+import io.grpc.stub.StreamObserver;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/** One {@code Head.Run} call. Events arrive only on request, on gRPC's threads. */
+public final class HeadCall implements ClientResponseObserver<RunRequest, GenerationEvent> {
+    /** Receives the call's events. */
+    public interface Receiver {
+        void onEvent(HeadCall call, GenerationEvent event);
+
+        void onClose(HeadCall call, Status status);
+    }
+
+    private final String workerId;
+    private final String endpoint;
+    private final Receiver receiver;
+    private final Time time;
+    private @Nullable HeadConnection channel;
+    private SignedTicket ticket = SignedTicket.getDefaultInstance();
+    private @Nullable ClientCallStreamObserver<RunRequest> stream;
+
+    HeadCall(String workerId, String endpoint, Receiver receiver, Time time) {
+        this.workerId = workerId;
+        this.endpoint = endpoint;
+        this.receiver = receiver;
+        this.time = time;
+    }
+
+    String workerId() {
+        return workerId;
+    }
+
+    String endpoint() {
+        return endpoint;
+    }
+
+    /** Starts the call; the deadline is passed on so that the head gives up in time too. */
+    void start(HeadConnection channel, RunRequest request, @Nullable Deadline deadline) {
+        this.channel = channel;
+        this.ticket = request.getTicket();
+        HeadGrpc.HeadStub stub = HeadGrpc.newStub(channel);
+        if (deadline != null) {
+            long millis = Math.max(1, deadline.timeRemaining(TimeUnit.MILLISECONDS));
+            stub = stub.withDeadlineAfter(millis, TimeUnit.MILLISECONDS);
+        }
+        stub.run(request, this);
+    }
+
+    /**
+     * Probes the head for liveness.
+     *
+     * @param timeoutMillis the timeout, before the timeout factor is applied
+     * @param onResult called once, on any thread, with true if the head is alive
+     */
+    void probe(long timeoutMillis, ScheduledExecutorService timer, Consumer<Boolean> onResult) {
+        HeadConnection connection = channel;
+        if (connection == null) {
+            onResult.accept(false);
+            return;
+        }
+        long receivedBefore = connection.receivedCount();
+        LivenessProbe probe =
+                new LivenessProbe(
+                        () -> connection.receivedCount() > receivedBefore,
+                        connection::whenCaughtUp,
+                        task -> {
+                            var _ =
+                                    timer.schedule(
+                                            task,
+                                            time.stretch(timeoutMillis),
+                                            TimeUnit.MILLISECONDS);
+                        },
+                        onResult);
+        HeadGrpc.newStub(connection)
+                .withDeadlineAfter(
+                        time.stretch(GatewayLimits.PROBE_TIMEOUT_MILLIS), TimeUnit.MILLISECONDS)
+                .probe(HeadProbe.getDefaultInstance(), new ProbeObserver(probe));
+        probe.start();
+    }
+
+    /** Receives the probe's result. A head that does not implement the RPC is alive. */
+    private record ProbeObserver(LivenessProbe probe) implements StreamObserver<HeadProbeAnswer> {
+        @Override
+        public void onNext(HeadProbeAnswer response) {}
+
+        @Override
+        public void onError(Throwable failure) {
+            Status.Code code = Status.fromThrowable(failure).getCode();
+            probe.complete(code == Status.Code.UNIMPLEMENTED);
+        }
+
+        @Override
+        public void onCompleted() {
+            probe.complete(true);
+        }
+    }
+
+    void requestNext() {
+        if (stream != null) {
+            stream.request(1);
+        }
+    }
+
+    /** Cancels the call and stops the generation; the head frees the session in all stages. */
+    void cancel(String reason) {
+        HeadConnection connection = channel;
+        if (connection != null && stream != null) {
+            HeadGrpc.newStub(connection)
+                    .withDeadlineAfter(
+                            time.stretch(GatewayLimits.STOP_TIMEOUT_MILLIS), TimeUnit.MILLISECONDS)
+                    .stop(
+                            StopRequest.newBuilder().setTicket(ticket).build(),
+                            new IgnoringObserver());
+        }
+        abandon(reason);
+    }
+
+    /**
+     * Ignores the result of {@code Stop}: if the request is lost, the head stops by itself within
+     * seconds.
+     */
+    private static final class IgnoringObserver implements StreamObserver<StopReply> {
+        @Override
+        public void onNext(StopReply reply) {}
+
+        @Override
+        public void onError(Throwable failure) {}
+
+        @Override
+        public void onCompleted() {}
+    }
+
+    /**
+     * Cancels the call but leaves the generation running, so that another coordinator can resume
+     * it.
+     */
+    void abandon(String reason) {
+        if (stream != null) {
+            stream.cancel(reason, null);
+        }
+    }
+
+    @Override
+    public void beforeStart(ClientCallStreamObserver<RunRequest> requestStream) {
+        requestStream.disableAutoRequestWithInitial(0);
+        stream = requestStream;
+    }
+
+    @Override
+    public void onNext(GenerationEvent event) {
+        receiver.onEvent(this, event);
+    }
+
+    @Override
+    public void onError(Throwable failure) {
+        receiver.onClose(this, Status.fromThrowable(failure));
+    }
+
+    @Override
+    public void onCompleted() {
+        receiver.onClose(this, Status.OK);
+    }
+}

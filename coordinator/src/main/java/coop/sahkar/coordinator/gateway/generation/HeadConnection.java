@@ -1,0 +1,75 @@
+package coop.sahkar.coordinator.gateway.generation;
+
+import io.grpc.CallOptions;
+import io.grpc.Channel;
+import io.grpc.ClientCall;
+import io.grpc.ClientStreamTracer;
+import io.grpc.ManagedChannel;
+import io.grpc.Metadata;
+import io.grpc.MethodDescriptor;
+import java.util.concurrent.atomic.AtomicLong;
+
+/**
+ * The connection to a head. It counts inbound messages across all calls, because any message proves
+ * that the head is alive. Thread-safe.
+ */
+final class HeadConnection extends Channel {
+    private final ManagedChannel channel;
+    private final HeadEventLoops loops;
+    private final AtomicLong receivedCount = new AtomicLong();
+    private final ClientStreamTracer.Factory tracerFactory =
+            new ClientStreamTracer.Factory() {
+                @Override
+                public ClientStreamTracer newClientStreamTracer(
+                        ClientStreamTracer.StreamInfo info, Metadata headers) {
+                    return new InboundCounter();
+                }
+            };
+
+    HeadConnection(ManagedChannel channel, HeadEventLoops loops) {
+        this.channel = channel;
+        this.loops = loops;
+    }
+
+    /** Runs on the event loop, before the message is dispatched. */
+    private final class InboundCounter extends ClientStreamTracer {
+        @Override
+        public void inboundMessage(int number) {
+            receivedCount.incrementAndGet();
+        }
+
+        @Override
+        public void inboundTrailers(Metadata trailers) {
+            receivedCount.incrementAndGet();
+        }
+    }
+
+    /** Returns the number of messages and trailers received. */
+    long receivedCount() {
+        return receivedCount.get();
+    }
+
+    /** Runs a task after all currently pending reads and writes are done. */
+    void whenCaughtUp(Runnable task) {
+        loops.whenCaughtUp(task);
+    }
+
+    /** Shuts down gracefully, letting running calls finish. */
+    void shutdown() {
+        channel.shutdown();
+    }
+
+    void shutdownNow() {
+        channel.shutdownNow();
+    }
+
+    @Override
+    public <Q, A> ClientCall<Q, A> newCall(MethodDescriptor<Q, A> method, CallOptions options) {
+        return channel.newCall(method, options.withStreamTracerFactory(tracerFactory));
+    }
+
+    @Override
+    public String authority() {
+        return channel.authority();
+    }
+}

@@ -1,0 +1,161 @@
+package coop.sahkar.coordinator.gateway.generation;
+
+import coop.sahkar.coordinator.gateway.core.GatewayLimits;
+import coop.sahkar.coordinator.gateway.core.Problems;
+import coop.sahkar.coordinator.routing.RouteQuery;
+import coop.sahkar.coordinator.routing.RouteResult;
+import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.RouteStage;
+import coop.sahkar.proto.SealedTicket;
+import coop.sahkar.proto.Wire;
+import coop.sahkar.proto.v1.DetokenizeReply;
+import coop.sahkar.proto.v1.DetokenizeRequest;
+import coop.sahkar.proto.v1.HeadGrpc;
+import coop.sahkar.proto.v1.SignedTicket;
+import coop.sahkar.proto.v1.TokenizeReply;
+import coop.sahkar.proto.v1.TokenizeRequest;
+import io.grpc.Status;
+import io.grpc.stub.StreamObserver;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.function.BiConsumer;
+import java.util.function.Function;
+
+/**
+ * Makes the head calls that need no session: tokenize and detokenize. It selects a route to find a
+ * head and releases it immediately; the route's ticket authenticates the call.
+ */
+public final class TokenizerClient {
+    private final GenerationRunner runner;
+
+    public TokenizerClient(GenerationRunner runner) {
+        this.runner = runner;
+    }
+
+    /** Combines futures into one list of results, in order. */
+    public static <T> CompletableFuture<List<T>> allOf(List<CompletableFuture<T>> futures) {
+        return CompletableFuture.allOf(futures.toArray(CompletableFuture[]::new))
+                .thenApply(_ -> futures.stream().map(CompletableFuture::join).toList());
+    }
+
+    /** Resolves a model name or alias to its id; returns an unknown name unchanged. */
+    public String modelId(String name) {
+        return runner.models().resolveId(name).orElse(name);
+    }
+
+    public CompletableFuture<TokenizeReply> tokenize(
+            String model, TokenizeRequest.Builder request) {
+        return tokenize(selectRoute(model), request);
+    }
+
+    /** Tokenizes at the head of a route from {@link #awaitRoute}. */
+    public CompletableFuture<TokenizeReply> tokenize(
+            RouteResult route, TokenizeRequest.Builder request) {
+        return call(
+                route,
+                problem -> TokenizeReply.newBuilder().setProblem(Wire.toWire(problem)).build(),
+                (head, future) ->
+                        head.stub().tokenize(request.setTicket(head.ticket()).build(), future));
+    }
+
+    public CompletableFuture<DetokenizeReply> detokenize(
+            String model, DetokenizeRequest.Builder request) {
+        return call(
+                selectRoute(model),
+                problem -> DetokenizeReply.newBuilder().setProblem(Wire.toWire(problem)).build(),
+                (head, future) ->
+                        head.stub().detokenize(request.setTicket(head.ticket()).build(), future));
+    }
+
+    /**
+     * Returns a route for any number of calls; waits in the admission queue while the pool is full.
+     */
+    public CompletableFuture<RouteResult> awaitRoute(String model, String account) {
+        RouteResult immediate = selectRoute(model);
+        if (!(immediate instanceof RouteResult.NoRoute(Problem problem, var _))
+                || problem.kind() != Problem.Kind.OVERLOADED) {
+            return CompletableFuture.completedFuture(immediate);
+        }
+        CompletableFuture<RouteResult> admitted = new CompletableFuture<>();
+        AdmissionController.Applicant applicant = admitted::complete;
+        runner.admission().enqueue(applicant, account, RouteQuery.newSession(modelId(model), 1));
+        return admitted.thenApply(route -> {
+            release(route);
+            runner.admission().release(applicant);
+            return route;
+        });
+    }
+
+    /** A route for any number of questions, or why there is none right now. */
+    public RouteResult selectRoute(String model) {
+        RouteResult route = runner.routes().select(RouteQuery.newSession(modelId(model), 1));
+        release(route);
+        return route;
+    }
+
+    private void release(RouteResult route) {
+        if (route instanceof RouteResult.Found(var found)) {
+            runner.routes().release(found.ticket().ticket());
+        }
+    }
+
+    private record Head(HeadGrpc.HeadStub stub, SignedTicket ticket) {}
+
+    private <A> CompletableFuture<A> call(
+            RouteResult routeResult,
+            Function<Problem, A> toErrorReply,
+            BiConsumer<Head, StreamObserver<A>> rpc) {
+        CompletableFuture<A> future = new CompletableFuture<>();
+        switch (routeResult) {
+            case RouteResult.NoRoute(Problem problem, var _) ->
+                    future.complete(toErrorReply.apply(problem));
+            case RouteResult.Found(var route) -> {
+                SealedTicket ticket = route.ticket();
+                RouteStage stage = ticket.ticket().head();
+                ReplyObserver<A> observer =
+                        new ReplyObserver<>(stage.workerId(), future, toErrorReply);
+                try {
+                    rpc.accept(head(stage, ticket), observer);
+                } catch (IllegalArgumentException | IllegalStateException unreachable) {
+                    observer.onError(Status.UNAVAILABLE.asRuntimeException());
+                }
+            }
+        }
+        return future;
+    }
+
+    private Head head(RouteStage stage, SealedTicket ticket) {
+        HeadGrpc.HeadStub stub =
+                HeadGrpc.newStub(runner.heads().get(stage.workerId(), runner.address(stage)))
+                        .withDeadlineAfter(
+                                runner.time().stretch(GatewayLimits.TOKENIZE_TIMEOUT_MILLIS),
+                                TimeUnit.MILLISECONDS)
+                        .withMaxInboundMessageSize(Limits.MAX_TOKENIZED_BYTES);
+        return new Head(stub, HeadRequests.toWire(ticket));
+    }
+
+    /** Completes a future with the reply, or with an error reply. */
+    private record ReplyObserver<A>(
+            String worker, CompletableFuture<A> future, Function<Problem, A> toErrorReply)
+            implements StreamObserver<A> {
+        @Override
+        public void onNext(A value) {
+            future.complete(value);
+        }
+
+        @Override
+        public void onError(Throwable failure) {
+            Problem problem = Problems.fromStatus(Status.fromThrowable(failure), worker);
+            future.complete(toErrorReply.apply(problem));
+        }
+
+        @Override
+        public void onCompleted() {
+            future.complete(
+                    toErrorReply.apply(
+                            Problems.workerLost("Worker %s sent no response.".formatted(worker))));
+        }
+    }
+}

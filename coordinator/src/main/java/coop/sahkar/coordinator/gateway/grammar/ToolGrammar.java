@@ -1,0 +1,174 @@
+package coop.sahkar.coordinator.gateway.grammar;
+
+import coop.sahkar.coordinator.gateway.core.GatewayLimits;
+import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
+import coop.sahkar.proto.CallSyntax;
+import coop.sahkar.proto.Grammar;
+import java.util.ArrayList;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Set;
+
+/**
+ * Builds a GBNF grammar for tool calls whose arguments follow the tools' schemas. The
+ * model-specific call syntax is left to {@link CallSyntax}, whose rules the head adds.
+ */
+public final class ToolGrammar {
+    private static final String ROOT = "root ::= ";
+
+    /** The spellings of a call that {@link coop.sahkar.proto.CallReader} accepts. */
+    private static final String MEMBER_RULES =
+            """
+            member-gap ::= [ \\t\\r\\n]{0,16}
+            member-colon ::= member-gap ":" member-gap
+            member-comma ::= member-gap "," member-gap
+            member-id ::= "\\"id\\"" member-colon "\\"" [a-zA-Z0-9_-]{0,64} "\\""
+            member-ignored ::= "\\"type\\"" member-colon "\\"function\\"" | member-id
+            member-next ::= member-comma (member-ignored member-comma)?
+            member-key ::= "\\"arguments\\"" | "\\"parameters\\""
+            member-arguments ::= member-next member-key member-colon
+            member-name ::= member-next "\\"name\\"" member-colon
+            member-close ::= (member-comma member-ignored){0,2} member-gap "}"
+            member-plain ::= "\\"name\\"" %1$s | member-key %2$s
+            member-nested ::= "\\"function\\"" (%1$s | member-colon "{" member-gap member-plain member-close)
+            %3$s ::= (member-ignored member-comma){0,2} (member-plain | member-nested)
+            """
+                    .formatted(CallSyntax.REST, CallSyntax.ARGUMENTS_FIRST, CallSyntax.MEMBERS);
+
+    private final Set<String> rules = new LinkedHashSet<>();
+    private final SchemaRelaxer relaxer = new SchemaRelaxer();
+
+    /** If true, only strict tools get schema rules, so that many tools fit in the grammar. */
+    private final boolean strictSchemasOnly;
+
+    private ToolGrammar(boolean strictSchemasOnly) {
+        this.strictSchemasOnly = strictSchemasOnly;
+    }
+
+    /**
+     * Returns a grammar for tool calls, or for either tool calls or text.
+     *
+     * @param textGrammar the grammar of the text; empty if the response must be a tool call
+     * @throws InvalidRequestException naming what is unsupported
+     */
+    public static String of(List<Tool> tools, boolean parallel, String textGrammar) {
+        ToolGrammar builder = new ToolGrammar(false);
+        builder.addAll(tools, parallel, textGrammar);
+        if (builder.isTooLarge()) {
+            builder = new ToolGrammar(true);
+            builder.addAll(tools, parallel, textGrammar);
+        }
+        return builder.build();
+    }
+
+    private void addAll(List<Tool> tools, boolean parallel, String textGrammar) {
+        add(ROOT + (textGrammar.isEmpty() ? "calls" : "calls | form"));
+        addCalls(tools, parallel);
+        if (!textGrammar.isEmpty()) {
+            include(textGrammar, "form");
+        }
+    }
+
+    /**
+     * Returns a grammar that allows any text, but constrains a tool call once it starts.
+     *
+     * @return empty if the grammar would be too large; calls are then unconstrained
+     * @throws InvalidRequestException naming what is unsupported
+     */
+    public static String withFreeText(List<Tool> tools, boolean parallel) {
+        ToolGrammar builder = new ToolGrammar(false);
+        builder.add(ROOT + (parallel ? CallSyntax.FREE : CallSyntax.FREE_ONE));
+        builder.addCalls(tools, true);
+        List<String> nameFirst = new ArrayList<>();
+        List<String> argumentsFirst = new ArrayList<>();
+        for (int i = 0; i < tools.size(); i++) {
+            String name = "\"\\\"%s\\\"\"".formatted(tools.get(i).name());
+            nameFirst.add("%s member-arguments args-%d".formatted(name, i));
+            argumentsFirst.add("args-%d member-name %s".formatted(i, name));
+        }
+        String rule = "%s ::= member-colon (%s) member-close";
+        builder.add(rule.formatted(CallSyntax.REST, String.join(" | ", nameFirst)));
+        builder.add(rule.formatted(CallSyntax.ARGUMENTS_FIRST, String.join(" | ", argumentsFirst)));
+        MEMBER_RULES.lines().forEach(builder::add);
+        return builder.isTooLarge() ? "" : builder.render();
+    }
+
+    private void addCalls(List<Tool> tools, boolean parallel) {
+        String moreCalls =
+                "(%s call){0,%d} ".formatted(CallSyntax.BETWEEN, GatewayLimits.MAX_TOOL_CALLS - 1);
+        add(
+                "calls ::= %s call %s%s"
+                        .formatted(CallSyntax.OPEN, parallel ? moreCalls : "", CallSyntax.CLOSE));
+        List<String> names = new ArrayList<>();
+        for (int i = 0; i < tools.size(); i++) {
+            names.add("call-" + i);
+        }
+        add(
+                "call ::= %s (%s) %s"
+                        .formatted(CallSyntax.BEGIN, String.join(" | ", names), CallSyntax.END));
+        for (int i = 0; i < tools.size(); i++) {
+            Tool tool = tools.get(i);
+            add(
+                    "%s ::= \"{\\\"name\\\": \\\"%s\\\"\" %s args-%d \"}\""
+                            .formatted(names.get(i), tool.name(), CallSyntax.KEY, i));
+            include(argumentsGrammar(tool, "t" + i + "-"), "args-" + i);
+        }
+    }
+
+    /** An unsupported schema is rejected for a strict tool, and relaxed for any other. */
+    private String argumentsGrammar(Tool tool, String prefix) {
+        if (tool.parameters() == null) {
+            return ROOT + "\"{}\"";
+        }
+        if (strictSchemasOnly && !tool.strict()) {
+            return SchemaGrammar.anyObject();
+        }
+        String path = tool.path() + ".parameters";
+        try {
+            return SchemaGrammar.of(tool.parameters(), path, prefix);
+        } catch (InvalidRequestException invalid) {
+            if (tool.strict()) {
+                throw invalid;
+            }
+        }
+        try {
+            return SchemaGrammar.of(relaxer.relaxArguments(tool.parameters()), path, prefix);
+        } catch (InvalidRequestException unsupported) {
+            return SchemaGrammar.anyObject();
+        }
+    }
+
+    /** Includes another grammar with its root renamed. Rules that share a name are identical. */
+    private void include(String grammar, String name) {
+        for (String rule : grammar.split("\n", -1)) {
+            add(rule.startsWith(ROOT) ? name + " ::= " + rule.substring(ROOT.length()) : rule);
+        }
+    }
+
+    private void add(String rule) {
+        if (!rule.isBlank()) {
+            rules.add(rule);
+        }
+    }
+
+    private String build() {
+        if (isTooLarge()) {
+            throw new InvalidRequestException(
+                    "tools", "tools produce too large a grammar; offer fewer or simpler tools.");
+        }
+        return render();
+    }
+
+    private boolean isTooLarge() {
+        for (CallSyntax syntax : CallSyntax.values()) {
+            if (Grammar.fault(syntax.complete(render())).isPresent()) {
+                return true;
+            }
+        }
+        return false;
+    }
+
+    private String render() {
+        return String.join("\n", rules) + "\n";
+    }
+}

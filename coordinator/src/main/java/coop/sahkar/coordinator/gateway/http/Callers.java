@@ -1,0 +1,40 @@
+package coop.sahkar.coordinator.gateway.http;
+
+import com.linecorp.armeria.common.HttpHeaderNames;
+import com.linecorp.armeria.common.RequestHeaders;
+import com.linecorp.armeria.server.ServiceRequestContext;
+import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
+import coop.sahkar.coordinator.accounts.Caller;
+import io.netty.util.AttributeKey;
+import java.util.Objects;
+
+/** Authenticates the caller of an HTTP request and stores it in the request context. */
+public final class Callers {
+    /** The header in which some SDKs send the API key. */
+    static final String API_KEY_HEADER = "x-api-key";
+
+    private static final AttributeKey<Caller> CALLER =
+            AttributeKey.valueOf(Callers.class, "CALLER");
+
+    private Callers() {}
+
+    /** Returns the caller of a request that has been authenticated. */
+    public static Caller of(ServiceRequestContext context) {
+        return Objects.requireNonNull(context.attr(CALLER), "the request was not authenticated");
+    }
+
+    /** Authenticates a request and, on success, stores its caller. */
+    public static ApiKeyAuthenticator.Result authenticate(
+            ApiKeyAuthenticator authenticator, ServiceRequestContext context) {
+        RequestHeaders headers = context.request().headers();
+        ApiKeyAuthenticator.Result result =
+                authenticator.authenticate(
+                        headers.get(HttpHeaderNames.AUTHORIZATION),
+                        headers.get(API_KEY_HEADER),
+                        context.clientAddress());
+        if (result instanceof ApiKeyAuthenticator.Result.Accepted(Caller caller)) {
+            context.setAttr(CALLER, caller);
+        }
+        return result;
+    }
+}

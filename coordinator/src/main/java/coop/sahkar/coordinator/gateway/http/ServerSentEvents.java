@@ -1,0 +1,21 @@
+package coop.sahkar.coordinator.gateway.http;
+
+import com.linecorp.armeria.common.HttpData;
+import java.nio.charset.StandardCharsets;
+
+/** Framing for streamed HTTP responses. */
+public final class ServerSentEvents {
+    private static final byte[] DATA_PREFIX = "data: ".getBytes(StandardCharsets.UTF_8);
+    private static final byte[] EVENT_END = "\n\n".getBytes(StandardCharsets.UTF_8);
+
+    private ServerSentEvents() {}
+
+    /** Frames JSON as a server-sent event. */
+    public static HttpData event(byte[] body) {
+        byte[] frame = new byte[DATA_PREFIX.length + body.length + EVENT_END.length];
+        System.arraycopy(DATA_PREFIX, 0, frame, 0, DATA_PREFIX.length);
+        System.arraycopy(body, 0, frame, DATA_PREFIX.length, body.length);
+        System.arraycopy(EVENT_END, 0, frame, DATA_PREFIX.length + body.length, EVENT_END.length);
+        return HttpData.wrap(frame);
+    }
+}

@@ -1,0 +1,209 @@
+package coop.sahkar.coordinator.gateway.ollama;
+
+import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
+import coop.sahkar.coordinator.gateway.core.Json;
+import coop.sahkar.coordinator.gateway.core.JsonFields;
+import coop.sahkar.coordinator.gateway.request.AssistantPrefill;
+import coop.sahkar.coordinator.gateway.request.ChatReader;
+import coop.sahkar.coordinator.gateway.request.FillInMiddle;
+import coop.sahkar.coordinator.gateway.request.HistoryRepairs;
+import coop.sahkar.coordinator.gateway.request.OpenAiRequest;
+import coop.sahkar.coordinator.gateway.request.SamplingReader;
+import coop.sahkar.coordinator.gateway.request.UnsupportedParameters;
+import java.util.List;
+import java.util.Map;
+import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
+import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.node.ArrayNode;
+import tools.jackson.databind.node.ObjectNode;
+
+/**
+ * Parses Ollama requests by translating them into OpenAI requests, keeping Ollama's defaults. Model
+ * loading options are up to the workers and are ignored. Unsupported options that would change the
+ * output are rejected.
+ */
+final class OllamaRequests {
+    /** Ollama's sampling defaults. */
+    private static final Map<String, Double> DEFAULTS =
+            Map.of(
+                    "temperature", 0.8,
+                    "top_k", 40.0,
+                    "top_p", 0.9);
+
+    /** Zero in the syntax of Go's durations: "0", "0s", "0h0m0s". */
+    private static final Pattern ZERO_DURATION =
+            Pattern.compile("[+-]?(?:0|(?:(?:0++\\.?0*+|\\.0++)(?:[nuµμm]?s|m|h))++)");
+
+    private OllamaRequests() {}
+
+    /** True if {@code keep_alive} is zero. The pool keeps the model loaded all the same. */
+    static boolean isUnload(JsonFields fields) {
+        JsonNode keepAlive = fields.object().path("keep_alive");
+        return keepAlive.isNumber()
+                ? keepAlive.asDouble(1) == 0
+                : ZERO_DURATION.matcher(keepAlive.asString("")).matches();
+    }
+
+    /** True if the client allows truncation of a prompt that is too long. */
+    static boolean allowsTruncation(JsonFields fields) {
+        return fields.flag("truncate", true);
+    }
+
+    /** True if the request has no input and only asks to load the model. */
+    static boolean isLoadOnly(JsonFields fields, boolean chat) {
+        JsonNode input = fields.get(chat ? "messages" : "prompt");
+        return input == null
+                || (input.isArray() && input.isEmpty())
+                || (input.isString() && input.stringValue().isEmpty());
+    }
+
+    /**
+     * Parses a request.
+     *
+     * @throws InvalidRequestException for the first error found
+     */
+    static OpenAiRequest read(
+            JsonFields fields, boolean chat, String model, String requestId, long randomSeed) {
+        rejectIfSet(fields, "template", "images", "context", "logprobs", "top_logprobs");
+        String suffix = chat ? null : fields.text(FillInMiddle.SUFFIX_FIELD);
+        if (!chat) {
+            rejectIfSet(fields, "tools");
+        }
+        boolean infill = suffix != null && !suffix.isEmpty();
+        boolean rawPrompt = infill || (!chat && fields.flag("raw"));
+        HistoryRepairs repairs = new HistoryRepairs();
+        ObjectNode translated = Json.object();
+        translated.put("model", model);
+        translated.put("stream", fields.flag("stream", true));
+        if (rawPrompt) {
+            translated.put("prompt", fields.text("prompt"));
+            translated.put(FillInMiddle.SUFFIX_FIELD, suffix);
+        } else {
+            translated.set(
+                    "messages",
+                    chat ? translateMessages(fields, repairs) : promptAsMessages(fields));
+        }
+        if (chat && fields.has("tools")) {
+            translated.set("tools", fields.get("tools"));
+        }
+        writeThinking(fields.get("think"), translated);
+        writeOptions(fields.nested("options"), translated);
+        writeFormat(fields.get("format"), translated);
+        AssistantPrefill.enableIfPresent(translated);
+        return OpenAiRequest.validated(
+                        new JsonFields(translated),
+                        !rawPrompt,
+                        requestId,
+                        randomSeed,
+                        allowsTruncation(fields))
+                .withAdjusted(fields.repaired())
+                .withAdjusted(repairs.anyRepaired() ? List.of("messages") : List.of());
+    }
+
+    /** Translates {@code think}, which is a boolean or a reasoning effort. */
+    private static void writeThinking(@Nullable JsonNode think, ObjectNode translated) {
+        if (think == null) {
+            return;
+        }
+        if (!think.isBoolean() && !think.isString()) {
+            throw new InvalidRequestException(
+                    "think", "think must be true, false or a reasoning effort.");
+        }
+        translated.put("enable_thinking", !think.isBoolean() || think.booleanValue());
+        if (think.isString()) {
+            translated.set("reasoning_effort", think);
+        }
+    }
+
+    private static void rejectIfSet(JsonFields fields, String... names) {
+        for (String name : names) {
+            JsonNode value = fields.get(name);
+            boolean unset =
+                    value == null
+                            || (value.isContainer() && value.isEmpty())
+                            || (value.isBoolean() && !value.booleanValue())
+                            || (value.isNumber() && value.asDouble(1) == 0)
+                            || (value.isString() && value.stringValue().isEmpty());
+            if (!unset) {
+                throw new InvalidRequestException(name, name + " is not supported; leave it out.");
+            }
+        }
+    }
+
+    /** Renames Ollama's fields in place; {@link ChatReader} reads its tool calls as they are. */
+    private static JsonNode translateMessages(JsonFields fields, HistoryRepairs repairs) {
+        JsonNode messages = ChatReader.requireMessages(fields.get("messages"));
+        repairs.forEach(
+                messages,
+                "messages",
+                (node, path) -> {
+                    if (node instanceof ObjectNode message) {
+                        translate(message, path, repairs);
+                    }
+                });
+        return messages;
+    }
+
+    private static void translate(ObjectNode message, String path, HistoryRepairs repairs) {
+        if (!message.hasNonNull("content")) {
+            message.put("content", "");
+        }
+        if (message.path("thinking").isString()) {
+            message.set("reasoning_content", message.get("thinking"));
+        }
+        if (!message.path("images").isEmpty()) {
+            if (message.path("role").asString("").equals("user")) {
+                repairs.refuseIfLatest(path + ".images", "is not supported; leave it out.");
+            }
+            repairs.markRepaired();
+            String text = new ChatReader(repairs).content(message.get("content"), path, "tool");
+            message.put(
+                    "content",
+                    (text.isEmpty() ? "" : text + "\n") + ChatReader.NON_TEXT_PLACEHOLDER);
+        }
+    }
+
+    private static ArrayNode promptAsMessages(JsonFields fields) {
+        ArrayNode messages = Json.object().putArray("messages");
+        String system = fields.text("system");
+        if (system != null && !system.isEmpty()) {
+            messages.addObject().put("role", "system").put("content", system);
+        }
+        messages.addObject().put("role", "user").put("content", fields.text("prompt"));
+        return messages;
+    }
+
+    private static void writeOptions(@Nullable JsonFields given, ObjectNode translated) {
+        JsonFields options = given == null ? new JsonFields(Json.object()) : given;
+        UnsupportedParameters.rejectSamplers(options, "options.");
+        DEFAULTS.forEach(translated::put);
+        options.copy(SamplingReader.NAMES, translated);
+        options.copy(List.of("stop"), translated);
+        if (SamplingReader.PENALTY_WINDOW.stream().noneMatch(options::has)) {
+            translated.put("repeat_last_n", 64);
+        }
+        long maxTokens =
+                options.integer("num_predict", "options.num_predict", -2, Integer.MAX_VALUE)
+                        .orElse(-1);
+        if (maxTokens > 0) {
+            translated.put("max_tokens", maxTokens);
+        }
+    }
+
+    private static void writeFormat(@Nullable JsonNode format, ObjectNode translated) {
+        if (format == null || (format.isString() && format.stringValue().isEmpty())) {
+            return;
+        }
+        ObjectNode responseFormat = translated.putObject("response_format");
+        if (format.isObject()) {
+            responseFormat.put("type", "json_schema");
+            responseFormat.putObject("json_schema").set("schema", format);
+        } else if (format.isString() && format.stringValue().equals("json")) {
+            responseFormat.put("type", "json_object");
+        } else {
+            throw new InvalidRequestException(
+                    "format", "format must be \"json\" or a JSON schema.");
+        }
+    }
+}

@@ -1,0 +1,103 @@
+package coop.sahkar.coordinator.gateway.ollama;
+
+import com.linecorp.armeria.common.AggregatedHttpRequest;
+import com.linecorp.armeria.common.HttpResponse;
+import com.linecorp.armeria.common.MediaType;
+import com.linecorp.armeria.server.ServiceRequestContext;
+import coop.sahkar.coordinator.accounts.Caller;
+import coop.sahkar.coordinator.gateway.completion.CompletionDispatcher;
+import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
+import coop.sahkar.coordinator.gateway.core.JsonFields;
+import coop.sahkar.coordinator.gateway.core.RequestBody;
+import coop.sahkar.coordinator.gateway.http.Callers;
+import coop.sahkar.coordinator.gateway.http.JsonService;
+import coop.sahkar.coordinator.gateway.http.OllamaErrors;
+import coop.sahkar.coordinator.gateway.http.RequestIds;
+import coop.sahkar.coordinator.gateway.request.OpenAiRequest;
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.v1.ModelStatus;
+import java.security.SecureRandom;
+import java.util.random.RandomGenerator;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Serves Ollama's {@code POST /api/chat}, {@code /api/generate}, {@code /api/show} and {@code
+ * /api/pull}.
+ */
+public final class OllamaService extends JsonService {
+    /** The endpoint that an instance serves. */
+    public enum Operation {
+        CHAT,
+        GENERATE,
+        SHOW,
+        /** Always an error: models enter a pool only by being published. */
+        PULL
+    }
+
+    private final RandomGenerator random = new SecureRandom();
+    private final CompletionDispatcher dispatcher;
+    private final Operation operation;
+
+    public OllamaService(CompletionDispatcher dispatcher, Operation operation) {
+        this.dispatcher = dispatcher;
+        this.operation = operation;
+    }
+
+    /** Ollama accepts JSON with any content type, and its users rely on curl's default. */
+    @Override
+    public boolean acceptsContentType(@Nullable MediaType type) {
+        return true;
+    }
+
+    @Override
+    public HttpResponse handle(ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
+        try {
+            JsonFields fields = RequestBody.parse(httpRequest.content().array());
+            ModelStatus model = OllamaModels.find(dispatcher.runner().models(), modelName(fields));
+            return switch (operation) {
+                case SHOW -> OllamaModels.show(model);
+                case PULL ->
+                        throw new InvalidRequestException(
+                                "model",
+                                "A pool does not pull models for its callers. %s is already published here, so just run it."
+                                        .formatted(model.getName()));
+                case CHAT, GENERATE -> generate(fields, model, context);
+            };
+        } catch (InvalidRequestException invalid) {
+            return OllamaErrors.response(invalid.problem());
+        }
+    }
+
+    public static String modelName(JsonFields fields) {
+        String model = fields.text("model");
+        String name = model == null || model.isEmpty() ? fields.text("name") : model;
+        if (name == null || name.isEmpty()) {
+            throw new InvalidRequestException(
+                    "model", "model is missing; GET /api/tags lists them.");
+        }
+        return name;
+    }
+
+    private HttpResponse generate(
+            JsonFields fields, ModelStatus model, ServiceRequestContext context) {
+        Time time = dispatcher.runner().time();
+        if (OllamaRequests.isLoadOnly(fields, operation == Operation.CHAT)) {
+            return new OllamaFormat(operation == Operation.CHAT, model.getName(), null, time)
+                    .loadResponse(OllamaRequests.isUnload(fields));
+        }
+        OpenAiRequest request =
+                OllamaRequests.read(
+                        fields,
+                        operation == Operation.CHAT,
+                        model.getModelId(),
+                        RequestIds.of(context),
+                        random.nextLong(1, Long.MAX_VALUE));
+        OllamaFormat format =
+                new OllamaFormat(
+                        operation == Operation.CHAT, model.getName(), request.callRules(), time);
+        Caller caller = Callers.of(context);
+        return OllamaRequests.allowsTruncation(fields)
+                ? dispatcher.startTruncating(request, format, caller)
+                : dispatcher.start(request, format, caller);
+    }
+}

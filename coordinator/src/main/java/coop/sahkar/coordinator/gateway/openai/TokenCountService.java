@@ -1,0 +1,92 @@
+package coop.sahkar.coordinator.gateway.openai;
+
+import com.linecorp.armeria.common.AggregatedHttpRequest;
+import com.linecorp.armeria.common.HttpResponse;
+import com.linecorp.armeria.server.ServiceRequestContext;
+import coop.sahkar.coordinator.gateway.completion.CompletionDispatcher;
+import coop.sahkar.coordinator.gateway.completion.RateLimiter;
+import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
+import coop.sahkar.coordinator.gateway.core.Json;
+import coop.sahkar.coordinator.gateway.generation.TokenizerClient;
+import coop.sahkar.coordinator.gateway.http.ApiDialect;
+import coop.sahkar.coordinator.gateway.http.Callers;
+import coop.sahkar.coordinator.gateway.http.JsonService;
+import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.Wire;
+import coop.sahkar.proto.v1.GenerateRequest;
+import coop.sahkar.proto.v1.TokenizeRequest;
+import java.util.concurrent.CompletableFuture;
+
+/** Counts the tokens of a chat after applying the model's chat template, without generating. */
+public final class TokenCountService extends JsonService {
+    private final CompletionDispatcher dispatcher;
+    private final TokenizerClient tokenizer;
+    private final RequestParser parser;
+    private final String objectType;
+
+    /** Parses a request as the corresponding generation endpoint would. */
+    @FunctionalInterface
+    public interface RequestParser {
+        /**
+         * Returns the generation request.
+         *
+         * @throws InvalidRequestException for the first error found
+         */
+        GenerateRequest read(ServiceRequestContext context, AggregatedHttpRequest httpRequest);
+    }
+
+    /**
+     * Creates the service.
+     *
+     * @param objectType the value of the response's {@code objectType} field; empty to omit it
+     */
+    public TokenCountService(
+            CompletionDispatcher dispatcher,
+            TokenizerClient tokenizer,
+            RequestParser parser,
+            String objectType) {
+        this.dispatcher = dispatcher;
+        this.tokenizer = tokenizer;
+        this.parser = parser;
+        this.objectType = objectType;
+    }
+
+    @Override
+    public HttpResponse handle(ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
+        ApiDialect dialect = ApiDialect.of(context.path());
+        try {
+            GenerateRequest request = parser.read(context, httpRequest);
+            return HttpResponse.of(
+                    dispatcher
+                            .rateLimiter()
+                            .acquireWithoutSession(Callers.of(context))
+                            .thenCompose(decision ->
+                                    decision
+                                                    instanceof
+                                                    RateLimiter.Decision.Rejected(
+                                                            Problem problem,
+                                                            var _)
+                                            ? CompletableFuture.completedFuture(
+                                                    dialect.errorResponse(problem))
+                                            : countTokens(request, dialect)));
+        } catch (InvalidRequestException invalid) {
+            return dialect.errorResponse(invalid.problem());
+        }
+    }
+
+    private CompletableFuture<HttpResponse> countTokens(
+            GenerateRequest request, ApiDialect dialect) {
+        return tokenizer
+                .tokenize(
+                        request.getModel(), TokenizeRequest.newBuilder().setChat(request.getChat()))
+                .thenApply(reply ->
+                        reply.hasProblem()
+                                ? dialect.errorResponse(Wire.fromWire(reply.getProblem()))
+                                : toResponse(reply.getTokensCount()));
+    }
+
+    private HttpResponse toResponse(int tokens) {
+        var json = Json.object().put("input_tokens", tokens);
+        return Json.response(200, objectType.isEmpty() ? json : json.put("object", objectType));
+    }
+}

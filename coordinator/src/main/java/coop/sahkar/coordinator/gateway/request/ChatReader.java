@@ -1,0 +1,241 @@
+package coop.sahkar.coordinator.gateway.request;
+
+import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
+import coop.sahkar.coordinator.gateway.core.Json;
+import coop.sahkar.coordinator.gateway.core.JsonFields;
+import coop.sahkar.proto.v1.Chat;
+import coop.sahkar.proto.v1.ChatCall;
+import coop.sahkar.proto.v1.ChatMessage;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Locale;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
+import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.node.ObjectNode;
+
+/**
+ * Parses the messages of an OpenAI chat. Errors in the latest turn are rejected with their path,
+ * such as {@code messages[2].role}; earlier ones are repaired (see {@link HistoryRepairs}).
+ */
+public final class ChatReader {
+    /** Replaces an image, audio or any other part that is not text. */
+    public static final String NON_TEXT_PLACEHOLDER =
+            "[Something that is no text. You can read text only.]";
+
+    private static final String ASSISTANT = "assistant";
+    private static final String TOOL = "tool";
+
+    /** The names that various APIs use for a text part. */
+    private static final Set<String> TEXT_PART_TYPES = Set.of("text", "input_text", "output_text");
+
+    /** Reasoning parts, which are dropped from the history. */
+    private static final Set<String> REASONING_PART_TYPES =
+            Set.of("thinking", "redacted_thinking", "reasoning");
+
+    private final HistoryRepairs repairs;
+
+    public ChatReader(HistoryRepairs repairs) {
+        this.repairs = repairs;
+    }
+
+    /** Reads the field {@code messages}. {@code RequestRules} checks the size. */
+    public Chat read(@Nullable JsonNode messages) {
+        List<ToolCallHistory.Entry> entries = new ArrayList<>();
+        repairs.forEach(
+                requireMessages(messages),
+                "messages",
+                (node, path) -> {
+                    if (node instanceof ObjectNode message) {
+                        String toolName =
+                                message.path("tool_name")
+                                        .asString(message.path("name").asString(""));
+                        entries.add(
+                                new ToolCallHistory.Entry(readMessage(message, path), toolName));
+                    } else {
+                        repairs.refuseIfLatest(path, "must be an object with role and content.");
+                    }
+                });
+        return Chat.newBuilder().addAllMessages(ToolCallHistory.pair(entries, repairs)).build();
+    }
+
+    /** Returns the {@code messages} field of any API; rejects it unless it is a non-empty array. */
+    public static JsonNode requireMessages(@Nullable JsonNode messages) {
+        if (messages == null || !messages.isArray() || messages.isEmpty()) {
+            throw new InvalidRequestException("messages", "messages must be an array of messages.");
+        }
+        return messages;
+    }
+
+    private ChatMessage readMessage(ObjectNode object, String path) {
+        JsonFields fields = new JsonFields(object);
+        String role = role(object, path);
+        ChatMessage.Builder message = ChatMessage.newBuilder().setRole(role);
+        if (fields.has("audio")) {
+            repairs.refuseIfLatest(path + ".audio", "is not supported; leave it out.");
+        }
+        List<ChatCall> calls = readToolCalls(fields, path);
+        if (role.equals(ASSISTANT)) {
+            message.addAllCalls(calls).setThought(reasoning(fields, path));
+        } else if (!object.path("tool_calls").isEmpty() || fields.has("function_call")) {
+            repairs.refuseIfLatest(path + ".tool_calls", "is allowed only in assistant messages.");
+        }
+        if (role.equals(TOOL)) {
+            message.setCallId(object.path("tool_call_id").asString(""));
+        }
+        // Typed clients leave out the empty content of a tool or of the assistant.
+        if (fields.has("content") || !(role.equals(TOOL) || role.equals(ASSISTANT))) {
+            message.setContent(content(fields.get("content"), path + ".content", role));
+        }
+        return message.build();
+    }
+
+    /** The role of a message in any API. A role that no API has becomes the nearest known one. */
+    public String role(JsonNode message, String path) {
+        String given = message.path("role").asString("");
+        String role =
+                switch (given.toLowerCase(Locale.ROOT)) {
+                    case "system", "developer" -> "system";
+                    case ASSISTANT, "model", "ai", "bot" -> ASSISTANT;
+                    case TOOL, "function", "ipython" -> TOOL;
+                    default -> "user";
+                };
+        if (!given.equals(role) && !given.equals("developer") && !given.equals("function")) {
+            repairs.refuseIfLatest(path + ".role", "must be system, user, assistant or tool.");
+        }
+        return role;
+    }
+
+    /** Providers use one of two field names, and some put structured data into the second. */
+    private String reasoning(JsonFields fields, String path) {
+        JsonNode content = fields.get("reasoning_content");
+        if (content != null && !content.isString()) {
+            repairs.refuseIfLatest(path + ".reasoning_content", "must be a string.");
+        }
+        JsonNode reasoning = content != null ? content : fields.get("reasoning");
+        return reasoning != null && reasoning.isString() ? reasoning.stringValue() : "";
+    }
+
+    private List<ChatCall> readToolCalls(JsonFields message, String path) {
+        List<ChatCall> calls = new ArrayList<>();
+        if (message.get("function_call") instanceof ObjectNode legacy) {
+            calls.add(toolCall("", legacy, arguments(legacy.path("arguments"))));
+        }
+        JsonNode given = message.object().path("tool_calls");
+        if (!given.isArray() && !given.isEmpty()) {
+            repairs.refuseIfLatest(path + ".tool_calls", "must be an array of calls.");
+        }
+        for (int i = 0; given.isArray() && i < given.size(); i++) {
+            String id = given.get(i).path("id").asString("");
+            if (given.get(i).get("custom") instanceof ObjectNode custom) {
+                calls.add(
+                        toolCall(
+                                id,
+                                custom,
+                                Json.write(Json.object().set("input", custom.get("input")))));
+            } else if (given.get(i).get("function") instanceof ObjectNode function) {
+                calls.add(toolCall(id, function, arguments(function.path("arguments"))));
+            } else if (message.object().path("role").asString("").equals(ASSISTANT)) {
+                repairs.refuseIfLatest(
+                        path + ".tool_calls[" + i + "]",
+                        "must be a function call with id and type.");
+            }
+        }
+        return calls;
+    }
+
+    private static ChatCall toolCall(String id, ObjectNode function, String arguments) {
+        return ChatCall.newBuilder()
+                .setId(id.isBlank() ? "" : id)
+                .setName(function.path("name").asString(""))
+                .setArguments(arguments)
+                .build();
+    }
+
+    /** Accepts JSON text or a JSON value. The head wraps anything but an object in one. */
+    private String arguments(JsonNode given) {
+        String text = given.isContainer() ? Json.write(given) : given.asString("");
+        if (text.isBlank()) {
+            return "{}";
+        }
+        if (!given.isObject() && !Json.isObject(text)) {
+            repairs.markRepaired();
+        }
+        return text;
+    }
+
+    /** Reads a string or an array of text parts, and rejects anything else. */
+    static String content(@Nullable JsonNode node, String path) {
+        return new ChatReader(new HistoryRepairs()).content(node, path, "user");
+    }
+
+    /**
+     * The text of a message's content in any API. Refuses only the latest user or system message.
+     */
+    public String content(@Nullable JsonNode node, String path, String role) {
+        if (node == null || node.isNull() || node.isMissingNode()) {
+            rejectOrRepair(role, path, "is missing; give the message's text.");
+            return "";
+        }
+        if (node.isString()) {
+            return node.stringValue();
+        }
+        if (!node.isArray()) {
+            rejectOrRepair(role, path, "must be a string or an array of text parts.");
+        }
+        List<String> texts = new ArrayList<>();
+        JsonNode parts = node.isArray() ? node : Json.array().add(node);
+        for (int i = 0; i < parts.size(); i++) {
+            String text = readPart(parts.get(i), path + "[" + i + "]", role);
+            if (text != null) {
+                texts.add(text);
+            }
+        }
+        return String.join("\n", texts);
+    }
+
+    private @Nullable String readPart(JsonNode node, String path, String role) {
+        if (!(node instanceof ObjectNode object) || !object.has("type")) {
+            rejectOrRepair(
+                    role,
+                    node.isObject() ? path + ".type" : path,
+                    "must be a part such as {\"type\":\"text\"}.");
+            JsonNode text = node.has("text") ? node.get("text") : node;
+            return text.isContainer() ? Json.write(text) : text.asString("");
+        }
+        String type = object.path("type").asString("");
+        boolean assistant = role.equals(ASSISTANT);
+        if (assistant && REASONING_PART_TYPES.contains(type)) {
+            return null;
+        }
+        String file = FilePart.TYPES.contains(type) ? FilePart.text(object) : null;
+        if (file != null) {
+            return file;
+        }
+        String field = assistant && type.equals("refusal") ? type : "text";
+        if (!TEXT_PART_TYPES.contains(type) && field.equals("text")) {
+            rejectOrRepair(
+                    role,
+                    path + ".type",
+                    "must be text or a text file; the models here accept only text.");
+            return NON_TEXT_PLACEHOLDER;
+        }
+        JsonNode text = object.path(field);
+        if (!text.isString()) {
+            rejectOrRepair(role, path + "." + field, "must be a string.");
+        }
+        return text.isContainer() ? Json.write(text) : text.asString("");
+    }
+
+    /**
+     * Tool and model output is repaired even in the latest turn, because the user cannot correct
+     * it.
+     */
+    private void rejectOrRepair(String role, String field, String problem) {
+        if (role.equals(TOOL) || role.equals(ASSISTANT)) {
+            repairs.markRepaired();
+        } else {
+            repairs.refuseIfLatest(field, problem);
+        }
+    }
+}

@@ -1,0 +1,121 @@
+package coop.sahkar.coordinator.gateway.request;
+
+import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
+import coop.sahkar.coordinator.gateway.core.JsonFields;
+import coop.sahkar.coordinator.gateway.grammar.GrammarValidator;
+import coop.sahkar.coordinator.gateway.grammar.SchemaGrammar;
+import coop.sahkar.coordinator.gateway.grammar.SchemaRelaxer;
+import coop.sahkar.proto.Grammar;
+import java.util.List;
+import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
+import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.node.ObjectNode;
+
+/** Converts {@code response_format} and its equivalents into a GBNF grammar. */
+public final class ResponseFormat {
+    public static final String FIELD = "response_format";
+
+    /** Matches GBNF comments, and literals, inside which {@code #} starts no comment. */
+    private static final Pattern COMMENTS =
+            Pattern.compile("(\"(?:\\\\.|[^\"\\\\])*+\"|\\[(?:\\\\.|[^\\]\\\\])*+\\])|#[^\\n]*");
+
+    private ResponseFormat() {}
+
+    /**
+     * Returns the grammar for a response format.
+     *
+     * @param adjusted receives the field's name if part of its schema is not enforced
+     * @return empty if the output is unconstrained
+     * @throws InvalidRequestException naming what is unsupported
+     */
+    static String read(@Nullable JsonFields format, List<String> adjusted) {
+        if (format == null) {
+            return "";
+        }
+        JsonNode type = format.get("type");
+        String name = type == null ? "" : JsonFields.text(type, FIELD + ".type");
+        return switch (name) {
+            case "text" -> "";
+            case "json_object" -> {
+                JsonNode schema = format.get("schema"); // llama-server's extension
+                yield schema == null
+                        ? SchemaGrammar.anyObject()
+                        : SchemaGrammar.of(schema, FIELD + ".schema");
+            }
+            case "json_schema" -> schemaGrammar(format, adjusted);
+            default ->
+                    throw new InvalidRequestException(
+                            FIELD + ".type",
+                            FIELD + ".type must be text, json_object or json_schema.");
+        };
+    }
+
+    /**
+     * Returns the grammar that a request specifies through {@code response_format}, through the
+     * {@code json_schema} of llama-server and SGLang, or through a {@link GuidedDecoding}.
+     *
+     * @param hasTools whether the request offers tools, which guided decoding does not support
+     * @param adjusted receives the names of fields that are only partly honored
+     */
+    static String of(JsonFields fields, boolean hasTools, List<String> adjusted) {
+        List<GuidedDecoding> guided = GuidedDecoding.readAll(fields);
+        if (!guided.isEmpty()) {
+            String name = guided.getFirst().field();
+            if (hasTools || guided.size() > 1 || fields.has(FIELD) || fields.has("json_schema")) {
+                throw new InvalidRequestException(
+                        name, name + " cannot be combined with tools or another response format.");
+            }
+            return guided.getFirst().grammar();
+        }
+        JsonNode schema = fields.get("json_schema");
+        return schema == null
+                ? read(fields.nested(FIELD), adjusted)
+                : GuidedDecoding.schemaGrammar(schema, "json_schema");
+    }
+
+    /** Validates a caller's grammar and strips its comments, which heads do not accept. */
+    static String validateGrammar(String grammar, String path) {
+        if (grammar.isBlank()) {
+            return "";
+        }
+        String stripped = COMMENTS.matcher(grammar).replaceAll("$1");
+        if (!stripped.matches("(?s)(.*\\n)?\\s*root\\s*::=.*")) {
+            throw new InvalidRequestException(path, path + " must have a rule named root.");
+        }
+        Grammar.fault(stripped)
+                .ifPresent(error -> {
+                    throw new InvalidRequestException(path, path + " " + error + "; simplify it.");
+                });
+        GrammarValidator.findError(stripped)
+                .ifPresent(error -> {
+                    throw new InvalidRequestException(path, path + " " + error + ".");
+                });
+        return stripped;
+    }
+
+    /** An unsupported schema is rejected if it is strict, and relaxed otherwise. */
+    private static String schemaGrammar(JsonFields format, List<String> adjusted) {
+        String path = FIELD + ".json_schema";
+        JsonFields nested = format.nested("json_schema");
+        JsonNode schema = (nested == null ? format : nested).get("schema");
+        if (schema == null) {
+            throw new InvalidRequestException(path + ".schema", path + ".schema is missing.");
+        }
+        try {
+            return SchemaGrammar.of(schema, path + ".schema");
+        } catch (InvalidRequestException unsupported) {
+            boolean strict =
+                    (nested == null ? format : nested).object().path("strict").asBoolean(false);
+            String grammar =
+                    strict || !(schema instanceof ObjectNode object)
+                            ? ""
+                            : new SchemaRelaxer().grammar(object, path + ".schema");
+            if (grammar.isEmpty()) {
+                throw unsupported;
+            }
+            adjusted.add(FIELD);
+            return grammar;
+        }
+    }
+}

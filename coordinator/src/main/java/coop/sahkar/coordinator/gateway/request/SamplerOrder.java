@@ -1,0 +1,248 @@
+package coop.sahkar.coordinator.gateway.request;
+
+import static coop.sahkar.proto.SamplerType.DRY;
+import static coop.sahkar.proto.SamplerType.MIN_P;
+import static coop.sahkar.proto.SamplerType.PENALTIES;
+import static coop.sahkar.proto.SamplerType.TEMPERATURE;
+import static coop.sahkar.proto.SamplerType.TOP_A;
+import static coop.sahkar.proto.SamplerType.TOP_K;
+import static coop.sahkar.proto.SamplerType.TOP_N_SIGMA;
+import static coop.sahkar.proto.SamplerType.TOP_P;
+import static coop.sahkar.proto.SamplerType.TYP_P;
+import static coop.sahkar.proto.SamplerType.XTC;
+
+import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
+import coop.sahkar.coordinator.gateway.core.JsonFields;
+import coop.sahkar.proto.SamplerType;
+import coop.sahkar.proto.v1.ExtendedSamplingMessage;
+import coop.sahkar.proto.v1.SamplingMessage;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import tools.jackson.databind.JsonNode;
+
+/**
+ * Reads llama-server's {@code samplers} and KoboldCpp's {@code sampler_order}. A sampler that the
+ * list omits is turned off. Workers receive an order only if the active samplers are not in the
+ * default one, so that older workers can serve the usual lists.
+ */
+final class SamplerOrder {
+    private static final String SAMPLERS = "samplers";
+    private static final String KOBOLD_ORDER = "sampler_order";
+
+    static final List<String> NAMES = List.of(SAMPLERS, KOBOLD_ORDER);
+
+    /** Entries of either list. */
+    private static final int MAX_ENTRIES = 32;
+
+    /** Characters of an unknown name that an error message repeats. */
+    private static final int MAX_QUOTED_CHARS = 40;
+
+    /** llama.cpp's other names, and the letters of its short form. */
+    private static final Map<String, String> ALIASES =
+            Map.ofEntries(
+                    Map.entry("typical_p", "typ_p"),
+                    Map.entry("typical", "typ_p"),
+                    Map.entry("typ", "typ_p"),
+                    Map.entry("nucleus", "top_p"),
+                    Map.entry("temp", "temperature"),
+                    Map.entry("e", "penalties"),
+                    Map.entry("d", "dry"),
+                    Map.entry("s", "top_n_sigma"),
+                    Map.entry("k", "top_k"),
+                    Map.entry("y", "typ_p"),
+                    Map.entry("p", "top_p"),
+                    Map.entry("m", "min_p"),
+                    Map.entry("x", "xtc"),
+                    Map.entry("t", "temperature"),
+                    Map.entry("i", "infill"),
+                    Map.entry("a", "adaptive_p"),
+                    Map.entry("f", "tfs_z"));
+
+    /**
+     * Always off here: {@link UnsupportedParameters} refuses the parameters that would turn them
+     * on.
+     */
+    private static final Set<String> INACTIVE = Set.of("adaptive_p", "tfs_z", "tfs");
+
+    /** The samplers behind KoboldCpp's numbers; 3 is tail-free sampling. */
+    private static final List<List<SamplerType>> KOBOLD_SAMPLERS =
+            List.of(
+                    List.of(TOP_K),
+                    List.of(TOP_A),
+                    List.of(TOP_P, MIN_P),
+                    List.of(),
+                    List.of(TYP_P),
+                    List.of(TEMPERATURE, TOP_N_SIGMA),
+                    List.of(PENALTIES));
+
+    private SamplerOrder() {}
+
+    /**
+     * Applies the request's order, if it has one.
+     *
+     * @param adjusted receives the names of parameters that are set but have no effect
+     */
+    static void apply(JsonFields fields, SamplingMessage.Builder sampling, List<String> adjusted) {
+        String field = fields.firstPresent(NAMES);
+        List<String> entries = entries(fields, field);
+        if (entries.isEmpty()) {
+            return;
+        }
+        List<SamplerType> order =
+                field.equals(SAMPLERS) ? named(entries, adjusted) : numbered(entries);
+        for (SamplerType type : SamplerType.values()) {
+            if (!order.contains(type)) {
+                turnOff(type, fields, sampling, adjusted);
+            }
+        }
+        List<SamplerType> active = order.stream().filter(type -> isOn(type, sampling)).toList();
+        if (Set.copyOf(active).size() < active.size()) {
+            throw new InvalidRequestException(field, field + " may name each sampler only once.");
+        }
+        if (!active.equals(active.stream().sorted().toList())) {
+            active.forEach(type -> sampling.getExtendedBuilder().addSamplers(type.wireName()));
+        }
+    }
+
+    /** An array, names separated by semicolons or commas, or one letter per sampler. */
+    private static List<String> entries(JsonFields fields, String field) {
+        JsonNode given = fields.get(field);
+        if (given == null) {
+            return List.of();
+        }
+        List<String> entries;
+        if (given.isArray()) {
+            entries =
+                    given.valueStream()
+                            .limit(MAX_ENTRIES + 1)
+                            .map(element -> element.asString("?"))
+                            .toList();
+        } else if (given.isString()) {
+            String text = given.stringValue().strip();
+            boolean names = !text.matches("[a-z]*+") || SamplerType.named(text).isPresent();
+            entries =
+                    Arrays.stream(text.split(names ? "[;,]" : "", MAX_ENTRIES + 1))
+                            .map(String::strip)
+                            .filter(entry -> !entry.isEmpty())
+                            .toList();
+        } else {
+            throw new InvalidRequestException(field, field + " must be an array.");
+        }
+        if (entries.size() > MAX_ENTRIES) {
+            throw new InvalidRequestException(
+                    field, "%s may have at most %d entries.".formatted(field, MAX_ENTRIES));
+        }
+        return entries;
+    }
+
+    private static List<SamplerType> named(List<String> entries, List<String> adjusted) {
+        List<SamplerType> order = new ArrayList<>();
+        for (String entry : entries) {
+            String spelled = entry.replace('-', '_');
+            String name = ALIASES.getOrDefault(spelled, spelled);
+            if (name.equals("infill")) { // editor plugins always send it, and work without it
+                adjusted.add(SAMPLERS);
+            } else if (!INACTIVE.contains(name)) {
+                order.add(SamplerType.named(name).orElseThrow(() -> unknown(entry)));
+            }
+        }
+        if (!order.contains(TOP_A)) { // llama.cpp has no top-a, so its clients never list it
+            int earlier = (int) order.stream().takeWhile(type -> type.compareTo(TOP_A) < 0).count();
+            order.add(order.contains(TOP_K) ? order.indexOf(TOP_K) + 1 : earlier, TOP_A);
+        }
+        return order;
+    }
+
+    private static InvalidRequestException unknown(String name) {
+        String known =
+                Arrays.stream(SamplerType.values())
+                        .map(SamplerType::wireName)
+                        .collect(Collectors.joining(", "));
+        String quoted = name.length() <= MAX_QUOTED_CHARS ? name : "";
+        return new InvalidRequestException(
+                SAMPLERS,
+                "samplers names the unsupported sampler \"%s\"; choose from %s."
+                        .formatted(quoted, known));
+    }
+
+    /** KoboldCpp has no numbers for DRY and XTC, which come first and last. */
+    private static List<SamplerType> numbered(List<String> entries) {
+        List<SamplerType> order = new ArrayList<>(List.of(DRY));
+        for (String entry : entries) {
+            if (!entry.matches("[0-6]")) {
+                throw new InvalidRequestException(
+                        KOBOLD_ORDER, KOBOLD_ORDER + " must hold numbers from 0 to 6.");
+            }
+            order.addAll(KOBOLD_SAMPLERS.get(Integer.parseInt(entry)));
+        }
+        order.add(XTC);
+        return order;
+    }
+
+    /** Turns a sampler off, and reports the parameters that had turned it on. */
+    static void turnOff(
+            SamplerType type,
+            JsonFields fields,
+            SamplingMessage.Builder sampling,
+            List<String> adjusted) {
+        if (!isOn(type, sampling)) {
+            return;
+        }
+        parameters(type).stream().filter(fields::has).forEach(adjusted::add);
+        ExtendedSamplingMessage.Builder extended = sampling.getExtendedBuilder();
+        switch (type) {
+            case PENALTIES ->
+                    sampling.setRepetitionPenalty(1).clearFrequencyPenalty().clearPresencePenalty();
+            case DRY -> extended.clearDryMultiplier();
+            case TOP_N_SIGMA -> extended.clearTopNSigma();
+            case TOP_K -> sampling.clearTopK();
+            case TOP_A -> extended.clearTopA();
+            case TYP_P -> sampling.setTypicalP(1);
+            case TOP_P -> sampling.setTopP(1);
+            case MIN_P -> sampling.clearMinP();
+            case XTC -> extended.clearXtcProbability();
+            case TEMPERATURE ->
+                    sampling.setTemperature(1).getExtendedBuilder().clearDynatempRange();
+        }
+    }
+
+    private static List<String> parameters(SamplerType type) {
+        return switch (type) {
+            case PENALTIES ->
+                    Stream.concat(
+                                    SamplingReader.REPETITION_PENALTY.stream(),
+                                    Stream.of("frequency_penalty", "presence_penalty"))
+                            .toList();
+            case DRY -> List.of("dry_multiplier");
+            case TOP_N_SIGMA -> ExtendedSamplingReader.TOP_N_SIGMA;
+            case TYP_P -> SamplingReader.TYPICAL_P;
+            case XTC -> List.of("xtc_probability");
+            case TEMPERATURE -> List.of("temperature", "dynatemp_range");
+            case TOP_K, TOP_A, TOP_P, MIN_P -> List.of(type.wireName());
+        };
+    }
+
+    private static boolean isOn(SamplerType type, SamplingMessage.Builder sampling) {
+        ExtendedSamplingMessage extended = sampling.getExtended();
+        return switch (type) {
+            case PENALTIES ->
+                    sampling.getRepetitionPenalty() != 1
+                            || sampling.getFrequencyPenalty() != 0
+                            || sampling.getPresencePenalty() != 0;
+            case DRY -> extended.getDryMultiplier() != 0;
+            case TOP_N_SIGMA -> extended.getTopNSigma() != 0;
+            case TOP_K -> sampling.getTopK() != 0;
+            case TOP_A -> extended.getTopA() != 0;
+            case TYP_P -> sampling.getTypicalP() != 1;
+            case TOP_P -> sampling.getTopP() != 1;
+            case MIN_P -> sampling.getMinP() != 0;
+            case XTC -> extended.getXtcProbability() != 0;
+            case TEMPERATURE -> sampling.getTemperature() != 1 || extended.getDynatempRange() != 0;
+        };
+    }
+}

@@ -1,0 +1,99 @@
+package coop.sahkar.coordinator.gateway.responses;
+
+import coop.sahkar.coordinator.gateway.core.GatewayLimits;
+import coop.sahkar.coordinator.gateway.core.Json;
+import java.nio.charset.StandardCharsets;
+import java.util.LinkedHashMap;
+import java.util.Map;
+import org.jspecify.annotations.Nullable;
+import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.node.ArrayNode;
+import tools.jackson.databind.node.ObjectNode;
+
+/**
+ * Stores {@code /v1/responses} responses in memory for {@link
+ * GatewayLimits#STORED_RESPONSE_TTL_MILLIS}, so that callers can continue from them. The oldest are
+ * evicted first. If an entry is lost, the caller must resend the conversation. Thread-safe.
+ */
+public final class ResponseStore {
+    /**
+     * One stored response.
+     *
+     * @param account its owner; other accounts cannot find it
+     * @param messages the conversation, including this response; must not be modified
+     * @param response the response as it was sent; must not be modified
+     */
+    public record StoredResponse(String account, ArrayNode messages, ObjectNode response) {}
+
+    private record Entry(StoredResponse stored, int bytes, long expiresAtMillis) {}
+
+    private final Map<String, Entry> entries = new LinkedHashMap<>();
+    private long bytes;
+
+    /** Stores a response, unless it is too large. */
+    public synchronized void put(String id, StoredResponse stored, long nowMillis) {
+        evictExpired(nowMillis);
+        int size = sizeBytes(stored);
+        if (size > GatewayLimits.MAX_STORED_RESPONSE_BYTES) {
+            return;
+        }
+        entries.put(
+                id, new Entry(stored, size, nowMillis + GatewayLimits.STORED_RESPONSE_TTL_MILLIS));
+        bytes += size;
+        while (entries.size() > GatewayLimits.MAX_STORED_RESPONSES
+                || bytes > GatewayLimits.MAX_RESPONSE_STORE_BYTES) {
+            evict(entries.keySet().iterator().next());
+        }
+    }
+
+    /** Drops the oldest messages, system messages aside, until the response can be stored. */
+    static StoredResponse truncated(StoredResponse stored) {
+        int excess = sizeBytes(stored) - GatewayLimits.MAX_STORED_RESPONSE_BYTES;
+        ArrayNode messages = Json.array();
+        for (JsonNode message : stored.messages()) {
+            if (excess > 0 && !message.path("role").asString("").equals("system")) {
+                excess -= Json.bytes(message).length;
+            } else {
+                messages.add(message);
+            }
+        }
+        return new StoredResponse(stored.account(), messages, stored.response());
+    }
+
+    /** Returns the response if the account owns it; otherwise null. */
+    public synchronized @Nullable StoredResponse find(String id, String account, long nowMillis) {
+        evictExpired(nowMillis);
+        Entry entry = entries.get(id);
+        return entry == null || !entry.stored().account().equals(account) ? null : entry.stored();
+    }
+
+    /** Deletes an account's response; returns true if it existed. */
+    synchronized boolean remove(String id, String account, long nowMillis) {
+        boolean found = find(id, account, nowMillis) != null;
+        if (found) {
+            evict(id);
+        }
+        return found;
+    }
+
+    private void evict(String id) {
+        Entry entry = entries.remove(id);
+        bytes -= entry == null ? 0 : entry.bytes();
+    }
+
+    /** Entries are oldest first. */
+    private void evictExpired(long nowMillis) {
+        while (!entries.isEmpty()) {
+            Map.Entry<String, Entry> oldest = entries.entrySet().iterator().next();
+            if (nowMillis - oldest.getValue().expiresAtMillis() < 0) {
+                return;
+            }
+            evict(oldest.getKey());
+        }
+    }
+
+    private static int sizeBytes(StoredResponse stored) {
+        return Json.write(stored.messages()).getBytes(StandardCharsets.UTF_8).length
+                + Json.bytes(stored.response()).length;
+    }
+}

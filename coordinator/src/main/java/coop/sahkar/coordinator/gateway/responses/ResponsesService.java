@@ -1,0 +1,172 @@
+package coop.sahkar.coordinator.gateway.responses;
+
+import com.linecorp.armeria.common.AggregatedHttpRequest;
+import com.linecorp.armeria.common.HttpRequest;
+import com.linecorp.armeria.common.HttpResponse;
+import com.linecorp.armeria.server.ServiceRequestContext;
+import coop.sahkar.coordinator.accounts.Caller;
+import coop.sahkar.coordinator.gateway.completion.CompletionDispatcher;
+import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
+import coop.sahkar.coordinator.gateway.core.Json;
+import coop.sahkar.coordinator.gateway.core.JsonFields;
+import coop.sahkar.coordinator.gateway.http.Callers;
+import coop.sahkar.coordinator.gateway.http.JsonService;
+import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
+import coop.sahkar.coordinator.gateway.http.RequestIds;
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.v1.GenerateRequest;
+import java.security.SecureRandom;
+import java.util.HexFormat;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.node.ArrayNode;
+import tools.jackson.databind.node.ObjectNode;
+
+/** Serves {@code POST /v1/responses} and the stored responses. */
+public final class ResponsesService extends JsonService {
+    private static final int ID_BYTES = 24;
+
+    private final SecureRandom random = new SecureRandom();
+    private final ResponseStore store = new ResponseStore();
+    private final CompletionDispatcher dispatcher;
+    private final Time time;
+
+    public ResponsesService(CompletionDispatcher dispatcher) {
+        this.dispatcher = dispatcher;
+        this.time = dispatcher.runner().time();
+    }
+
+    @Override
+    public HttpResponse handle(ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
+        Caller caller = Callers.of(context);
+        String account = caller.account();
+        try {
+            JsonFields fields =
+                    dispatcher
+                            .runner()
+                            .models()
+                            .parseWithDefaultModel(httpRequest.content().array());
+            String missingId = ItemReferences.resolve(fields.object(), id -> findItem(id, account));
+            if (missingId != null) {
+                return OpenAiErrors.httpError(
+                        404,
+                        "No item '%s' is stored here; send its content instead."
+                                .formatted(missingId),
+                        null);
+            }
+            ResponseRequest request = read(fields, context);
+            ResponsesFormat format = format(request, account);
+            return ResponseRequest.allowsTruncation(fields)
+                    ? dispatcher.startTruncating(request.request(), format, caller)
+                    : dispatcher.start(request.request(), format, caller);
+        } catch (InvalidRequestException invalid) {
+            return OpenAiErrors.response(invalid.problem());
+        }
+    }
+
+    /** Returns the generation request whose prompt tokens are to be counted. */
+    public GenerateRequest requestToCount(
+            ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
+        String account = Callers.of(context).account();
+        JsonFields fields =
+                dispatcher.runner().models().parseWithDefaultModel(httpRequest.content().array());
+        ItemReferences.resolve(fields.object(), id -> findItem(id, account));
+        return read(fields, context).request().generate();
+    }
+
+    private ResponseRequest read(JsonFields fields, ServiceRequestContext context) {
+        return ResponseRequest.read(
+                fields,
+                previousResponse(fields, Callers.of(context).account()),
+                RequestIds.of(context),
+                random.nextLong(1, Long.MAX_VALUE));
+    }
+
+    private ResponseStore.@Nullable StoredResponse previousResponse(
+            JsonFields fields, String account) {
+        String previousId = fields.text("previous_response_id");
+        if (previousId == null) {
+            return null;
+        }
+        ResponseStore.StoredResponse stored = store.find(previousId, account, time.unixMillis());
+        if (stored == null) {
+            throw new InvalidRequestException(
+                    "previous_response_id",
+                    "previous_response_id names no response that is stored here; send the conversation"
+                            + " as input.");
+        }
+        return stored;
+    }
+
+    /** Finds an item of a stored response; an item's id contains its response's id. */
+    private @Nullable JsonNode findItem(String id, String account) {
+        String responseId = id.replaceFirst("^[a-z]+_", "resp_").replaceFirst("(?<=.{6})_.*", "");
+        ResponseStore.StoredResponse stored = store.find(responseId, account, time.unixMillis());
+        for (JsonNode item :
+                stored == null ? List.<JsonNode>of() : stored.response().path("output")) {
+            if (item.path("id").asString("").equals(id)) {
+                return item;
+            }
+        }
+        return null;
+    }
+
+    private ResponsesFormat format(ResponseRequest request, String account) {
+        byte[] idBytes = new byte[ID_BYTES];
+        random.nextBytes(idBytes);
+        String id = "resp_" + HexFormat.of().formatHex(idBytes);
+        long now = time.unixMillis();
+        return new ResponsesFormat(
+                id,
+                now / 1_000,
+                request.fields(),
+                request.tools(),
+                request.request().callRules(),
+                (response, message) -> {
+                    if (request.store()) {
+                        storeResponse(id, account, request, response, message);
+                    }
+                });
+    }
+
+    private void storeResponse(
+            String id,
+            String account,
+            ResponseRequest request,
+            ObjectNode response,
+            ObjectNode message) {
+        ArrayNode messages = request.history().deepCopy().add(message);
+        ResponseStore.StoredResponse stored =
+                new ResponseStore.StoredResponse(account, messages, response);
+        boolean truncates = ResponseRequest.allowsTruncation(request.fields());
+        store.put(id, truncates ? ResponseStore.truncated(stored) : stored, time.unixMillis());
+    }
+
+    /** {@code GET} and {@code DELETE} of {@code /v1/responses/{id}}. */
+    public HttpResponse serveStored(ServiceRequestContext context, HttpRequest request) {
+        String id = String.valueOf(context.pathParam("id"));
+        String account = Callers.of(context).account();
+        long now = time.unixMillis();
+        return switch (request.method()) {
+            case GET -> {
+                ResponseStore.StoredResponse stored = store.find(id, account, now);
+                yield stored == null ? notFound() : Json.response(200, stored.response());
+            }
+            case DELETE -> {
+                ObjectNode body = Json.object().put("id", id).put("object", "response");
+                yield store.remove(id, account, now)
+                        ? Json.response(200, body.put("deleted", true))
+                        : notFound();
+            }
+            default ->
+                    OpenAiErrors.httpError(405, "This path takes GET and DELETE.", null)
+                            .mapHeaders(headers ->
+                                    headers.withMutations(h -> h.set("allow", "GET, DELETE")));
+        };
+    }
+
+    private static HttpResponse notFound() {
+        return OpenAiErrors.httpError(404, "No such response is stored here.", null);
+    }
+}

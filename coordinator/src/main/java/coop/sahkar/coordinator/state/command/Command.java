@@ -1,0 +1,206 @@
+package coop.sahkar.coordinator.state.command;
+
+import coop.sahkar.coordinator.state.CoordinatorRecord;
+import coop.sahkar.coordinator.state.Exclusion;
+import coop.sahkar.coordinator.state.JoinTokenRecord;
+import coop.sahkar.coordinator.state.ModelManifest;
+import coop.sahkar.coordinator.state.NodeRecord;
+import coop.sahkar.coordinator.state.Placement;
+import coop.sahkar.coordinator.state.TicketKeyRecord;
+import coop.sahkar.coordinator.state.WorkerRecord;
+import coop.sahkar.governance.AccessPolicy;
+import coop.sahkar.governance.Account;
+import coop.sahkar.governance.ApiKey;
+import coop.sahkar.governance.DailyUsage;
+import coop.sahkar.governance.Policy;
+import coop.sahkar.governance.Role;
+import coop.sahkar.governance.ledger.UsageBatch;
+import coop.sahkar.governance.vote.Proposal;
+import java.util.List;
+import java.util.Optional;
+
+/**
+ * One change to the replicated state, as stored in the log. Every external input (time, ids, keys)
+ * is a field, so that applying it is deterministic.
+ */
+public sealed interface Command {
+    /** Registers a new worker or updates its record. */
+    record RegisterWorker(WorkerRecord worker) implements Command {}
+
+    /** Unregisters a worker that is not expected to return. */
+    record ForgetWorker(String workerId) implements Command {}
+
+    /**
+     * Publishes a model, or updates the sources and minimum stages of a published one.
+     *
+     * @param manifest the model's manifest
+     * @param sources the URLs from which its weights can be downloaded
+     * @param minStages the minimum number of spans
+     * @param atMillis Unix time
+     */
+    record PublishModel(ModelManifest manifest, List<String> sources, int minStages, long atMillis)
+            implements Command {
+        public PublishModel {
+            sources = List.copyOf(sources);
+        }
+    }
+
+    /** Removes a model and its shards from the pool. */
+    record WithdrawModel(String modelId) implements Command {}
+
+    /**
+     * Announces or cancels the withdrawal of a model.
+     *
+     * @param atMillis Unix time
+     * @param withdrawnAtMillis the Unix time from which it accepts no new requests; 0 to cancel
+     */
+    record ScheduleWithdrawal(String modelId, long atMillis, long withdrawnAtMillis)
+            implements Command {}
+
+    /**
+     * Sets a model's draft model for speculative decoding.
+     *
+     * @param modelId the target model
+     * @param draftModelId the draft model; empty to remove it
+     */
+    record SetDraftModel(String modelId, String draftModelId) implements Command {}
+
+    /** Activates a new placement. Refused unless it was derived from the active one. */
+    record AdoptPlacement(Placement placement) implements Command {}
+
+    /** Registers the key that a coordinator signs tickets with. */
+    record AddTicketKey(TicketKeyRecord key) implements Command {}
+
+    /** Replaces the policy. */
+    record SetPolicy(Policy policy) implements Command {}
+
+    /**
+     * Adds a join token.
+     *
+     * @param nowMillis Unix time; expired tokens are removed
+     */
+    record IssueToken(JoinTokenRecord token, long nowMillis) implements Command {}
+
+    /**
+     * Enrolls a node; one that is already enrolled keeps its number.
+     *
+     * @param tokenHash the hash of the join token it presented; empty if the operator issued its
+     *     certificate
+     */
+    record EnrolNode(NodeRecord node, String tokenHash) implements Command {}
+
+    /**
+     * Revokes a node's certificates.
+     *
+     * @param nowMillis Unix time
+     * @param untilMillis the time by which all its certificates have expired
+     */
+    record RevokeNode(coop.sahkar.proto.tls.Role role, String id, long nowMillis, long untilMillis)
+            implements Command {}
+
+    /** Excludes a worker from the pool, or updates the reason if it is already excluded. */
+    record ExcludeWorker(Exclusion exclusion) implements Command {}
+
+    /** Lifts a worker's exclusion. */
+    record ReadmitWorker(String workerId) implements Command {}
+
+    /** Opens a member's proposal to change the policy. */
+    record OpenProposal(Proposal proposal) implements Command {}
+
+    /**
+     * Casts or changes a member's vote.
+     *
+     * @param atMillis Unix time
+     */
+    record CastVote(String proposalId, String accountId, boolean inFavour, long atMillis)
+            implements Command {}
+
+    /**
+     * Tallies the votes. Refused while the result is not final.
+     *
+     * @param atMillis Unix time
+     */
+    record CloseProposal(String proposalId, long atMillis) implements Command {}
+
+    /** Creates an account or replaces its name, role and tier. */
+    record PutAccount(Account account) implements Command {}
+
+    /**
+     * Creates or partially updates the account with this name. Unspecified fields are unchanged.
+     *
+     * @param id the permanent id, if the account is new
+     * @param role empty to keep it; a new account defaults to member
+     * @param tier empty to keep it; a new account defaults to the member tier
+     * @param atMillis Unix time
+     */
+    record ChangeAccount(String id, String name, Optional<Role> role, String tier, long atMillis)
+            implements Command {
+        /**
+         * Returns the account after this change.
+         *
+         * @param existing empty if no account has this name
+         */
+        public Account applyTo(Optional<Account> existing) {
+            Account account =
+                    existing.orElseGet(() ->
+                            new Account(id, name, Role.MEMBER, AccessPolicy.MEMBER, atMillis));
+            return new Account(
+                    account.id(),
+                    account.name(),
+                    role.orElse(account.role()),
+                    tier.isEmpty() ? account.tier() : tier,
+                    account.createdAtMillis());
+        }
+    }
+
+    /** Adds an API key. */
+    record AddKey(ApiKey key) implements Command {}
+
+    /**
+     * Revokes an API key.
+     *
+     * @param atMillis Unix time
+     */
+    record RevokeKey(String keyId, long atMillis) implements Command {}
+
+    /** Records the accounts' token usage for the day so far. */
+    record RecordDayUsage(DailyUsage usage) implements Command {}
+
+    /** Replaces the tiers and access settings. */
+    record SetAccess(AccessPolicy access) implements Command {}
+
+    /**
+     * Changes individual policy settings.
+     *
+     * @param settings applied in order and atomically; see {@link
+     *     coop.sahkar.governance.PolicySettings}
+     * @param expected the command is refused unless these settings have these values
+     */
+    record ChangePolicy(List<Setting> settings, List<Setting> expected) implements Command {
+        public ChangePolicy {
+            settings = List.copyOf(settings);
+            expected = List.copyOf(expected);
+        }
+    }
+
+    /** A policy setting and its value, in the text form that users write. */
+    record Setting(String name, String value) {}
+
+    /**
+     * A no-op for linearizable reads. Once it is applied, the sender has seen everything
+     * acknowledged before it was sent.
+     */
+    record Barrier() implements Command {}
+
+    /** Posts a coordinator's usage batch to the ledger. Idempotent. */
+    record PostUsage(UsageBatch batch) implements Command {}
+
+    /** Announces a coordinator's address and supported feature level. */
+    record AnnounceCoordinator(CoordinatorRecord coordinator) implements Command {}
+
+    /** Deletes the record of a removed coordinator. */
+    record ForgetCoordinator(String id) implements Command {}
+
+    /** Raises the {@code FeatureLevel} that later entries may require. */
+    record RaiseLevel(int level) implements Command {}
+}

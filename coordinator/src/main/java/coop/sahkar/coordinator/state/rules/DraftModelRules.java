@@ -1,0 +1,85 @@
+package coop.sahkar.coordinator.state.rules;
+
+import coop.sahkar.coordinator.state.ModelManifest;
+import coop.sahkar.coordinator.state.ModelRecord;
+import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.Refusal.Reason;
+import coop.sahkar.coordinator.state.command.Command.SetDraftModel;
+import java.util.Optional;
+import java.util.SortedMap;
+import java.util.TreeMap;
+
+/**
+ * State transitions for draft models. A draft model must be smaller than its target and share its
+ * vocabulary. Only the vocabulary size is checked here; workers compare the tokens. A draft model
+ * may have its own draft model, which is used only when it serves requests directly. Pure.
+ */
+final class DraftModelRules {
+    /** Models of one family pad their vocabularies slightly differently. */
+    private static final int MAX_PADDING_PERCENT = 2;
+
+    private DraftModelRules() {}
+
+    static RuleResult set(PoolState state, SetDraftModel command) {
+        ModelRecord model = state.models().get(command.modelId());
+        if (model == null) {
+            return unknown(state, command.modelId());
+        }
+        if (!command.draftModelId().isEmpty()) {
+            ModelRecord draft = state.models().get(command.draftModelId());
+            if (draft == null) {
+                return unknown(state, command.draftModelId());
+            }
+            Optional<String> error = validate(model.manifest(), draft.manifest());
+            if (error.isPresent()) {
+                return RuleResult.refuse(state, Reason.INVALID, error.get());
+            }
+        }
+        SortedMap<String, ModelRecord> models = new TreeMap<>(state.models());
+        models.put(model.id(), model.withDraftModel(command.draftModelId()));
+        return RuleResult.accept(StateChange.withModels(state, models));
+    }
+
+    /** Returns the models with all draft references to a withdrawn model removed. */
+    static SortedMap<String, ModelRecord> clearDraftModel(
+            String withdrawnId, SortedMap<String, ModelRecord> models) {
+        SortedMap<String, ModelRecord> updated = new TreeMap<>(models);
+        updated.replaceAll((_, model) ->
+                model.draftModelId().equals(withdrawnId) ? model.withDraftModel("") : model);
+        return updated;
+    }
+
+    private static RuleResult unknown(PoolState state, String modelId) {
+        return RuleResult.refuse(
+                state, Reason.NOT_FOUND, "no model %s is published".formatted(modelId));
+    }
+
+    private static Optional<String> validate(ModelManifest model, ModelManifest draft) {
+        if (model.id().equals(draft.id())) {
+            return Optional.of(
+                    "%s cannot be its own draft model; name a smaller one with the same tokens"
+                            .formatted(model.name()));
+        }
+        if (draft.fileBytes() >= model.fileBytes()) {
+            return Optional.of(
+                    "%s has %s bytes and %s has %s: a draft model must be the smaller one, or its guesses gain no time"
+                            .formatted(
+                                    draft.name(),
+                                    draft.fileBytes(),
+                                    model.name(),
+                                    model.fileBytes()));
+        }
+        long larger = Math.max(model.vocabulary(), draft.vocabulary());
+        long smaller = Math.min(model.vocabulary(), draft.vocabulary());
+        if ((larger - smaller) * 100 > larger * MAX_PADDING_PERCENT) {
+            return Optional.of(
+                    "%s has %s tokens and %s has %s: a draft model must have the same ones, so take a small model of the same family"
+                            .formatted(
+                                    draft.name(),
+                                    draft.vocabulary(),
+                                    model.name(),
+                                    model.vocabulary()));
+        }
+        return Optional.empty();
+    }
+}

@@ -1,0 +1,88 @@
+package coop.sahkar.coordinator.state.rules;
+
+import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.Refusal.Reason;
+import coop.sahkar.coordinator.state.command.Command.ChangePolicy;
+import coop.sahkar.coordinator.state.command.Command.Setting;
+import coop.sahkar.governance.PolicySettings;
+import java.util.List;
+import java.util.Map;
+
+/** State transitions that change individual policy settings. Pure. */
+final class PolicyRules {
+    /** The maximum number of settings per command. */
+    static final int MAX_SETTINGS = 256;
+
+    private static final int MAX_QUOTED_CHARS = 64;
+
+    /** Two members could deadlock forever. */
+    private static final int MIN_MEMBERS = 3;
+
+    private static final String MEMBERS_DECIDE =
+            "the members of this pool decide about its policy; propose it to them with 'sahkar vote propose'";
+
+    private PolicyRules() {}
+
+    static RuleResult change(PoolState state, ChangePolicy change) {
+        if (change.settings().size() > MAX_SETTINGS || change.expected().size() > MAX_SETTINGS) {
+            return RuleResult.refuse(
+                    state,
+                    Reason.INVALID,
+                    "at most %s settings are changed at once".formatted(MAX_SETTINGS));
+        }
+        Map<String, String> current = state.settings().all();
+        for (Setting expected : change.expected()) {
+            String actual = current.getOrDefault(expected.name(), "");
+            if (!actual.equals(expected.value())) {
+                return RuleResult.refuse(
+                        state,
+                        Reason.STALE,
+                        "%s is '%s' and not '%s'"
+                                .formatted(
+                                        truncate(expected.name()),
+                                        actual,
+                                        truncate(expected.value())));
+            }
+        }
+        return unlessMembersDecide(state, apply(state, change.settings()));
+    }
+
+    /** Applies the settings atomically. */
+    static RuleResult apply(PoolState state, List<Setting> settings) {
+        PolicySettings after = state.settings();
+        try {
+            for (Setting setting : settings) {
+                after = after.with(setting.name(), setting.value());
+            }
+        } catch (IllegalArgumentException e) {
+            return RuleResult.refuse(state, Reason.INVALID, String.valueOf(e.getMessage()));
+        }
+        boolean enablesVoting =
+                after.votes().membersDecide() && !state.assembly().rules().membersDecide();
+        if (enablesVoting && VoteRules.eligibleVoters(state, Long.MAX_VALUE).size() < MIN_MEMBERS) {
+            return RuleResult.refuse(
+                    state,
+                    Reason.INVALID,
+                    "members can decide once there are %s with a key of their own; 'sahkar keys create --account NAME' makes one"
+                            .formatted(MIN_MEMBERS));
+        }
+        RuleResult access = AccountRules.setAccess(state, after.access());
+        return access.refusal() != null
+                ? access
+                : RuleResult.accept(
+                        StateChange.withAssembly(
+                                StateChange.withPolicy(access.state(), after.policy()),
+                                state.assembly().with(after.votes())));
+    }
+
+    /** Refuses an operator's change if the policy is decided by member votes. */
+    static RuleResult unlessMembersDecide(PoolState state, RuleResult result) {
+        return state.assembly().rules().membersDecide()
+                ? RuleResult.refuse(state, Reason.INVALID, MEMBERS_DECIDE)
+                : result;
+    }
+
+    private static String truncate(String text) {
+        return text.substring(0, Math.min(text.length(), MAX_QUOTED_CHARS));
+    }
+}

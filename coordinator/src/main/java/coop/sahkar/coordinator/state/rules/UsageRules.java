@@ -1,0 +1,33 @@
+package coop.sahkar.coordinator.state.rules;
+
+import coop.sahkar.coordinator.state.FeatureLevel;
+import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.Refusal.Reason;
+import coop.sahkar.governance.ledger.Ledger.Result;
+import coop.sahkar.governance.ledger.UsageBatch;
+
+/** Posts the coordinators' usage batches to the ledger. */
+final class UsageRules {
+    private UsageRules() {}
+
+    /** Posts a batch. A duplicate is accepted and changes nothing. */
+    static RuleResult post(PoolState state, UsageBatch batch) {
+        return switch (state.ledger().post(batch, state::accountOf, state.policy().ledger())) {
+            case Result.Posted(var next) -> {
+                boolean tracksEarnings = state.cluster().level() >= FeatureLevel.WITHHOLDING;
+                yield RuleResult.accept(
+                        StateChange.withLedger(
+                                state, tracksEarnings ? next : next.withoutEarnings()));
+            }
+            case Result.Duplicate() -> RuleResult.accept(state);
+            case Result.StaleSequence(long last) ->
+                    RuleResult.refuse(
+                            state,
+                            Reason.STALE,
+                            "usage batch %s of %s is another one than this; the last is %s"
+                                    .formatted(batch.sequence(), batch.coordinator(), last));
+            case Result.Invalid(String message) ->
+                    RuleResult.refuse(state, Reason.INVALID, message);
+        };
+    }
+}

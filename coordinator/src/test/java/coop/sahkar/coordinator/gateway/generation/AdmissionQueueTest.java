@@ -1,0 +1,192 @@
+package coop.sahkar.coordinator.gateway.generation;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import coop.sahkar.coordinator.gateway.generation.AdmissionQueue.Waiter;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.stream.Collectors;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+class AdmissionQueueTest {
+    private final AdmissionQueue<String> queue = new AdmissionQueue<>(_ -> 1);
+    private long nowMillis;
+
+    /** Columns: requests in arrival order (the letter is the account), and in admission order. */
+    @ParameterizedTest
+    @CsvSource({
+        "a1 a2 a3,          a1 a2 a3",
+        "a1 a2 a3 b1,       a1 b1 a2 a3",
+        "a1 a2 a3 b1 b2 c1, a1 b1 c1 a2 b2 a3",
+        "b1 a1 b2 a2,       b1 a1 b2 a2",
+    })
+    void accountsTakeTurns(String arrivals, String served) {
+        for (String request : arrivals.split(" ", -1)) {
+            add(request, "m");
+        }
+        List<String> order = List.of(served.split(" ", -1));
+        for (String request : order) {
+            assertThat(queue.position(waiter -> waiter.item().equals(request)))
+                    .as("queue position of %s", request)
+                    .isEqualTo(order.indexOf(request) + 1);
+        }
+        assertThat(serveAll(Set.of())).isEqualTo(served);
+        assertThat(queue.size()).isZero();
+        assertThat(queue.position(_ -> true)).isZero();
+    }
+
+    @Test
+    void servedAccountMovesBehindWaitingOnes() {
+        add("a1", "m");
+        add("b1", "m");
+        add("a2", "m");
+        serve(queue.next(Set.of()));
+        add("c1", "m");
+        assertThat(serveAll(Set.of())).isEqualTo("b1 a2 c1");
+    }
+
+    @Test
+    void fullModelDoesNotBlockOthers() {
+        add("a1", "full");
+        add("a2", "free");
+        add("b1", "full");
+        assertThat(serveAll(Set.of("full"))).isEqualTo("a2");
+        assertThat(serveAll(Set.of())).isEqualTo("b1 a1");
+    }
+
+    @Test
+    void requeuedRequestGoesFirst() {
+        add("a1", "m");
+        Waiter<String> first = queue.next(Set.of()).orElseThrow();
+        queue.markServed(first, nowMillis);
+        add("a2", "m");
+        queue.addFirst(first);
+        assertThat(serveAll(Set.of())).isEqualTo("a1 a2");
+    }
+
+    @Test
+    void isBoundedAndLeavesHalfToOthers() {
+        add("a1", "m");
+        add("a2", "m");
+        assertThat(queue.isOverLimit("a", 4)).isFalse();
+        add("a3", "m");
+        assertThat(queue.isOverLimit("a", 4)).as("more than half").isTrue();
+        assertThat(queue.isOverLimit("b", 4)).isFalse();
+        add("b1", "m");
+        add("b2", "m");
+        assertThat(queue.isOverLimit("b", 4)).as("five waiters with a limit of four").isTrue();
+        assertThat(queue.isOverLimit("c", 0)).as("queueing is disabled").isTrue();
+    }
+
+    @Test
+    void removeIfKeepsOtherWaiters() {
+        add("a1", "m");
+        add("a2", "n");
+        add("b1", "m");
+        assertThat(queue.removeIf(w -> w.model().equals("m")))
+                .extracting(Waiter::item)
+                .containsExactly("a1", "b1");
+        assertThat(queue.size()).isEqualTo(1);
+        assertThat(queue.hasWaiters("m")).isFalse();
+        assertThat(queue.hasWaiters("n")).isTrue();
+        assertThatThrownBy(() -> queue.markServed(new Waiter<>("a1", "a", "m", 0), 0))
+                .isInstanceOf(IllegalStateException.class);
+    }
+
+    @Test
+    void retryAfterFollowsTheRecentAdmissionRate() {
+        assertThat(queue.retryAfterMillis(0)).as("no admissions yet").isEqualTo(1_000);
+        for (int i = 0; i < 10; i++) {
+            add("a" + i, "m");
+            serve(queue.next(Set.of()));
+            nowMillis += 2_000;
+        }
+        assertThat(queue.retryAfterMillis(nowMillis)).isEqualTo(2_000);
+        for (int i = 0; i < 4; i++) {
+            add("b" + i, "m");
+        }
+        assertThat(queue.retryAfterMillis(nowMillis)).as("behind four").isEqualTo(10_000);
+        assertThat(queue.retryAfterMillis(nowMillis + 3_600_000))
+                .as("the upper bound")
+                .isEqualTo(60_000);
+    }
+
+    /**
+     * Columns: the weights of accounts a, b and c, the total turns, and each account's expected
+     * turns.
+     */
+    @ParameterizedTest
+    @CsvSource({
+        "1, 1, 1,     30,  10, 10, 10",
+        "16, 16, 16,  30,  10, 10, 10",
+        "128, 16, 16, 100, 80, 10, 10",
+        "128, 64, 64, 100, 50, 25, 25",
+        "3, 2, 1,     60,  30, 20, 10",
+    })
+    void turnsAreSharedByWeight(int a, int b, int c, int turns, int ofA, int ofB, int ofC) {
+        AdmissionQueue<String> weighted =
+                new AdmissionQueue<>(account ->
+                        switch (account) {
+                            case "a" -> a;
+                            case "b" -> b;
+                            default -> c;
+                        });
+        int[] served = new int[3];
+        for (String account : List.of("a", "b", "c")) {
+            for (int i = 0; i < turns; i++) {
+                weighted.add(new Waiter<>(account, account, "m", 0));
+            }
+        }
+        for (int i = 0; i < turns; i++) {
+            Waiter<String> next = weighted.next(Set.of()).orElseThrow();
+            weighted.markServed(next, 0);
+            served[next.account().charAt(0) - 'a']++;
+        }
+        assertThat(served[0]).isBetween(ofA - 2, ofA + 2);
+        assertThat(served[1]).isBetween(ofB - 2, ofB + 2);
+        assertThat(served[2]).isBetween(ofC - 2, ofC + 2);
+    }
+
+    /** Heavy contributors keep returning, each time as an account that is new to the queue. */
+    @Test
+    void nonContributorIsNotStarved() {
+        AdmissionQueue<String> weighted =
+                new AdmissionQueue<>(account -> account.equals("poor") ? 16 : 128);
+        weighted.add(new Waiter<>("poor", "poor", "m", 0));
+        int before = 0;
+        for (int i = 0; i < 20; i++) {
+            weighted.add(new Waiter<>("g", "giver" + i, "m", 0));
+        }
+        while (!weighted.next(Set.of()).orElseThrow().item().equals("poor")) {
+            Waiter<String> contributor = weighted.next(Set.of()).orElseThrow();
+            weighted.markServed(contributor, 0);
+            weighted.add(contributor);
+            before++;
+        }
+        assertThat(before).isBetween(20, 8 * 20);
+    }
+
+    private void add(String request, String model) {
+        queue.add(new Waiter<>(request, request.substring(0, 1), model, nowMillis));
+    }
+
+    private void serve(Optional<Waiter<String>> waiter) {
+        queue.markServed(waiter.orElseThrow(), nowMillis);
+    }
+
+    private String serveAll(Set<String> full) {
+        List<String> served = new ArrayList<>();
+        Optional<Waiter<String>> next = queue.next(full);
+        while (next.isPresent()) {
+            served.add(next.get().item());
+            serve(next);
+            next = queue.next(full);
+        }
+        return served.stream().collect(Collectors.joining(" "));
+    }
+}

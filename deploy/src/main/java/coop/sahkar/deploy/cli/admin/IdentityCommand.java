@@ -1,0 +1,267 @@
+package coop.sahkar.deploy.cli.admin;
+
+import coop.sahkar.coordinator.Identity;
+import coop.sahkar.coordinator.identity.CaBootstrap;
+import coop.sahkar.deploy.cli.connect.IdentityClient;
+import coop.sahkar.deploy.cli.connect.JoinTokenOption;
+import coop.sahkar.deploy.cli.connect.NodeMembership;
+import coop.sahkar.deploy.cli.connect.PoolOptions;
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.DataOptions;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.deploy.cli.support.Json;
+import coop.sahkar.deploy.cli.support.OutputOption;
+import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.deploy.cli.support.TimeSpan;
+import coop.sahkar.proto.tls.Credentials;
+import coop.sahkar.proto.tls.IdentityException;
+import coop.sahkar.proto.tls.JoinToken;
+import coop.sahkar.proto.tls.Joining;
+import coop.sahkar.proto.tls.NodeFolder;
+import coop.sahkar.proto.tls.Role;
+import coop.sahkar.proto.v1.ListNodesReply;
+import java.util.List;
+import java.util.Locale;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** {@code sahkar identity}. */
+@Command(
+        name = "identity",
+        description = {
+            "Manage the certificates and join tokens of a co-operative.",
+            "",
+            "Certificates make a pool that spans several machines encrypted and closed. 'sahkar coordinator init' creates a co-operative; 'init' here does the same for an existing, stopped coordinator. 'token' issues a join token, which contains the coordinators' addresses, what is needed to verify them, and a secret. Workers and new coordinators use it at startup (--join); 'join' here is for publishers. 'list' shows the nodes that have joined; 'revoke' makes the whole pool reject a node's certificates.",
+            "",
+            "token, list and revoke need a coordinator's certificate: run them on its machine, as its user. Only coordinators that have the CA key, tls/authority.pem, issue tokens and renew certificates: the first coordinator, and any other that you copy the key to.",
+            ""
+        },
+        footer = {
+            "",
+            "Examples:",
+            "  sahkar coordinator init --name forest --listen 192.168.1.10:7311 --raft-listen 192.168.1.10:7312",
+            "  sahkar identity token -c 192.168.1.10:7311 --role worker --minutes 30 > token",
+            "  sahkar worker --listen 192.168.1.20:7400 --join token",
+            "  sahkar status -c 192.168.1.10:7311 --ca ca.pem",
+            "  sahkar identity revoke worker/w-x2k4m7ab -c 192.168.1.10:7311"
+        })
+public final class IdentityCommand extends Subcommand {
+    enum Action {
+        INIT,
+        TOKEN,
+        JOIN,
+        LIST,
+        REVOKE
+    }
+
+    @Mixin private PoolOptions pool = new PoolOptions();
+    @Mixin private DataOptions data = new DataOptions();
+    @Mixin private JoinTokenOption token = new JoinTokenOption();
+    @Mixin private OutputOption output = new OutputOption();
+
+    @Parameters(
+            index = "0",
+            paramLabel = "ACTION",
+            description = "init, token, join, list or revoke.")
+    private Action action = Action.LIST;
+
+    @Parameters(
+            index = "1",
+            arity = "0..1",
+            paramLabel = "ROLE/ID",
+            description = "The node to revoke, such as worker/w-x2k4m7ab.")
+    private @Nullable String node;
+
+    @Option(
+            names = "--name",
+            paramLabel = "NAME",
+            defaultValue = "pool",
+            description = "init: name of the co-operative. Default: ${DEFAULT-VALUE}.")
+    private String name = "pool";
+
+    @Option(
+            names = "--id",
+            paramLabel = "NAME",
+            description =
+                    "init, join: the node's id, unique within its role. Default: the id in the data folder, otherwise 'coordinator' or 'client'.")
+    private @Nullable String id;
+
+    @Option(
+            names = "--host",
+            paramLabel = "NAME",
+            split = ",",
+            description = {
+                "init, join: host names and addresses for this coordinator's certificate, for browsers and other clients that verify them."
+            })
+    private List<String> hosts = List.of("127.0.0.1", "localhost");
+
+    @Option(
+            names = "--role",
+            paramLabel = "ROLE",
+            defaultValue = "worker",
+            description =
+                    "token: role of the joining node: worker, coordinator, or client (may publish models). Default: ${DEFAULT-VALUE}.")
+    private Role role = Role.WORKER;
+
+    @Option(
+            names = "--uses",
+            paramLabel = "N",
+            defaultValue = "1",
+            description = "token: how many nodes may join with it. Default: ${DEFAULT-VALUE}.")
+    private int uses = 1;
+
+    @Option(
+            names = "--minutes",
+            paramLabel = "N",
+            converter = TimeSpan.Minutes.class,
+            defaultValue = "60",
+            description = "token: how long it is valid. Default: ${DEFAULT-VALUE}.")
+    private int minutes = 60;
+
+    @Override
+    public Integer call() {
+        try {
+            switch (action) {
+                case INIT -> init();
+                case TOKEN -> issueToken();
+                case JOIN -> join();
+                case LIST -> list();
+                case REVOKE -> revoke();
+            }
+        } catch (IdentityException e) {
+            throw NodeMembership.toCommandFailure(e);
+        }
+        return ExitCode.OK;
+    }
+
+    private void issueToken() {
+        String text = identityClient().issueToken(role, uses, minutes);
+        output.print(out(), () -> Json.object("token", text), () -> text);
+    }
+
+    private void list() {
+        ListNodesReply nodes = identityClient().list();
+        output.print(out(), () -> IdentityClient.fields(nodes), () -> IdentityClient.text(nodes));
+    }
+
+    private void init() throws IdentityException {
+        String nodeId = nodeId(Role.COORDINATOR);
+        NodeFolder folder =
+                CaBootstrap.create(
+                        data.createFolder("coordinator"),
+                        name,
+                        nodeId,
+                        hosts,
+                        System.currentTimeMillis());
+        output.print(
+                out(),
+                () ->
+                        Json.object(
+                                "coop",
+                                name,
+                                "node",
+                                "coordinator/" + nodeId,
+                                "folder",
+                                folder.path().toString(),
+                                "certificate",
+                                folder.publicCertificate().toString()),
+                () ->
+                        """
+                        Created co-operative '%s'; coordinator '%s' has a certificate.
+                          private keys    %s (anyone who can read them can admit nodes)
+                          CA certificate  %s
+                        """
+                                .formatted(
+                                        name, nodeId, folder.path(), folder.publicCertificate()));
+    }
+
+    private void join() throws IdentityException {
+        JoinToken joinToken = token.token();
+        if (joinToken == null) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "Name the file that holds the token: --join FILE, or - to type it.");
+        }
+        if (joinToken.role() == Role.WORKER) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "The token is for a worker: start it with 'sahkar worker --join'.");
+        }
+        NodeFolder folder = NodeFolder.in(data.createFolder(joinToken.role().word()));
+        Credentials credentials =
+                new Joining(folder, System::currentTimeMillis)
+                        .join(
+                                joinToken,
+                                nodeId(joinToken.role()),
+                                joinToken.role() == Role.COORDINATOR ? hosts : List.of());
+        output.print(
+                out(),
+                () ->
+                        Json.object(
+                                "coop",
+                                credentials.name().coop(),
+                                "node",
+                                credentials.name().toString(),
+                                "folder",
+                                folder.path().toString()),
+                () ->
+                        "Joined '%s' as %s; the certificate is in %s."
+                                .formatted(
+                                        credentials.name().coop(),
+                                        credentials.name(),
+                                        folder.path()));
+    }
+
+    private String nodeId(Role nodeRole) {
+        String explicitId = id;
+        if (explicitId != null) {
+            return explicitId;
+        }
+        return nodeRole == Role.COORDINATOR
+                ? Identity.read(data.path("coordinator")).map(Identity::id).orElse(nodeRole.word())
+                : nodeRole.word();
+    }
+
+    private void revoke() {
+        String[] parts = node == null ? new String[0] : node.split("/", 2);
+        if (parts.length != 2) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "Specify the node to revoke as ROLE/ID, such as worker/%s."
+                            .formatted(node == null ? "w-x2k4m7ab" : node));
+        }
+        try {
+            Role nodeRole = Role.valueOf(parts[0].toUpperCase(Locale.ROOT));
+            identityClient().revoke(nodeRole, parts[1]);
+        } catch (IllegalArgumentException e) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "A node is a worker, coordinator or client, not a " + parts[0] + ".",
+                    e);
+        }
+        note("Revoked the certificates of %s.".formatted(node));
+    }
+
+    /**
+     * Returns a client that authenticates with the certificate in the local coordinator's data
+     * folder.
+     */
+    private IdentityClient identityClient() {
+        NodeMembership local = NodeMembership.load(data.path("coordinator"));
+        if (!local.hasCertificate() && Identity.read(data.path("coordinator")).isPresent()) {
+            throw new CommandFailure(
+                    ExitCode.FAILED,
+                    "This machine's coordinator runs an open pool, which has no node certificates. To close it, stop the coordinator, run 'sahkar identity init', and start it again.");
+        }
+        if (!local.hasCertificate()) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "%s has no coordinator certificate: run this on the coordinator's machine, or specify its folder with --data."
+                            .formatted(local.folder().path()));
+        }
+        return new IdentityClient(pool.withDataFolder(data.explicitFolder()).addresses(), local);
+    }
+}

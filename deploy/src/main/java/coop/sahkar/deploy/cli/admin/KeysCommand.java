@@ -1,0 +1,179 @@
+package coop.sahkar.deploy.cli.admin;
+
+import coop.sahkar.deploy.cli.connect.OperatorOptions;
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.deploy.cli.support.OutputOption;
+import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.deploy.terminal.HumanFormat;
+import coop.sahkar.deploy.terminal.Table;
+import coop.sahkar.proto.v1.CreateKeyReply;
+import coop.sahkar.proto.v1.CreateKeyRequest;
+import coop.sahkar.proto.v1.KeyMessage;
+import coop.sahkar.proto.v1.ListKeysRequest;
+import coop.sahkar.proto.v1.RevokeKeyRequest;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** {@code sahkar keys}. */
+@Command(
+        name = "keys",
+        description = {
+            "Create, list and revoke API keys.",
+            "",
+            OperatorOptions.AUTH_HELP,
+            "With their own key, members can create, list and revoke the keys of their own account.",
+            ""
+        },
+        footer = {
+            "",
+            "Examples:",
+            "  sahkar keys create --account asha              a member key, shown only once",
+            "  sahkar keys create --account asha --role operator",
+            "  sahkar keys create --account website --role service --tier member",
+            "  sahkar keys list",
+            "  sahkar keys revoke key-0f3a6c1d2b4e5f60",
+            "",
+            "A pool serves callers without a key until 'sahkar policy set anonymous=off'."
+        })
+public final class KeysCommand extends Subcommand {
+    enum Action {
+        CREATE,
+        LIST,
+        REVOKE
+    }
+
+    @Mixin private OperatorOptions operator = new OperatorOptions();
+
+    @Parameters(
+            index = "0",
+            paramLabel = "ACTION",
+            arity = "0..1",
+            defaultValue = "list",
+            description = "create, list (the default) or revoke.")
+    private Action action = Action.LIST;
+
+    @Parameters(
+            index = "1",
+            paramLabel = "KEY-ID",
+            arity = "0..1",
+            defaultValue = "",
+            description = "revoke: the key's id, as shown by 'list'.")
+    private String keyId = "";
+
+    @Option(
+            names = "--account",
+            paramLabel = "NAME",
+            description =
+                    "create: the account that owns the key; a new name creates an account. Default: your own.")
+    private String account = "";
+
+    @Option(
+            names = "--role",
+            paramLabel = "ROLE",
+            description =
+                    "create: the permissions of this key only. An operator administers the"
+                            + " pool, a member manages their own keys, a service only sends requests. Default:"
+                            + " the role of the account's first key; member for a new account.")
+    private String role = "";
+
+    @Option(
+            names = "--tier",
+            paramLabel = "TIER",
+            description =
+                    "create: sets the account's tier; 'sahkar policy' shows each tier's limits."
+                            + " Default for new accounts: member.")
+    private String tier = "";
+
+    @Option(names = "--label", paramLabel = "TEXT", description = "create: what the key is for.")
+    private String label = "";
+
+    @Mixin private OutputOption output = new OutputOption();
+
+    @Override
+    public Integer call() {
+        return switch (action) {
+            case CREATE -> create();
+            case LIST -> list();
+            case REVOKE -> revoke();
+        };
+    }
+
+    private int create() {
+        CreateKeyRequest request =
+                CreateKeyRequest.newBuilder()
+                        .setAccount(account)
+                        .setRole(role)
+                        .setTier(tier)
+                        .setLabel(label)
+                        .build();
+        CreateKeyReply created = operator.call(stub -> stub.createKey(request));
+        KeyMessage key = created.getKey();
+        Map<String, Object> fields = fields(key);
+        fields.put("key", created.getSecret());
+        output.print(out(), () -> fields, created::getSecret);
+        note(
+                "Created %s for account %s (%s, tier %s). The key is shown only once; only its hash is stored."
+                        .formatted(key.getId(), key.getAccount(), key.getRole(), key.getTier()));
+        return ExitCode.OK;
+    }
+
+    private int list() {
+        List<KeyMessage> keys =
+                operator.call(stub -> stub.listKeys(ListKeysRequest.getDefaultInstance()))
+                        .getKeysList();
+        output.print(
+                out(),
+                () -> keys.stream().map(KeysCommand::fields).toList(),
+                () ->
+                        keys.isEmpty()
+                                ? "No keys yet; create one with 'sahkar keys create --account NAME'."
+                                : table(keys));
+        return ExitCode.OK;
+    }
+
+    private static Table table(List<KeyMessage> keys) {
+        Table table = new Table("KEY", "ACCOUNT", "ROLE", "TIER", "CREATED", "STATE", "LABEL");
+        keys.forEach(key ->
+                table.row(
+                        key.getId(),
+                        key.getAccount(),
+                        key.getRole(),
+                        key.getTier(),
+                        HumanFormat.timestamp(key.getCreatedAtMillis()),
+                        key.getRevokedAtMillis() == 0 ? "active" : "revoked",
+                        key.getLabel()));
+        return table;
+    }
+
+    private int revoke() {
+        if (keyId.isEmpty()) {
+            throw new CommandFailure(
+                    ExitCode.USAGE, "Specify the key to revoke; 'sahkar keys list' shows the ids.");
+        }
+        RevokeKeyRequest request = RevokeKeyRequest.newBuilder().setKeyId(keyId).build();
+        KeyMessage revoked = operator.call(stub -> stub.revokeKey(request)).getKey();
+        output.print(
+                out(),
+                () -> fields(revoked),
+                () -> "Revoked %s of account %s.".formatted(revoked.getId(), revoked.getAccount()));
+        return ExitCode.OK;
+    }
+
+    private static Map<String, Object> fields(KeyMessage key) {
+        Map<String, Object> fields = new LinkedHashMap<>();
+        fields.put("id", key.getId());
+        fields.put("account", key.getAccount());
+        fields.put("role", key.getRole());
+        fields.put("tier", key.getTier());
+        fields.put("label", key.getLabel());
+        fields.put("created_at", HumanFormat.timestamp(key.getCreatedAtMillis()));
+        fields.put("good", key.getRevokedAtMillis() == 0);
+        return fields;
+    }
+}

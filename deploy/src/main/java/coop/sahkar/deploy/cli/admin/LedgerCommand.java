@@ -1,0 +1,184 @@
+package coop.sahkar.deploy.cli.admin;
+
+import coop.sahkar.deploy.cli.admin.LedgerClient.LedgerSnapshot;
+import coop.sahkar.deploy.cli.connect.PoolDataOptions;
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.deploy.cli.support.FileErrors;
+import coop.sahkar.deploy.cli.support.Json;
+import coop.sahkar.deploy.cli.support.OutputOption;
+import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.proto.v1.LedgerAccount;
+import coop.sahkar.proto.v1.LedgerRequest;
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
+import java.util.Locale;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** {@code sahkar ledger}. */
+@Command(
+        name = "ledger",
+        description = {
+            "Show the ledger: credits earned and spent by each account.",
+            "",
+            "Workers earn micro-credits for each token through each layer, and callers spend them, so all balances sum to zero. Coordinators count both sides themselves and post the totals every few seconds. The account 'commons' pays for callers without an account. Credits cannot be bought or transferred. Accounts that recently contributed much and used little get a higher scheduling weight when requests are queued.",
+            "",
+            "Worker ownership is not verified: a worker earns for the account that its donor named with 'sahkar worker --owner'. Anyone who can reach a coordinator can read the ledger.",
+            ""
+        },
+        footer = {
+            "",
+            "Examples:",
+            "  sahkar ledger",
+            "  sahkar ledger export ledger.csv",
+            "  sahkar ledger export ledger.json",
+            "  sahkar ledger statement alice",
+            "  sahkar ledger statement worker/w-3f2a"
+        })
+public final class LedgerCommand extends Subcommand {
+    enum Action {
+        BALANCES,
+        EXPORT,
+        STATEMENT
+    }
+
+    @Mixin private PoolDataOptions pool = new PoolDataOptions();
+    @Mixin private OutputOption output = new OutputOption();
+
+    @Parameters(
+            index = "0",
+            paramLabel = "ACTION",
+            arity = "0..1",
+            defaultValue = "balances",
+            description =
+                    "balances (the default); export FILE: accounts and recent postings, as JSON if FILE ends in .json, otherwise as CSV; statement NAME: one account, or a worker's account by the worker's id.")
+    private Action action = Action.BALANCES;
+
+    @Parameters(
+            index = "1",
+            paramLabel = "FILE|NAME",
+            arity = "0..1",
+            description = "The file to export to, or the account of the statement.")
+    private @Nullable String argument;
+
+    @Option(
+            names = "--known",
+            description =
+                    "Read the coordinator's local state, which may be stale. By default the result includes everything that any coordinator had posted before the request, which needs a majority of the coordinators.")
+    private boolean allowStale;
+
+    @Override
+    public Integer call() {
+        return switch (action) {
+            case BALANCES -> balances();
+            case EXPORT -> export(Path.of(requireArgument("a file to write, such as ledger.csv")));
+            case STATEMENT ->
+                    statement(
+                            requireArgument("an account, such as one that 'sahkar ledger' lists"));
+        };
+    }
+
+    private String requireArgument(String description) {
+        String value = argument;
+        if (value == null) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "'sahkar ledger %s' needs %s."
+                            .formatted(action.name().toLowerCase(Locale.ROOT), description));
+        }
+        return value;
+    }
+
+    private LedgerSnapshot read(String account, boolean postings) {
+        return LedgerClient.read(
+                pool.addresses(),
+                pool.transport(),
+                LedgerRequest.newBuilder()
+                        .setAccount(account)
+                        .setPostings(postings)
+                        .setLatest(!allowStale)
+                        .build());
+    }
+
+    private int balances() {
+        if (argument != null) {
+            throw new CommandFailure(ExitCode.USAGE, "'sahkar ledger balances' takes no name.");
+        }
+        LedgerSnapshot ledger = read("", false);
+        output.print(out(), () -> LedgerReport.fields(ledger), () -> LedgerReport.balances(ledger));
+        return verifyZeroSum(ledger);
+    }
+
+    private int export(Path file) {
+        LedgerSnapshot ledger = read("", true);
+        boolean json = file.toString().endsWith(".json");
+        String text =
+                json ? Json.write(LedgerReport.fields(ledger)) + "\n" : LedgerReport.csv(ledger);
+        Path partial = file.resolveSibling(file.getFileName() + ".partial");
+        try {
+            Files.writeString(partial, text, StandardCharsets.UTF_8);
+            Files.move(partial, file, StandardCopyOption.REPLACE_EXISTING);
+        } catch (IOException e) {
+            throw new CommandFailure(
+                    ExitCode.FAILED,
+                    "%s cannot be written (%s); name another file."
+                            .formatted(file, FileErrors.reason(e)),
+                    e);
+        }
+        int accounts = ledger.accounts().size();
+        int postings = ledger.postings().size();
+        output.print(
+                out(),
+                () ->
+                        Json.object(
+                                "file",
+                                file.toString(),
+                                "accounts",
+                                accounts,
+                                "postings",
+                                postings),
+                () ->
+                        "Exported %d accounts and %d postings to %s"
+                                .formatted(accounts, postings, file));
+        return verifyZeroSum(ledger);
+    }
+
+    private int statement(String name) {
+        LedgerSnapshot ledger = read(name, true);
+        if (ledger.accounts().isEmpty()) {
+            ledger = read("worker/" + name, true);
+        }
+        if (ledger.accounts().isEmpty()) {
+            throw new CommandFailure(
+                    ExitCode.FAILED,
+                    "No account %s has earned or spent anything; 'sahkar ledger' lists those that have."
+                            .formatted(name));
+        }
+        LedgerSnapshot result = ledger;
+        output.print(
+                out(), () -> LedgerReport.fields(result), () -> LedgerReport.statement(result));
+        return ExitCode.OK;
+    }
+
+    /**
+     * Verifies independently of the coordinator that the balances sum to zero; returns the exit
+     * code.
+     */
+    private static int verifyZeroSum(LedgerSnapshot ledger) {
+        long sum = ledger.accounts().stream().mapToLong(LedgerAccount::getBalanceMicros).sum();
+        if (sum != 0 || ledger.head().getSumMicros() != 0) {
+            throw new CommandFailure(
+                    ExitCode.FAILED,
+                    "The balances add up to %s, not to zero: stop the coordinators and keep their data folders."
+                            .formatted(LedgerReport.credits(sum)));
+        }
+        return ExitCode.OK;
+    }
+}

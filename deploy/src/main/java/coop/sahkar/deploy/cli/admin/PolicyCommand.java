@@ -1,0 +1,161 @@
+package coop.sahkar.deploy.cli.admin;
+
+import coop.sahkar.deploy.cli.connect.OperatorOptions;
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.deploy.cli.support.FileErrors;
+import coop.sahkar.deploy.cli.support.OutputOption;
+import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.proto.TextFile;
+import coop.sahkar.proto.v1.GetPolicyRequest;
+import coop.sahkar.proto.v1.PolicyReply;
+import coop.sahkar.proto.v1.PolicySetting;
+import coop.sahkar.proto.v1.SetPolicyRequest;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.stream.Collectors;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** {@code sahkar policy}. */
+@Command(
+        name = "policy",
+        description = {
+            "Show or change the pool's policy: access, limits and prices.",
+            "",
+            OperatorOptions.AUTH_HELP,
+            "Showing the policy needs no key. Changes take effect on every coordinator immediately.",
+            "",
+            "A limit of 0 means unlimited. A tier is created by its first setting and deleted with tiers.NAME=none.",
+            "A new ledger price applies only to later postings.",
+            ""
+        },
+        footer = {
+            "",
+            "Examples:",
+            "  sahkar policy",
+            "  sahkar policy set anonymous=off",
+            "  sahkar policy set tiers.anonymous.requests_per_minute=20",
+            "  sahkar policy set tiers.gold.tokens_per_day=2000000 tiers.gold.concurrent_sessions=8",
+            "  sahkar policy set ledger.answer_price_micros=20 ledger.most_weight=256",
+            "  sahkar policy set pool.max_wait_millis=20000 --if pool.max_wait_millis=10000",
+            "  sahkar policy > policy.txt; edit policy.txt; sahkar policy set --file policy.txt"
+        })
+public final class PolicyCommand extends Subcommand {
+    enum Action {
+        SHOW,
+        SET
+    }
+
+    private static final int MAX_FILE_BYTES = 64 * 1024;
+
+    @Mixin private OperatorOptions operator = new OperatorOptions();
+    @Mixin private OutputOption output = new OutputOption();
+
+    @Parameters(
+            index = "0",
+            paramLabel = "ACTION",
+            arity = "0..1",
+            defaultValue = "show",
+            description = "show, the default, or set.")
+    private Action action = Action.SHOW;
+
+    @Parameters(
+            index = "1..*",
+            paramLabel = "NAME=VALUE",
+            description = "set: the changes, applied atomically in this order.")
+    private List<String> settings = List.of();
+
+    @Option(
+            names = "--if",
+            paramLabel = "NAME=VALUE",
+            description =
+                    "set: change nothing unless this setting has this value, as printed by 'show'. May be repeated.")
+    private List<String> expected = List.of();
+
+    @Option(
+            names = "--file",
+            paramLabel = "FILE",
+            defaultValue = "",
+            description = "set: read lines of NAME=VALUE, as show prints them; # begins a comment.")
+    private String file = "";
+
+    @Override
+    public Integer call() {
+        PolicyReply reply =
+                switch (action) {
+                    case SHOW ->
+                            operator.call(
+                                    stub -> stub.getPolicy(GetPolicyRequest.getDefaultInstance()));
+                    case SET -> {
+                        SetPolicyRequest request = buildRequest();
+                        yield operator.call(stub -> stub.setPolicy(request));
+                    }
+                };
+        Map<String, String> values = new LinkedHashMap<>();
+        reply.getSettingsList().forEach(entry -> values.put(entry.getName(), entry.getValue()));
+        output.print(
+                out(),
+                () -> values,
+                () ->
+                        values.entrySet().stream()
+                                .map(entry -> entry.getKey() + "=" + entry.getValue())
+                                .collect(Collectors.joining("\n")));
+        return ExitCode.OK;
+    }
+
+    private SetPolicyRequest buildRequest() {
+        List<String> lines = new ArrayList<>(readFileLines());
+        lines.addAll(settings);
+        if (lines.isEmpty()) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "Specify what to change, such as anonymous=off, or use --file FILE.");
+        }
+        SetPolicyRequest.Builder request = SetPolicyRequest.newBuilder();
+        lines.forEach(line -> request.addSettings(parseSetting(line)));
+        expected.forEach(line -> request.addExpected(parseSetting(line)));
+        return request.build();
+    }
+
+    /** Parses {@code NAME=VALUE}. */
+    static PolicySetting parseSetting(String line) {
+        int equals = line.indexOf('=');
+        if (equals < 1) {
+            throw new CommandFailure(ExitCode.USAGE, "'%s' is not NAME=VALUE.".formatted(line));
+        }
+        return PolicySetting.newBuilder()
+                .setName(line.substring(0, equals).strip())
+                .setValue(line.substring(equals + 1).strip())
+                .build();
+    }
+
+    private List<String> readFileLines() {
+        if (file.isEmpty()) {
+            return List.of();
+        }
+        try {
+            Path path = Path.of(file);
+            if (Files.size(path) > MAX_FILE_BYTES) {
+                throw new IOException("it has more than %d bytes".formatted(MAX_FILE_BYTES));
+            }
+            return TextFile.read(path)
+                    .lines()
+                    .map(line -> line.replaceFirst("#.*", "").strip())
+                    .filter(line -> !line.isEmpty())
+                    .toList();
+        } catch (IOException e) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "The policy file %s cannot be read (%s).".formatted(file, FileErrors.reason(e)),
+                    e);
+        }
+    }
+}

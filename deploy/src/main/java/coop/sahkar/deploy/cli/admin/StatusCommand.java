@@ -1,0 +1,35 @@
+package coop.sahkar.deploy.cli.admin;
+
+import coop.sahkar.coordinator.gateway.admin.StatusFields;
+import coop.sahkar.deploy.cli.connect.PoolCalls;
+import coop.sahkar.deploy.cli.connect.PoolDataOptions;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.deploy.cli.support.OutputOption;
+import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.proto.v1.PoolStatus;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+
+/** {@code sahkar status}. */
+@Command(
+        name = "status",
+        description = {"Show the pool's workers, layers, latencies, queue and repairs.", ""},
+        footer = {
+            "",
+            "Examples:",
+            "  sahkar status",
+            "  sahkar status --json",
+            "  watch sahkar status --coordinator pool.example:7311"
+        })
+public final class StatusCommand extends Subcommand {
+    @Mixin private PoolDataOptions pool = new PoolDataOptions();
+
+    @Mixin private OutputOption output = new OutputOption();
+
+    @Override
+    public Integer call() {
+        PoolStatus status = PoolCalls.status(pool.addresses(), pool.transport());
+        output.print(out(), () -> StatusFields.of(status), () -> StatusReport.tables(status));
+        return ExitCode.OK;
+    }
+}

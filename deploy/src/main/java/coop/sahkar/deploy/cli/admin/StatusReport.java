@@ -1,0 +1,298 @@
+package coop.sahkar.deploy.cli.admin;
+
+import coop.sahkar.coordinator.gateway.admin.StatusFields;
+import coop.sahkar.coordinator.page.WorkerListing;
+import coop.sahkar.deploy.terminal.HumanFormat;
+import coop.sahkar.deploy.terminal.Table;
+import coop.sahkar.proto.Span;
+import coop.sahkar.proto.v1.AssignedShard;
+import coop.sahkar.proto.v1.AuditsStatus;
+import coop.sahkar.proto.v1.ModelCoverage;
+import coop.sahkar.proto.v1.PeerLatency;
+import coop.sahkar.proto.v1.PoolStatus;
+import coop.sahkar.proto.v1.RepairStatus;
+import coop.sahkar.proto.v1.RepairsStatus;
+import coop.sahkar.proto.v1.ShardReport;
+import coop.sahkar.proto.v1.ShardState;
+import coop.sahkar.proto.v1.SpanMessage;
+import coop.sahkar.proto.v1.WorkerStatus;
+import java.util.List;
+import java.util.Locale;
+import java.util.function.ToLongFunction;
+
+/** Formats a pool's status as human-readable tables. */
+public final class StatusReport {
+    /** The maximum number of latency rows; the JSON output has all of them. */
+    private static final int MAX_LINKS = 24;
+
+    private static final int MAX_REPAIRS = 10;
+
+    private StatusReport() {}
+
+    static String tables(PoolStatus status) {
+        String leader = status.getLeaderId().isEmpty() ? "electing" : status.getLeaderId();
+        StringBuilder text = new StringBuilder();
+        text.append(
+                "coordinator %s (%s), leader %s, placement %d, %d generations running, %d waiting\n"
+                        .formatted(
+                                status.getCoordinatorId(),
+                                status.getSoftware(),
+                                leader,
+                                status.getGeneration(),
+                                status.getRunning(),
+                                status.getWaiting()));
+        text.append('\n').append(workers(status));
+        text.append('\n').append(models(status));
+        text.append(prefixCache(status)).append(links(status)).append(repairs(status));
+        text.append(audits(status));
+        return text.toString();
+    }
+
+    /** Formats the worker table and the audit results. */
+    static String workersAndAudits(PoolStatus status) {
+        return workers(status) + audits(status);
+    }
+
+    private static String audits(PoolStatus status) {
+        AuditsStatus audits = status.getAudits();
+        if (audits.getAgreed() + audits.getOutvoted() + audits.getOpen() == 0) {
+            return "";
+        }
+        String last =
+                audits.getLastOpen().isEmpty() ? "" : " (the last: " + audits.getLastOpen() + ")";
+        return "\naudits by this coordinator: %d passed, %d failed, %d inconclusive%s\n"
+                .formatted(audits.getAgreed(), audits.getOutvoted(), audits.getOpen(), last);
+    }
+
+    private static String workers(PoolStatus status) {
+        if (status.getWorkersCount() == 0) {
+            return "No workers yet; start one with 'sahkar worker'.\n";
+        }
+        Table table =
+                new Table(
+                        "WORKER", "AT", "MEMORY", "THREADS", "SEEN", "REACHED", "MODEL", "LAYERS",
+                        "STATE");
+        StringBuilder failures = new StringBuilder();
+        for (WorkerStatus worker : status.getWorkersList()) {
+            if (!worker.getExcluded().isEmpty()) {
+                failures.append(
+                        "%s is excluded: %s\n"
+                                .formatted(worker.getHello().getWorkerId(), worker.getExcluded()));
+            }
+            if (worker.getShardsCount() + worker.getAssignedCount() == 0) {
+                addRow(table, worker, "-", "-", "idle");
+            }
+            for (AssignedShard shard : worker.getAssignedList()) {
+                if (!isReported(worker, shard)) {
+                    String model = modelName(shard.getModelId());
+                    addRow(table, worker, model, layers(shard.getSpan()), "assigned");
+                }
+            }
+            for (ShardReport shard : worker.getShardsList()) {
+                addRow(
+                        table,
+                        worker,
+                        modelName(shard.getModelId()),
+                        layers(shard.getSpan()),
+                        state(shard));
+                failures.append(problems(worker.getHello().getWorkerId(), shard));
+            }
+        }
+        return table + failures.toString();
+    }
+
+    /** Formats the failures of a shard and of its draft model, one per line. */
+    private static String problems(String workerId, ShardReport shard) {
+        String failure =
+                shard.getFailure().isEmpty()
+                        ? ""
+                        : "%s: %s\n".formatted(workerId, shard.getFailure());
+        String draft =
+                shard.getDraftProblem().isEmpty()
+                        ? ""
+                        : "%s has no draft model for %s: %s\n"
+                                .formatted(
+                                        workerId,
+                                        modelName(shard.getModelId()),
+                                        shard.getDraftProblem());
+        return failure + draft;
+    }
+
+    private static boolean isReported(WorkerStatus worker, AssignedShard assigned) {
+        return worker.getShardsList().stream()
+                .anyMatch(shard ->
+                        shard.getModelId().equals(assigned.getModelId())
+                                && shard.getSpan().equals(assigned.getSpan()));
+    }
+
+    private static void addRow(
+            Table table, WorkerStatus worker, String model, String layers, String state) {
+        var hello = worker.getHello();
+        table.row(
+                hello.getWorkerId(),
+                hello.getEndpoint(),
+                HumanFormat.bytes(WorkerListing.contributedBytes(worker)),
+                hello.getThreads(),
+                worker.getPresent() || worker.getLeaving() ? "now" : lastSeen(worker),
+                reachability(worker),
+                model,
+                layers,
+                workerState(worker, state));
+    }
+
+    private static String workerState(WorkerStatus worker, String state) {
+        if (!worker.getExcluded().isEmpty()) {
+            return "excluded";
+        }
+        return worker.getLeaving() ? "leaving" : worker.getPresent() ? state : "absent";
+    }
+
+    private static String reachability(WorkerStatus worker) {
+        return switch (worker.getReach()) {
+            case REACH_STATE_DIRECT -> "directly";
+            case REACH_STATE_TESTING -> "probing";
+            case REACH_STATE_RELAYED -> "relay, " + HumanFormat.bytes(worker.getRelayedBytes());
+            case REACH_STATE_UNREACHABLE -> "not";
+            case REACH_STATE_UNSPECIFIED, UNRECOGNIZED -> "-";
+        };
+    }
+
+    private static String lastSeen(WorkerStatus worker) {
+        return worker.getSilentMillis() == 0
+                ? "not since start"
+                : HumanFormat.duration(worker.getSilentMillis()) + " ago";
+    }
+
+    private static String models(PoolStatus status) {
+        if (status.getModelsCount() == 0) {
+            return "No models yet; publish one with 'sahkar publish FILE.gguf'.\n";
+        }
+        Table table = new Table("MODEL", "LAYERS", "MISSING", "STATE");
+        StringBuilder explanations = new StringBuilder();
+        for (ModelCoverage model : status.getModelsList()) {
+            List<Span> missing =
+                    model.getMissingList().stream()
+                            .map(span -> new Span(span.getFirst(), span.getEnd()))
+                            .toList();
+            boolean ready = missing.isEmpty() && model.getExplanation().isEmpty();
+            String servingState = model.getFault().isEmpty() ? "ready" : "failing";
+            table.row(
+                    modelName(model.getModelId()),
+                    model.getBlockCount(),
+                    HumanFormat.blocks(missing),
+                    ready ? servingState : "not ready");
+            if (!model.getExplanation().isEmpty()) {
+                explanations
+                        .append(modelName(model.getModelId()))
+                        .append(": ")
+                        .append(model.getExplanation())
+                        .append('\n');
+            }
+            if (!model.getFault().isEmpty()) {
+                explanations.append(
+                        "%s failed on every route: %s\n"
+                                .formatted(modelName(model.getModelId()), model.getFault()));
+            }
+        }
+        return table + (explanations.isEmpty() ? "" : "\n" + explanations);
+    }
+
+    private static String prefixCache(PoolStatus status) {
+        long entries = sum(status, ShardReport::getResting);
+        long reused = sum(status, ShardReport::getRowsReused);
+        return entries + reused == 0
+                ? ""
+                : "\nprefix cache: %d entries, %d tokens, %d tokens reused\n"
+                        .formatted(entries, sum(status, ShardReport::getRestingCells), reused);
+    }
+
+    private static String links(PoolStatus status) {
+        Table table = new Table("FROM", "TO", "ONE WAY");
+        int count = 0;
+        for (WorkerStatus worker : status.getWorkersList()) {
+            for (PeerLatency latency : worker.getLatenciesList()) {
+                if (++count <= MAX_LINKS) {
+                    table.row(
+                            worker.getHello().getWorkerId(),
+                            latency.getWorkerId(),
+                            formatLatency(latency));
+                }
+            }
+        }
+        if (count == 0) {
+            return "";
+        }
+        String more =
+                count > MAX_LINKS
+                        ? "and %d more; --json has all\n".formatted(count - MAX_LINKS)
+                        : "";
+        return "\n" + table + more;
+    }
+
+    private static String formatLatency(PeerLatency latency) {
+        return latency.getMicros() == 0
+                ? "unreachable"
+                : String.format(Locale.ROOT, "%.2f ms", latency.getMicros() / 1_000.0);
+    }
+
+    private static String repairs(PoolStatus status) {
+        RepairsStatus repairs = status.getRepairs();
+        if (repairs.getLastCount() == 0) {
+            return "";
+        }
+        Table table = new Table("REPAIR", "MODEL", "LOST", "STATE", "WHY");
+        for (RepairStatus repair :
+                repairs.getLastList().subList(0, Math.min(MAX_REPAIRS, repairs.getLastCount()))) {
+            table.row(
+                    HumanFormat.duration(repair.getAgoMillis()) + " ago",
+                    modelName(repair.getModelId()),
+                    String.join(", ", repair.getLostWorkersList()),
+                    StatusFields.state(repair),
+                    repair.getCause());
+        }
+        return """
+
+        repairs: %d running, %d finished, %d failed
+        on workers: %d routes renewed, %d sessions taken over, %d positions recomputed
+        """
+                        .formatted(
+                                repairs.getRunning(),
+                                repairs.getFinished(),
+                                repairs.getFailed(),
+                                sum(status, ShardReport::getRepairs),
+                                sum(status, ShardReport::getReopened),
+                                sum(status, ShardReport::getRowsAgain))
+                + table;
+    }
+
+    private static long sum(PoolStatus status, ToLongFunction<ShardReport> metric) {
+        return status.getWorkersList().stream()
+                .flatMap(worker -> worker.getShardsList().stream())
+                .mapToLong(metric)
+                .sum();
+    }
+
+    private static String layers(SpanMessage span) {
+        return HumanFormat.blocks(new Span(span.getFirst(), span.getEnd()));
+    }
+
+    private static String state(ShardReport shard) {
+        boolean fetching =
+                shard.getState() == ShardState.SHARD_STATE_FETCHING && shard.getBytesTotal() > 0;
+        String percent =
+                fetching
+                        ? " %d %%".formatted(100 * shard.getBytesDone() / shard.getBytesTotal())
+                        : "";
+        String draft =
+                shard.getDraftModel().isEmpty()
+                        ? ""
+                        : ", draft model " + modelName(shard.getDraftModel());
+        return StatusFields.state(shard) + percent + draft;
+    }
+
+    /** Strips the digest, which only distinguishes models with the same name, from a model id. */
+    public static String modelName(String modelId) {
+        int at = modelId.indexOf('@');
+        return at < 0 ? modelId : modelId.substring(0, at);
+    }
+}

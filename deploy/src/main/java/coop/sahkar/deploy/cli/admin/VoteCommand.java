@@ -1,0 +1,229 @@
+package coop.sahkar.deploy.cli.admin;
+
+import coop.sahkar.deploy.cli.connect.OperatorOptions;
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.deploy.cli.support.OutputOption;
+import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.deploy.terminal.HumanFormat;
+import coop.sahkar.deploy.terminal.Table;
+import coop.sahkar.proto.v1.ListProposalsRequest;
+import coop.sahkar.proto.v1.PolicySetting;
+import coop.sahkar.proto.v1.ProposalMessage;
+import coop.sahkar.proto.v1.ProposeRequest;
+import coop.sahkar.proto.v1.VoteRequest;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.stream.Collectors;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** {@code sahkar vote}. */
+@Command(
+        name = "vote",
+        description = {
+            "Propose a policy change to the members, or vote on one.",
+            "",
+            "Each member has one vote, cast with a key of their own account (SAHKAR_API_KEY). Service accounts and members who joined after the proposal cannot vote. A proposal with more than half of the votes takes effect as soon as the remaining votes cannot change the result, or after three days if a fifth of the members have voted. These rules are the 'votes.' settings in 'sahkar policy', and can be voted on like any other setting.",
+            "",
+            "Operators can change the policy directly until votes.members_decide=on is set; after that, only votes can.",
+            ""
+        },
+        footer = {
+            "",
+            "Examples:",
+            "  sahkar vote                                        list open and decided proposals",
+            "  sahkar vote propose --why 'more of us want to ask' tiers.member.requests_per_minute=60",
+            "  sahkar vote show p-3f2a91                          one proposal, with its reason",
+            "  sahkar vote yes p-3f2a91",
+            "  sahkar vote no p-3f2a91",
+            "  sahkar policy set votes.members_decide=on          the operator hands the policy to the members"
+        })
+public final class VoteCommand extends Subcommand {
+    enum Action {
+        LIST,
+        SHOW,
+        PROPOSE,
+        YES,
+        NO
+    }
+
+    @Mixin private OperatorOptions member = new OperatorOptions();
+
+    @Parameters(
+            index = "0",
+            paramLabel = "ACTION",
+            arity = "0..1",
+            defaultValue = "list",
+            description = "list (the default), show, propose, yes or no.")
+    private Action action = Action.LIST;
+
+    @Parameters(
+            index = "1..*",
+            paramLabel = "WHAT",
+            description =
+                    "propose: the new settings as NAME=VALUE, applied atomically; show, yes, no: the proposal's id.")
+    private List<String> arguments = List.of();
+
+    @Option(
+            names = "--why",
+            paramLabel = "TEXT",
+            defaultValue = "",
+            description = "propose: the reason for the change, in a sentence or two.")
+    private String reason = "";
+
+    @Mixin private OutputOption output = new OutputOption();
+
+    @Override
+    public Integer call() {
+        switch (action) {
+            case LIST -> list();
+            case SHOW -> show();
+            case PROPOSE -> propose();
+            case YES -> vote(true);
+            case NO -> vote(false);
+        }
+        return ExitCode.OK;
+    }
+
+    private void propose() {
+        if (arguments.isEmpty() || reason.isBlank()) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "Specify the change and its reason: sahkar vote propose --why 'TEXT' NAME=VALUE; 'sahkar policy' lists the settings.");
+        }
+        ProposeRequest request =
+                ProposeRequest.newBuilder()
+                        .setWhy(reason)
+                        .addAllChanges(arguments.stream().map(PolicyCommand::parseSetting).toList())
+                        .build();
+        ProposalMessage proposal = member.call(stub -> stub.propose(request));
+        output.print(out(), () -> fields(proposal), proposal::getId);
+        note(
+                "The %d members can vote until %s: sahkar vote yes %s"
+                        .formatted(
+                                proposal.getMembers(),
+                                HumanFormat.timestamp(proposal.getClosesAtMillis()),
+                                proposal.getId()));
+    }
+
+    /** Returns the proposal id from the arguments, which must hold exactly one. */
+    private String proposalId() {
+        if (arguments.size() != 1) {
+            throw new CommandFailure(
+                    ExitCode.USAGE, "Name one proposal; 'sahkar vote' lists them.");
+        }
+        return arguments.getFirst();
+    }
+
+    private void vote(boolean inFavour) {
+        VoteRequest request =
+                VoteRequest.newBuilder().setProposalId(proposalId()).setInFavour(inFavour).build();
+        ProposalMessage updated = member.call(stub -> stub.vote(request));
+        output.print(
+                out(),
+                () -> fields(updated),
+                () -> "%s: %s".formatted(updated.getId(), formatTally(updated)));
+    }
+
+    private List<ProposalMessage> proposals() {
+        return member.call(stub -> stub.listProposals(ListProposalsRequest.getDefaultInstance()))
+                .getProposalsList();
+    }
+
+    private void show() {
+        String id = proposalId();
+        ProposalMessage proposal =
+                proposals().stream()
+                        .filter(candidate -> candidate.getId().equals(id))
+                        .findFirst()
+                        .orElseThrow(() ->
+                                new CommandFailure(
+                                        ExitCode.FAILED,
+                                        "There is no proposal %s; 'sahkar vote' lists them."
+                                                .formatted(id)));
+        output.print(out(), () -> fields(proposal), () -> text(proposal));
+    }
+
+    private static String text(ProposalMessage proposal) {
+        String changes =
+                proposal.getChangesList().stream()
+                        .map(change -> "  %s=%s%n".formatted(change.getName(), change.getValue()))
+                        .collect(Collectors.joining());
+        String until =
+                proposal.getOutcome().equals("open")
+                        ? " until " + HumanFormat.timestamp(proposal.getClosesAtMillis())
+                        : "";
+        return "%s by %s: %s%n%s%s%s: %s"
+                .formatted(
+                        proposal.getId(),
+                        proposal.getAuthor(),
+                        proposal.getWhy(),
+                        changes,
+                        proposal.getOutcome().replace('_', ' '),
+                        until,
+                        formatTally(proposal));
+    }
+
+    private static String formatTally(ProposalMessage proposal) {
+        return "%d for it, %d against, of %d members."
+                .formatted(proposal.getYes(), proposal.getNo(), proposal.getMembers());
+    }
+
+    private void list() {
+        List<ProposalMessage> proposals = proposals();
+        output.print(
+                out(),
+                () -> proposals.stream().map(VoteCommand::fields).toList(),
+                () ->
+                        proposals.isEmpty()
+                                ? "No proposals yet; see 'sahkar vote propose --help'."
+                                : table(proposals));
+    }
+
+    private static String table(List<ProposalMessage> proposals) {
+        Table table = new Table("PROPOSAL", "BY", "STATE", "UNTIL", "YES", "NO", "OF", "CHANGES");
+        StringBuilder reasons = new StringBuilder();
+        for (ProposalMessage proposal : proposals) {
+            table.row(
+                    proposal.getId(),
+                    proposal.getAuthor(),
+                    proposal.getOutcome().replace('_', ' '),
+                    HumanFormat.timestamp(proposal.getClosesAtMillis()),
+                    proposal.getYes(),
+                    proposal.getNo(),
+                    proposal.getMembers(),
+                    changes(proposal));
+            reasons.append("%s: %s%n".formatted(proposal.getId(), proposal.getWhy()));
+        }
+        return table + "\n" + reasons;
+    }
+
+    private static String changes(ProposalMessage proposal) {
+        return proposal.getChangesList().stream()
+                .map(change -> change.getName() + "=" + change.getValue())
+                .collect(Collectors.joining(" "));
+    }
+
+    private static Map<String, Object> fields(ProposalMessage proposal) {
+        Map<String, Object> changes = new LinkedHashMap<>();
+        for (PolicySetting change : proposal.getChangesList()) {
+            changes.put(change.getName(), change.getValue());
+        }
+        Map<String, Object> fields = new LinkedHashMap<>();
+        fields.put("id", proposal.getId());
+        fields.put("author", proposal.getAuthor());
+        fields.put("why", proposal.getWhy());
+        fields.put("changes", changes);
+        fields.put("opened_at", HumanFormat.timestamp(proposal.getOpenedAtMillis()));
+        fields.put("closes_at", HumanFormat.timestamp(proposal.getClosesAtMillis()));
+        fields.put("outcome", proposal.getOutcome());
+        fields.put("yes", proposal.getYes());
+        fields.put("no", proposal.getNo());
+        fields.put("members", proposal.getMembers());
+        return fields;
+    }
+}

@@ -1,0 +1,137 @@
+package coop.sahkar.deploy.cli.admin;
+
+import coop.sahkar.coordinator.gateway.admin.StatusFields;
+import coop.sahkar.deploy.cli.connect.OperatorOptions;
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.deploy.cli.support.Json;
+import coop.sahkar.deploy.cli.support.OutputOption;
+import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.proto.v1.ExcludeWorkerRequest;
+import coop.sahkar.proto.v1.ForgetWorkerRequest;
+import coop.sahkar.proto.v1.PoolStatus;
+import java.util.Map;
+import java.util.Set;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** {@code sahkar workers}. */
+@Command(
+        name = "workers",
+        description = {
+            "List workers and audits; exclude, readmit or forget a worker.",
+            "",
+            "About once per pool.audit_interval_millis (see 'sahkar policy'), the coordinators send the same prompt through routes with and without one worker. A worker that repeatedly disagrees with two routes that agree is excluded: its layers move to other workers, it earns nothing, and its recent earnings are withheld until it is readmitted. A worker can be audited only while two others could replace it.",
+            "",
+            "A worker that has been offline for a day is forgotten automatically, unless a model is waiting for layers that only this worker holds. 'forget' also ends that wait.",
+            "",
+            OperatorOptions.AUTH_HELP,
+            "Listing needs no key.",
+            ""
+        },
+        footer = {
+            "",
+            "Examples:",
+            "  sahkar workers",
+            "  sahkar workers readmit attic-pc               its memory was replaced",
+            "  sahkar workers exclude attic-pc --why 'its answers are garbled'",
+            "  sahkar workers forget old-laptop              it will not come back",
+            "  sahkar policy set pool.audit_interval_millis=0        no audits"
+        })
+public final class WorkersCommand extends Subcommand {
+    enum Action {
+        LIST,
+        EXCLUDE,
+        READMIT,
+        FORGET
+    }
+
+    @Mixin private OperatorOptions operator = new OperatorOptions();
+    @Mixin private OutputOption output = new OutputOption();
+
+    @Parameters(
+            index = "0",
+            paramLabel = "ACTION",
+            arity = "0..1",
+            defaultValue = "list",
+            description = "list (the default), exclude, readmit or forget.")
+    private Action action = Action.LIST;
+
+    @Parameters(
+            index = "1",
+            paramLabel = "WORKER",
+            arity = "0..1",
+            defaultValue = "",
+            description = "exclude, readmit, forget: the worker's id.")
+    private String worker = "";
+
+    @Option(
+            names = "--why",
+            paramLabel = "REASON",
+            defaultValue = "an operator has decided so",
+            description =
+                    "exclude: the reason shown to the worker's donor. Default: ${DEFAULT-VALUE}.")
+    private String reason = "";
+
+    @Override
+    public Integer call() {
+        switch (action) {
+            case LIST -> list();
+            case EXCLUDE, READMIT -> excludeOrReadmit(action == Action.READMIT);
+            case FORGET -> forget();
+        }
+        return ExitCode.OK;
+    }
+
+    private void list() {
+        PoolStatus status = operator.status();
+        output.print(
+                out(),
+                () -> {
+                    Map<String, Object> fields = StatusFields.of(status);
+                    fields.keySet().retainAll(Set.of("workers", "audits"));
+                    return fields;
+                },
+                () -> StatusReport.workersAndAudits(status));
+    }
+
+    /** Prints the worker's new state; {@code message} is appended to the worker id. */
+    private void printResult(String state, String message) {
+        output.print(
+                out(), () -> Json.object("worker", worker, "now", state), () -> worker + message);
+    }
+
+    private void forget() {
+        ForgetWorkerRequest request =
+                ForgetWorkerRequest.newBuilder().setWorkerId(requireWorkerId()).build();
+        var _ = operator.call(stub -> stub.forgetWorker(request));
+        printResult(
+                "forgotten",
+                " is forgotten. If it reconnects, it is admitted again with the shards on its disk.");
+    }
+
+    private String requireWorkerId() {
+        if (worker.isEmpty()) {
+            throw new CommandFailure(
+                    ExitCode.USAGE, "Name the worker; 'sahkar workers' lists them.");
+        }
+        return worker;
+    }
+
+    private void excludeOrReadmit(boolean readmit) {
+        ExcludeWorkerRequest request =
+                ExcludeWorkerRequest.newBuilder()
+                        .setWorkerId(requireWorkerId())
+                        .setReason(reason)
+                        .setReadmit(readmit)
+                        .build();
+        var _ = operator.call(stub -> stub.excludeWorker(request));
+        printResult(
+                readmit ? "readmitted" : "excluded",
+                readmit
+                        ? " is readmitted; it reconnects within ten minutes, or immediately when restarted."
+                        : " is excluded; its layers move to other workers, and its recent earnings are withheld.");
+    }
+}

@@ -1,0 +1,124 @@
+package coop.sahkar.deploy.cli.connect;
+
+import coop.sahkar.client.CoordinatorAddress;
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.tls.Transport;
+import io.grpc.Status;
+import io.grpc.StatusRuntimeException;
+import java.util.List;
+import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
+
+/** Diagnoses why no coordinator could be reached, and builds an error that names the fix. */
+public final class ConnectionDiagnosis {
+    private ConnectionDiagnosis() {}
+
+    /**
+     * True if the coordinator is down or temporarily unavailable, so that another one may be tried.
+     */
+    static boolean isUnavailable(StatusRuntimeException e) {
+        return e.getStatus().getCode() == Status.Code.UNAVAILABLE;
+    }
+
+    /**
+     * Builds a failure with one diagnosis per address.
+     *
+     * @param last the error from the last coordinator tried; null if unknown
+     */
+    public static CommandFailure failure(
+            List<CoordinatorAddress> coordinators,
+            Transport transport,
+            @Nullable StatusRuntimeException last) {
+        String serverMessage = last == null ? "" : serverMessage(last.getStatus());
+        String message =
+                coordinators.stream()
+                        .map(address -> diagnose(address, transport, serverMessage))
+                        .collect(Collectors.joining(" "));
+        CommandFailure failure = new CommandFailure(ExitCode.UNREACHABLE, message);
+        if (last != null) {
+            failure.addSuppressed(last);
+        }
+        return failure;
+    }
+
+    private static String diagnose(
+            CoordinatorAddress address, Transport transport, String serverMessage) {
+        boolean encrypted = !transport.equals(Transport.OPEN);
+        AddressProbe probe = AddressProbe.probe(address);
+        return encrypted
+                        && probe == AddressProbe.TLS
+                        && CertificateProbe.isRejected(address, transport, Time.system())
+                ? certificateRejected(address)
+                : describe(address, probe, encrypted, serverMessage);
+    }
+
+    /** The message sent by the coordinator itself; empty if the connection failed. */
+    private static String serverMessage(Status status) {
+        String description = status.getDescription();
+        return status.getCause() != null || description == null ? "" : description;
+    }
+
+    public static String describe(
+            CoordinatorAddress address,
+            AddressProbe probe,
+            boolean encrypted,
+            String serverMessage) {
+        return switch (probe) {
+            case UNKNOWN_HOST ->
+                    "No coordinator answers at %s: unknown host %s; check --coordinator."
+                            .formatted(address, address.host());
+            case CONNECTION_REFUSED ->
+                    "No coordinator answers at %s: nothing listens there; start it ('sahkar coordinator'), or name another with --coordinator."
+                            .formatted(address);
+            case NO_RESPONSE ->
+                    "No coordinator answers at %s: the host does not respond; check that it is up and that no firewall blocks it."
+                            .formatted(address);
+            case OTHER_SERVICE ->
+                    "No coordinator answers at %s: something else listens there; check --coordinator."
+                            .formatted(address);
+            case TLS -> encrypted ? notReady(address, serverMessage) : tlsRequired(address);
+            case PLAINTEXT, PLAINTEXT_NO_QUORUM ->
+                    encrypted
+                            ? "The coordinator at %s does not use TLS, but this command uses a certificate: omit --ca, or point --data at a local data folder of that pool."
+                                    .formatted(address)
+                            : plaintextUnavailable(address, probe, serverMessage);
+        };
+    }
+
+    private static String tlsRequired(CoordinatorAddress address) {
+        return "The coordinator at %s speaks encrypted only: specify its co-operative's CA certificate with --ca FILE; it is tls/ca.pem in that coordinator's data folder."
+                .formatted(address);
+    }
+
+    public static String certificateRejected(CoordinatorAddress address) {
+        return "The coordinator at %s and this machine refuse each other's certificates: they belong to different co-operatives, or one was revoked or has expired; check with 'sahkar identity list' on the coordinator's machine."
+                .formatted(address);
+    }
+
+    private static String notReady(CoordinatorAddress address, String serverMessage) {
+        return serverMessage.isEmpty()
+                ? "The coordinator at %s is running but not ready; try again, or check with 'sahkar coordinator status' whether it reaches a majority."
+                        .formatted(address)
+                : withServerMessage(address, serverMessage);
+    }
+
+    private static String plaintextUnavailable(
+            CoordinatorAddress address, AddressProbe probe, String serverMessage) {
+        if (!serverMessage.isEmpty()) {
+            return withServerMessage(address, serverMessage);
+        }
+        return probe == AddressProbe.PLAINTEXT
+                ? "The coordinator at %s was unavailable but has recovered: try again."
+                        .formatted(address)
+                : "The coordinator at %s is running but cannot reach a majority: start the coordinators that are down; 'sahkar coordinator status' lists them."
+                        .formatted(address);
+    }
+
+    private static String withServerMessage(CoordinatorAddress address, String serverMessage) {
+        String period = serverMessage.endsWith(".") ? "" : ".";
+        return "The coordinator at %s is running but cannot handle this request now: %s%s"
+                .formatted(address, serverMessage, period);
+    }
+}

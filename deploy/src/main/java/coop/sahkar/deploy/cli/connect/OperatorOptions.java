@@ -1,0 +1,97 @@
+package coop.sahkar.deploy.cli.connect;
+
+import coop.sahkar.client.CoordinatorAddress;
+import coop.sahkar.client.InferenceClient;
+import coop.sahkar.coordinator.accounts.HostKey;
+import coop.sahkar.deploy.cli.support.XdgFolders;
+import coop.sahkar.deploy.demo.OperatorStubs;
+import coop.sahkar.proto.tls.PeerRule;
+import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.proto.v1.AccountsGrpc.AccountsBlockingStub;
+import coop.sahkar.proto.v1.PoolStatus;
+import io.grpc.ManagedChannel;
+import io.grpc.StatusRuntimeException;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.NetworkInterface;
+import java.nio.file.Path;
+import java.util.Optional;
+import java.util.function.Function;
+import picocli.CommandLine.Mixin;
+
+/** Options that select a pool and an API key, and calls to its accounts service. */
+public final class OperatorOptions {
+    /** The paragraph on authentication in the help of every command with these options. */
+    public static final String AUTH_HELP =
+            "On the coordinator's machine, its user needs no key: the coordinator stores an operator key in its data folder. Other users and other machines need an operator key in SAHKAR_API_KEY.";
+
+    @Mixin private PoolDataOptions pool = new PoolDataOptions();
+    @Mixin private ApiKeyOption key = new ApiKeyOption();
+
+    /** Creates an inference client for the same pool and key. */
+    public InferenceClient client() {
+        return pool.client(key.value());
+    }
+
+    /** Fetches the pool status from the first available coordinator. */
+    public PoolStatus status() {
+        return PoolCalls.status(pool.addresses(), pool.operatorTransport());
+    }
+
+    /** Makes the call on the first available coordinator. */
+    public <T> T call(Function<AccountsBlockingStub, T> rpc) {
+        return callUntil(rpc, _ -> true);
+    }
+
+    /**
+     * Calls the coordinators in order until a reply is accepted; otherwise returns the last reply.
+     */
+    public <T> T callUntil(Function<AccountsBlockingStub, T> rpc, Function<T, Boolean> accept) {
+        Optional<T> reply = Optional.empty();
+        StatusRuntimeException unavailable = null;
+        Transport transport = pool.operatorTransport();
+        for (CoordinatorAddress address : pool.addresses()) {
+            ManagedChannel channel = transport.to(address.toString(), PeerRule.COORDINATOR).build();
+            try {
+                reply = Optional.of(rpc.apply(OperatorStubs.accounts(channel, keyFor(address))));
+                if (accept.apply(reply.get())) {
+                    break;
+                }
+            } catch (StatusRuntimeException e) {
+                if (!ConnectionDiagnosis.isUnavailable(e)) {
+                    throw e;
+                }
+                unavailable = e;
+            } finally {
+                channel.shutdownNow();
+            }
+        }
+        if (reply.isEmpty()) {
+            throw ConnectionDiagnosis.failure(pool.addresses(), transport, unavailable);
+        }
+        return reply.get();
+    }
+
+    /**
+     * The explicit key, or else the local coordinator's operator key, which is never sent to
+     * another machine.
+     */
+    private String keyFor(CoordinatorAddress address) {
+        if (!key.value().isEmpty() || !isLocalHost(address.host())) {
+            return key.value();
+        }
+        Path data = pool.data();
+        Path base = data == null ? XdgFolders.data(System.getenv()) : data;
+        return HostKey.read(base.resolve("coordinator")).orElse("");
+    }
+
+    private static boolean isLocalHost(String host) {
+        try {
+            InetAddress address = InetAddress.getByName(host);
+            return address.isLoopbackAddress()
+                    || NetworkInterface.getByInetAddress(address) != null;
+        } catch (IOException unknown) {
+            return false;
+        }
+    }
+}

@@ -1,0 +1,95 @@
+package coop.sahkar.deploy.cli.connect;
+
+import coop.sahkar.client.CoordinatorAddress;
+import coop.sahkar.client.InferenceClient;
+import coop.sahkar.client.ModelInfo;
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.proto.SpokenStatus;
+import coop.sahkar.proto.tls.PeerRule;
+import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.proto.v1.PoolGrpc;
+import coop.sahkar.proto.v1.PoolStatus;
+import coop.sahkar.proto.v1.PoolStatusRequest;
+import io.grpc.ManagedChannel;
+import io.grpc.Status;
+import io.grpc.StatusRuntimeException;
+import java.util.List;
+import java.util.concurrent.TimeUnit;
+import java.util.function.BiFunction;
+import java.util.function.Function;
+import java.util.stream.Collectors;
+
+/** Coordinator calls that the CLI needs beyond those of the client library. */
+public final class PoolCalls {
+    private static final int TIMEOUT_SECONDS = 15;
+
+    private PoolCalls() {}
+
+    /**
+     * Makes the call on the first available coordinator.
+     *
+     * @param errorMessage builds the error message when a coordinator rejects the call
+     */
+    public static <T> T callFirst(
+            List<CoordinatorAddress> coordinators,
+            Transport transport,
+            Function<ManagedChannel, T> call,
+            BiFunction<CoordinatorAddress, Status, String> errorMessage) {
+        StatusRuntimeException unavailable = null;
+        for (CoordinatorAddress address : coordinators) {
+            ManagedChannel channel = transport.to(address.toString(), PeerRule.COORDINATOR).build();
+            try {
+                return call.apply(channel);
+            } catch (StatusRuntimeException e) {
+                if (!ConnectionDiagnosis.isUnavailable(e)) {
+                    String message = errorMessage.apply(address, e.getStatus());
+                    throw new CommandFailure(ExitCode.FAILED, message, e);
+                }
+                unavailable = e;
+            } finally {
+                channel.shutdownNow();
+            }
+        }
+        throw ConnectionDiagnosis.failure(coordinators, transport, unavailable);
+    }
+
+    /** Fetches the pool status from the first available coordinator. */
+    public static PoolStatus status(List<CoordinatorAddress> coordinators, Transport transport) {
+        return callFirst(
+                coordinators,
+                transport,
+                channel ->
+                        PoolGrpc.newBlockingStub(channel)
+                                .withDeadlineAfter(TIMEOUT_SECONDS, TimeUnit.SECONDS)
+                                .status(PoolStatusRequest.getDefaultInstance()),
+                (address, status) ->
+                        "The coordinator at %s did not return its status: %s."
+                                .formatted(address, SpokenStatus.of(status)));
+    }
+
+    /** The model to use when none was named: the only one, else the only one that is ready. */
+    public static String defaultModel(InferenceClient client) {
+        List<ModelInfo> models = client.models();
+        List<ModelInfo> ready = models.stream().filter(ModelInfo::ready).toList();
+        if (models.isEmpty()) {
+            throw new CommandFailure(
+                    ExitCode.MODEL_NOT_FOUND,
+                    "The pool has no model yet; publish one with 'sahkar publish FILE.gguf'.");
+        }
+        if (models.size() == 1) {
+            return models.getFirst().id();
+        }
+        if (ready.size() == 1) {
+            return ready.getFirst().id();
+        }
+        throw new CommandFailure(
+                ExitCode.USAGE,
+                "The pool has %d models; name one with --model: %s."
+                        .formatted(
+                                models.size(),
+                                models.stream()
+                                        .map(ModelInfo::name)
+                                        .collect(Collectors.joining(", "))));
+    }
+}

@@ -1,0 +1,231 @@
+package coop.sahkar.deploy.cli.connect;
+
+import coop.sahkar.client.CoordinatorAddress;
+import coop.sahkar.client.InferenceClient;
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.Endpoint;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.deploy.cli.support.XdgFolders;
+import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.worker.agent.control.KnownCoordinators;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Optional;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Option;
+
+/**
+ * Options that select the pool a command connects to, and how. Defaults come from the data folders
+ * of this machine's nodes: the coordinator addresses and the CA certificate.
+ */
+public class PoolOptions {
+    private static final String DEFAULT_ADDRESS = "127.0.0.1:7311";
+
+    /** The node kinds whose folders provide defaults, most authoritative first. */
+    private static final List<String> NODE_KINDS = List.of("coordinator", "client", "worker");
+
+    @Option(
+            names = {"-c", "--coordinator"},
+            paramLabel = "HOST:PORT",
+            split = ",",
+            description = {
+                "A coordinator of the pool; several, separated by commas, are tried in turn.",
+                "Default: this machine's coordinator, otherwise those that its worker knows, otherwise "
+                        + DEFAULT_ADDRESS
+                        + "."
+            })
+    private List<String> coordinators = List.of();
+
+    @Option(
+            names = "--ca",
+            paramLabel = "FILE",
+            description = {
+                "Use TLS, and trust only coordinators of the co-operative with this CA certificate (ca.pem).",
+                "Default: that of this machine's coordinator or worker; unencrypted if there is none."
+            })
+    private @Nullable Path caFile;
+
+    private @Nullable Path data;
+    private @Nullable Boolean localPlaintext;
+
+    /** Finds a command's pool options, searching nested mixins. */
+    public static Optional<PoolOptions> find(CommandSpec command) {
+        return command.userObject() instanceof PoolOptions local
+                ? Optional.of(local)
+                : command.mixins().values().stream()
+                        .flatMap(mixin -> find(mixin).stream())
+                        .findFirst();
+    }
+
+    /**
+     * Sets the data folder of this machine's nodes.
+     *
+     * @param folder null for the default
+     */
+    public PoolOptions withDataFolder(@Nullable Path folder) {
+        data = folder;
+        return this;
+    }
+
+    /** The data folder of this machine's nodes; null for the default. */
+    public @Nullable Path data() {
+        return data;
+    }
+
+    private Path nodeFolder(String node) {
+        Path explicit = data();
+        Path base = explicit == null ? XdgFolders.data(System.getenv()) : explicit;
+        return base.resolve(node).toAbsolutePath();
+    }
+
+    /** The transport to coordinators: TLS if a CA certificate is known, otherwise plaintext. */
+    public Transport transport() {
+        Optional<Path> certificate = caFile();
+        try {
+            return certificate.isEmpty() ? Transport.OPEN : Transport.trusting(certificate.get());
+        } catch (IOException e) {
+            throw new CommandFailure(ExitCode.USAGE, "--ca: " + e.getMessage() + ".", e);
+        }
+    }
+
+    /**
+     * The transport for operators: uses the local coordinator's certificate if it exists and is
+     * readable.
+     */
+    Transport operatorTransport() {
+        NodeMembership local = NodeMembership.load(nodeFolder(NODE_KINDS.getFirst()));
+        return local.hasCertificate() && !isLocalPlaintext() ? local.transport() : transport();
+    }
+
+    /**
+     * The transport for publishers. A pool with TLS accepts publications only with a node
+     * certificate.
+     */
+    public Transport publisherTransport() {
+        if (!usesTls()) {
+            return Transport.OPEN;
+        }
+        return Stream.of("client", "coordinator")
+                .map(node -> NodeMembership.load(nodeFolder(node)))
+                .filter(NodeMembership::hasCertificate)
+                .findFirst()
+                .orElseThrow(() ->
+                        new CommandFailure(
+                                ExitCode.USAGE,
+                                "Publishing requires a certificate from the co-operative: ask its operator for a client join token, and run 'sahkar identity join --join FILE --id NAME'."))
+                .transport();
+    }
+
+    private Optional<Path> caFile() {
+        if (caFile != null) {
+            if (!Files.isReadable(caFile)) {
+                throw new CommandFailure(
+                        ExitCode.USAGE,
+                        "--ca: %s is not a readable file; specify the co-operative's ca.pem."
+                                .formatted(caFile));
+            }
+            return Optional.of(caFile);
+        }
+        Optional<Path> localCa =
+                NODE_KINDS.stream()
+                        .map(node -> NodeMembership.load(nodeFolder(node)))
+                        .filter(NodeMembership::hasCertificate)
+                        .map(NodeMembership::caCertificate)
+                        .findFirst()
+                        .filter(_ -> !isLocalPlaintext());
+        requireTlsForHttps(localCa.isPresent(), "specify it with --ca FILE (ca.pem)");
+        return localCa;
+    }
+
+    /**
+     * Refuses to connect in plaintext to an {@code https://} address.
+     *
+     * @param encrypted whether a certificate is available
+     * @param remedy how to get one, for the error message
+     */
+    public void requireTlsForHttps(boolean encrypted, String remedy) {
+        if (!encrypted && coordinators.stream().anyMatch(CoordinatorAddressParser::isHttps)) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "--coordinator: https:// requires the co-operative's CA certificate; %s."
+                            .formatted(remedy));
+        }
+    }
+
+    /**
+     * True if all addresses are plaintext coordinators on loopback. Such a pool may run alongside
+     * the co-operative that this machine belongs to.
+     */
+    private boolean isLocalPlaintext() {
+        Boolean cached = localPlaintext;
+        if (cached == null) {
+            cached = addresses().stream().allMatch(PoolOptions::isLocalPlaintext);
+            localPlaintext = cached;
+        }
+        return cached;
+    }
+
+    private static boolean isLocalPlaintext(CoordinatorAddress address) {
+        if (!new Endpoint(address.host(), address.port()).isLoopback()) {
+            return false;
+        }
+        AddressProbe probe = AddressProbe.probe(address);
+        return probe == AddressProbe.PLAINTEXT || probe == AddressProbe.PLAINTEXT_NO_QUORUM;
+    }
+
+    boolean usesTls() {
+        return caFile().isPresent();
+    }
+
+    /** True if {@code --coordinator} was not given. */
+    public boolean usesDefaultAddresses() {
+        return coordinators.isEmpty();
+    }
+
+    public List<CoordinatorAddress> addresses() {
+        try {
+            return (usesDefaultAddresses() ? knownAddresses() : coordinators)
+                    .stream().map(CoordinatorAddressParser::parse).distinct().toList();
+        } catch (IllegalArgumentException e) {
+            throw new CommandFailure(ExitCode.USAGE, "--coordinator: " + e.getMessage() + ".", e);
+        }
+    }
+
+    /** The coordinator addresses that this machine's nodes know. */
+    private List<String> knownAddresses() {
+        KnownCoordinators attached = KnownCoordinators.load(nodeFolder("worker"));
+        Optional<Endpoint> local =
+                SavedAddresses.read(nodeFolder("coordinator")).map(SavedAddresses::listen);
+        if (local.isPresent() && local.get().port() != 0) {
+            return attached.mergeWith(List.of(local.get().forLocalClient().toString()));
+        }
+        List<String> workers = attached.all();
+        return Stream.concat(
+                        Stream.of(workers),
+                        NODE_KINDS.stream()
+                                .map(node -> NodeMembership.load(nodeFolder(node)).coordinators()))
+                .filter(list -> !list.isEmpty())
+                .findFirst()
+                .orElse(List.of(DEFAULT_ADDRESS));
+    }
+
+    public InferenceClient client() {
+        return client("");
+    }
+
+    /** Creates a client with an API key; empty for none. */
+    public InferenceClient client(String key) {
+        InferenceClient.Builder builder =
+                InferenceClient.builder()
+                        .addresses(addresses().stream().map(CoordinatorAddress::toString).toList());
+        try {
+            return caFile().map(builder::authority).orElse(builder).key(key).build();
+        } catch (IllegalArgumentException e) {
+            throw new CommandFailure(ExitCode.USAGE, "--ca or --key: " + e.getMessage() + ".", e);
+        }
+    }
+}

@@ -1,0 +1,466 @@
+package coop.sahkar.deploy.cli.coordinator;
+
+import coop.sahkar.coordinator.BackupLoop;
+import coop.sahkar.coordinator.BackupStore;
+import coop.sahkar.coordinator.Coordinator;
+import coop.sahkar.coordinator.CoordinatorOptions;
+import coop.sahkar.coordinator.Identity;
+import coop.sahkar.coordinator.LastKnownMembership;
+import coop.sahkar.coordinator.common.CoordinatorException;
+import coop.sahkar.coordinator.gateway.Gateway;
+import coop.sahkar.coordinator.gateway.core.GatewayException;
+import coop.sahkar.coordinator.gateway.core.GatewayOptions;
+import coop.sahkar.coordinator.identity.CaBootstrap;
+import coop.sahkar.coordinator.log.PoolBackup;
+import coop.sahkar.coordinator.page.PageVisibility;
+import coop.sahkar.coordinator.state.command.LogBrokenException;
+import coop.sahkar.coordinator.state.command.RemovedException;
+import coop.sahkar.deploy.cli.connect.ExposeOption;
+import coop.sahkar.deploy.cli.connect.NodeMembership;
+import coop.sahkar.deploy.cli.connect.SavedAddresses;
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.DataOptions;
+import coop.sahkar.deploy.cli.support.Endpoint;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.deploy.cli.support.Logging;
+import coop.sahkar.deploy.cli.support.ParentMonitor;
+import coop.sahkar.deploy.cli.support.ResourceScope;
+import coop.sahkar.deploy.cli.support.TimeoutOption;
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.tls.Credentials;
+import coop.sahkar.proto.tls.IdentityException;
+import coop.sahkar.proto.tls.JoinToken;
+import coop.sahkar.proto.tls.Joining;
+import coop.sahkar.proto.tls.NodeFolder;
+import coop.sahkar.proto.tls.Role;
+import java.io.PrintWriter;
+import java.nio.file.Path;
+import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+
+/** The options and lifecycle shared by the commands that run a coordinator and its gateway. */
+public final class CoordinatorRunner {
+    private static final Executor SHUTDOWN_DELAY =
+            CompletableFuture.delayedExecutor(1, TimeUnit.SECONDS);
+
+    /** How long a group member waits for a quorum at startup; its peers may be started by hand. */
+    private static final int QUORUM_TIMEOUT_MILLIS = 10 * 60_000;
+
+    @Mixin private DataOptions data = new DataOptions();
+    @Mixin private ExposeOption expose = new ExposeOption();
+    @Mixin private TimeoutOption timeouts = new TimeoutOption();
+
+    @Option(
+            names = "--listen",
+            paramLabel = "HOST:PORT",
+            converter = Endpoint.Converter.class,
+            description = {
+                "Where workers and clients connect (gRPC and HTTP on one port); port 0 picks one.",
+                "Default: the previous address, initially 127.0.0.1:"
+                        + GatewayOptions.DEFAULT_PORT
+                        + ", this machine only."
+            })
+    private @Nullable Endpoint listen;
+
+    @Option(
+            names = "--raft-listen",
+            paramLabel = "HOST:PORT",
+            converter = Endpoint.Converter.class,
+            description = {
+                "Address for Raft replication, which the other coordinators must reach; port 0 picks one at the first start.",
+                "Default: the previous address, initially 127.0.0.1:"
+                        + CoordinatorOptions.DEFAULT_RAFT_PORT
+                        + "."
+            })
+    private @Nullable Endpoint raft;
+
+    @Option(
+            names = "--advertise",
+            paramLabel = "HOST:PORT",
+            split = ",",
+            description =
+                    "Addresses at which workers, clients and other coordinators reach this gateway. Default: the previous ones if --listen is unchanged, otherwise --listen, with the machine's host name for 0.0.0.0.")
+    private List<String> advertised = List.of();
+
+    @Option(
+            names = "--id",
+            paramLabel = "NAME",
+            description =
+                    "The coordinator's id in the pool. Default: its saved id; initially 'coordinator', or a random id when joining.")
+    private @Nullable String id;
+
+    @Option(
+            names = "--host",
+            paramLabel = "NAME",
+            split = ",",
+            description =
+                    "Host names and addresses for its certificate, for browsers and other clients that verify them. Default: those of --listen and --advertise, and localhost. Used only when the first certificate is issued.")
+    private List<String> hosts = List.of();
+
+    @Option(
+            names = "--no-cors",
+            description = "Do not let web pages of other origins call the API from a browser.")
+    private boolean noCors;
+
+    @Option(
+            names = "--cors-origin",
+            paramLabel = "ORIGIN",
+            split = ",",
+            description =
+                    "Let only pages of these origins call the API from a browser, such as"
+                            + " https://example.org. Default: any origin.")
+    private List<String> corsOrigins = List.of(GatewayOptions.ANY_ORIGIN);
+
+    @Option(
+            names = "--model-alias",
+            paramLabel = "NAME=MODEL",
+            split = ",",
+            description =
+                    "Additional name under which callers can request a model, such as"
+                            + " 'claude-*=qwen3-8b-q8_0'; * is a wildcard.")
+    private Map<String, String> modelAliases = new LinkedHashMap<>();
+
+    @Option(
+            names = "--no-route-headers",
+            description = "Omit the x-sahkar-* headers that name the workers behind a response.")
+    private boolean noRouteHeaders;
+
+    @Option(
+            names = "--visitors-see",
+            paramLabel = "nothing|pool|names",
+            defaultValue = "pool",
+            description = {
+                "What visitors without an API key see of the pool, in a browser and at /v1/pool: nothing, models and machines under anonymous labels (pool), or machines by name (names). Default: ${DEFAULT-VALUE}."
+            })
+    private PageVisibility visitors = PageVisibility.POOL;
+
+    @Option(
+            names = "--backup",
+            paramLabel = "DIR",
+            description = {
+                "Write a daily backup to this folder and keep the last seven. 'off' disables backups.",
+                "Default: the folder 'backups' next to the coordinator's data."
+            })
+    private @Nullable Path backup;
+
+    @Option(
+            names = "--backup-command",
+            paramLabel = "LINE",
+            defaultValue = "",
+            description =
+                    "Run this with /bin/sh for each backup, to copy it off the machine: the backup is on stdin, and SAHKAR_BACKUP names its file.")
+    private String backupCommand = "";
+
+    @Option(
+            names = "--publish-from",
+            paramLabel = "DIR",
+            split = ",",
+            description =
+                    "Let operators publish this folder's GGUF files from the browser, in addition to hub models. Symbolic links are not followed. Default: no local files.")
+    private List<Path> publishFrom = List.of();
+
+    @Option(
+            names = "--exit-with-parent",
+            hidden = true,
+            description = "Exit when stdin closes; for programs that spawn coordinators.")
+    private boolean exitWithParent;
+
+    /** The clock, with the timeout factor from the command line. */
+    Time time() {
+        return timeouts.time();
+    }
+
+    /** The path of the data folder, which may not exist yet. */
+    Path dataPath() {
+        return data.path("coordinator");
+    }
+
+    /**
+     * Rejects a data folder whose coordinator created its own pool and is the only member. It would
+     * resume that pool, while the user would assume that it had joined the other one.
+     */
+    void requireNoStandalonePool() {
+        boolean alone =
+                LastKnownMembership.read(dataPath()).map(LastKnownMembership::alone).orElse(true);
+        Identity.read(dataPath())
+                .filter(identity -> alone && !identity.joined())
+                .ifPresent(identity -> {
+                    throw new CommandFailure(
+                            ExitCode.FAILED,
+                            "%s holds a pool of its own, created by coordinator %s; to join another pool, choose a new folder with --data, or move this one away."
+                                    .formatted(dataPath(), identity.id()));
+                });
+    }
+
+    /**
+     * Checks the listen addresses before anything is created on disk.
+     *
+     * @param encrypted whether the coordinator will have a certificate
+     * @throws CommandFailure if an address is not allowed or cannot be bound
+     */
+    private void checkListenAddresses(boolean encrypted) {
+        SavedAddresses addresses = addresses();
+        Endpoint raftEndpoint = resolveRaftEndpoint(LastKnownMembership.read(dataPath()));
+        expose.check(addresses, encrypted);
+        expose.check(List.of(raftEndpoint), encrypted);
+        List<String> conflicts =
+                Stream.of(addresses.listen(), raftEndpoint)
+                        .flatMap(endpoint -> endpoint.bindError().stream())
+                        .toList();
+        if (!conflicts.isEmpty() && !Coordinator.isRunningIn(dataPath())) {
+            throw new CommandFailure(
+                    ExitCode.FAILED,
+                    "A coordinator cannot listen at %s: stop the process that uses the port, or choose other ports with --listen and --raft-listen."
+                            .formatted(String.join(" and ", conflicts)));
+        }
+    }
+
+    /** Creates a co-operative (its CA and first certificate) in the data folder. */
+    void createCooperative(String name, String defaultId, Consumer<String> note) {
+        checkListenAddresses(true);
+        try {
+            NodeFolder nodeFolder =
+                    CaBootstrap.create(
+                            dataPath(),
+                            name,
+                            resolveId(defaultId),
+                            certificateHosts(),
+                            System.currentTimeMillis());
+            note.accept(
+                    "Created co-operative '%s'. Anyone who can read %s can admit nodes; %s is the public CA certificate."
+                            .formatted(name, nodeFolder.path(), nodeFolder.publicCertificate()));
+        } catch (IdentityException e) {
+            throw NodeMembership.toCommandFailure(e);
+        }
+    }
+
+    /**
+     * Joins a co-operative with a token, unless already joined.
+     *
+     * @param token null for none
+     */
+    void join(@Nullable JoinToken token, String defaultId, Consumer<String> note) {
+        if (token == null || NodeMembership.load(dataPath()).hasCertificate()) {
+            return;
+        }
+        checkListenAddresses(true);
+        if (token.role() != Role.COORDINATOR) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "The token is for a %s, not for a coordinator.".formatted(token.role().word()));
+        }
+        try {
+            Credentials credentials =
+                    new Joining(NodeFolder.in(dataPath()), timeouts.time())
+                            .join(token, resolveId(defaultId), certificateHosts());
+            note.accept(
+                    "Joined '%s' as %s".formatted(credentials.name().coop(), credentials.name()));
+        } catch (IdentityException e) {
+            throw NodeMembership.toCommandFailure(e);
+        }
+    }
+
+    /** The id from the command line, the data folder or the certificate, in that order. */
+    private String resolveId(String defaultId) {
+        if (id != null) {
+            return id;
+        }
+        return Identity.read(dataPath())
+                .map(Identity::id)
+                .or(() ->
+                        NodeMembership.load(dataPath())
+                                .credentials()
+                                .map(membership -> membership.name().id()))
+                .orElse(defaultId);
+    }
+
+    private List<String> certificateHosts() {
+        if (!hosts.isEmpty()) {
+            return hosts;
+        }
+        Set<String> names = new LinkedHashSet<>();
+        SavedAddresses addresses = addresses();
+        names.add(addresses.listen().advertised().host());
+        addresses.advertised().forEach(endpoint -> names.add(Endpoint.parse(endpoint).host()));
+        names.addAll(List.of("127.0.0.1", "localhost"));
+        return List.copyOf(names);
+    }
+
+    /**
+     * Runs until shutdown.
+     *
+     * @param defaultId the id to use if neither the command line nor the data folder has one
+     * @param seedAddress a gateway of the pool to join; null to create or resume a pool
+     */
+    int run(String defaultId, @Nullable String seedAddress, PrintWriter out, Consumer<String> note)
+            throws InterruptedException {
+        if (exitWithParent) {
+            ParentMonitor.start();
+        }
+        Time time = timeouts.time();
+        NodeMembership membership = NodeMembership.load(dataPath());
+        List<String> origins = noCors ? List.of() : origins(note);
+        SavedAddresses addresses = addresses();
+        Endpoint endpoint = addresses.listen();
+        checkListenAddresses(membership.hasCertificate());
+        Path folder = data.createFolder("coordinator");
+        note.accept(
+                "coordinator: starting at %s, with its data in %s ...".formatted(endpoint, folder));
+        try (ResourceScope lifetime = new ResourceScope()) {
+            CoordinatorOptions options = options(folder, addresses, defaultId, seedAddress);
+            Logging.addLogFile(data.createFolder("logs"), "coordinator");
+            if (options.startTimeoutMillis() == QUORUM_TIMEOUT_MILLIS) {
+                note.accept("waiting for a majority of the coordinators ...");
+            }
+            Coordinator coordinator = lifetime.add(Coordinator.start(options, time));
+            GatewayOptions gatewayOptions =
+                    GatewayOptions.defaults()
+                            .withAddress(endpoint.host(), endpoint.port())
+                            .withCors(origins)
+                            .withExposeRoutes(!noRouteHeaders)
+                            .withAliases(modelAliases)
+                            .withVisitorVisibility(visitors);
+            LocalOperatorTools tools =
+                    new LocalOperatorTools(coordinator, data.path(""), backupFolder(), publishFrom);
+            Gateway gateway = lifetime.add(Gateway.start(coordinator, gatewayOptions, tools));
+            addresses.withPort(gateway.port()).write(folder);
+            String advertisedAddress = advertisedAddress(addresses, gateway);
+            tools.onGatewayStarted(
+                    new Endpoint(endpoint.host(), gateway.port()),
+                    Endpoint.parse(advertisedAddress).host());
+            coordinator.announce(advertisedAddress, !addresses.advertised().isEmpty());
+            startBackups(lifetime, coordinator);
+            out.println("Coordinator '%s' is ready at %s".formatted(options.id(), gateway.url()));
+            out.println("  OpenAI API   %s/v1".formatted(gateway.url()));
+            out.println("  Ollama API   %s".formatted(gateway.url()));
+            if (membership.hasCertificate()) {
+                out.println("  encryption   %s".formatted(membership.describe()));
+            }
+            out.println("  data         %s".formatted(folder));
+            out.flush();
+            awaitShutdown(lifetime, coordinator, note);
+        } catch (CoordinatorException | GatewayException e) {
+            throw new CommandFailure(exitCodeFor(e.getCause()), String.valueOf(e.getMessage()), e);
+        }
+        return ExitCode.OK;
+    }
+
+    /** Normalizes the CORS origins to the form that browsers send: lower case, no path. */
+    private List<String> origins(Consumer<String> note) {
+        return corsOrigins.stream().map(input -> normalizeOrigin(input, note)).toList();
+    }
+
+    public static String normalizeOrigin(String input, Consumer<String> note) {
+        String origin = input.strip().replaceFirst("/+$", "").toLowerCase(Locale.ROOT);
+        boolean valid = origin.matches("null|[a-z][a-z0-9+.-]*://[^/]+");
+        if (!valid && !origin.equals(GatewayOptions.ANY_ORIGIN)) {
+            note.accept(
+                    "--cors-origin: '%s' is not an origin such as https://example.org, so no browser request will match it."
+                            .formatted(input));
+        }
+        return origin;
+    }
+
+    private static int exitCodeFor(@Nullable Throwable cause) {
+        return switch (cause) {
+            case LogBrokenException _ -> ExitCode.LOG_FAILED;
+            case RemovedException _ -> ExitCode.REMOVED;
+            case null, default -> ExitCode.FAILED;
+        };
+    }
+
+    private void startBackups(ResourceScope lifetime, Coordinator coordinator) {
+        if (backup != null && backup.toString().equalsIgnoreCase("off")) {
+            return;
+        }
+        BackupStore store = new BackupStore(backupFolder());
+        BackupLoop loop =
+                new BackupLoop(
+                        store,
+                        backupCommand,
+                        () -> PoolBackup.write(coordinator.pool().state()),
+                        coordinator.time());
+        var _ = lifetime.add(loop.start());
+    }
+
+    private Path backupFolder() {
+        return backup == null ? data.path("backups") : backup;
+    }
+
+    /** The address at which other nodes reach the gateway. */
+    private static String advertisedAddress(SavedAddresses addresses, Gateway gateway) {
+        return addresses.advertised().isEmpty()
+                ? new Endpoint(addresses.listen().advertised().host(), gateway.port()).toString()
+                : addresses.advertised().getFirst();
+    }
+
+    /**
+     * Waits for Ctrl-C, removal or a log failure. Shutdown is delayed after the latter two, so that
+     * pending requests get their error before the gateway closes.
+     */
+    private static void awaitShutdown(
+            ResourceScope lifetime, Coordinator coordinator, Consumer<String> note)
+            throws InterruptedException {
+        CompletableFuture<String> failed = coordinator.logFailure();
+        CompletableFuture<String> removed = coordinator.removed();
+        var _ =
+                CompletableFuture.anyOf(failed, removed)
+                        .thenRunAsync(lifetime::end, SHUTDOWN_DELAY);
+        lifetime.await();
+        if (removed.isDone()) {
+            note.accept("Stopped: %s.".formatted(removed.join()));
+        } else if (failed.isDone()) {
+            throw new CommandFailure(ExitCode.LOG_FAILED, "Stopped: %s.".formatted(failed.join()));
+        }
+    }
+
+    private SavedAddresses addresses() {
+        return SavedAddresses.resolve(
+                dataPath(),
+                listen,
+                advertised,
+                new Endpoint("127.0.0.1", GatewayOptions.DEFAULT_PORT));
+    }
+
+    private CoordinatorOptions options(
+            Path folder, SavedAddresses addresses, String defaultId, @Nullable String seedAddress) {
+        Optional<LastKnownMembership> previous = LastKnownMembership.read(folder);
+        Endpoint raftEndpoint = resolveRaftEndpoint(previous);
+        List<String> gateways =
+                addresses.advertised().isEmpty() && addresses.listen().port() != 0
+                        ? List.of(addresses.listen().advertised().toString())
+                        : addresses.advertised();
+        CoordinatorOptions options =
+                CoordinatorOptions.single(resolveId(defaultId), folder)
+                        .withRaft(raftEndpoint.host(), raftEndpoint.port())
+                        .withAdvertised(gateways);
+        if (seedAddress != null) {
+            options = options.withJoinAddress(seedAddress);
+        }
+        boolean needsQuorum = previous.map(saved -> !saved.alone()).orElse(false);
+        return needsQuorum ? options.withStartTimeout(QUORUM_TIMEOUT_MILLIS) : options;
+    }
+
+    private Endpoint resolveRaftEndpoint(Optional<LastKnownMembership> previous) {
+        Endpoint requested = raft;
+        if (previous.isPresent() && (requested == null || requested.port() == 0)) {
+            return Endpoint.parse(previous.get().raftEndpoint());
+        }
+        return requested == null
+                ? new Endpoint("127.0.0.1", CoordinatorOptions.DEFAULT_RAFT_PORT)
+                : requested;
+    }
+}

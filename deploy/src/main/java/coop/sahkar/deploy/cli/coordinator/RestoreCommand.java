@@ -1,0 +1,61 @@
+package coop.sahkar.deploy.cli.coordinator;
+
+import coop.sahkar.coordinator.BackupRestorer;
+import coop.sahkar.coordinator.common.CoordinatorException;
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.DataOptions;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.deploy.cli.support.FileErrors;
+import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.proto.time.Time;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** {@code sahkar coordinator restore}. */
+@Command(
+        name = "restore",
+        description = {
+            "Restore a backup into a new coordinator's data folder.",
+            "",
+            "Use this when all coordinators are lost, or to test a copy of a pool. The old coordinators are not members of the restored pool: run this one with 'sahkar coordinator', then join others. Workers that find it at the old address reconnect with their shards.",
+            ""
+        },
+        footer = {"", "Examples:", "  sahkar coordinator restore pool.backup --data /srv/new"})
+final class RestoreCommand extends Subcommand {
+    @Mixin private DataOptions data = new DataOptions();
+
+    @Option(
+            names = "--id",
+            paramLabel = "NAME",
+            defaultValue = "coordinator",
+            description = "The coordinator's id. Default: ${DEFAULT-VALUE}.")
+    private String id = "coordinator";
+
+    @Parameters(paramLabel = "FILE", description = "A file written by 'sahkar coordinator backup'.")
+    private Path file = Path.of("");
+
+    @Override
+    public Integer call() {
+        Path folder = data.createFolder("coordinator");
+        try {
+            BackupRestorer.restore(folder, id, Files.readAllBytes(file), Time.system());
+        } catch (CoordinatorException e) {
+            throw new CommandFailure(ExitCode.FAILED, e.getMessage() + ".", e);
+        } catch (IOException e) {
+            throw new CommandFailure(
+                    ExitCode.FAILED,
+                    "%s cannot be read: %s.".formatted(file, FileErrors.reason(e)),
+                    e);
+        }
+        out().println(
+                        "Restored to %s; run 'sahkar coordinator' with the same --data to start it"
+                                .formatted(folder));
+        out().flush();
+        return ExitCode.OK;
+    }
+}

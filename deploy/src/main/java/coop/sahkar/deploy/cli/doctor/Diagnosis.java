@@ -1,0 +1,331 @@
+package coop.sahkar.deploy.cli.doctor;
+
+import coop.sahkar.deploy.cli.admin.StatusReport;
+import coop.sahkar.deploy.cli.doctor.Finding.Urgency;
+import coop.sahkar.deploy.cli.model.LayerCoverage;
+import coop.sahkar.deploy.cli.model.LayerCoverage.Layers;
+import coop.sahkar.deploy.cli.support.Endpoint;
+import coop.sahkar.deploy.terminal.HumanFormat;
+import coop.sahkar.proto.v1.ModelCoverage;
+import coop.sahkar.proto.v1.PoolStatus;
+import coop.sahkar.proto.v1.ReachState;
+import coop.sahkar.proto.v1.WorkerStatus;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import java.util.stream.Stream;
+
+/**
+ * Derives the findings of {@code sahkar doctor} from a {@link HealthSnapshot} snapshot, without
+ * I/O. Within one urgency, causes come before their effects: a full disk stops a coordinator, which
+ * is then unreachable.
+ */
+public final class Diagnosis {
+    private static final long DISK_FULL_BYTES = 64L << 20;
+    private static final long DISK_LOW_BYTES = 2L << 30;
+    private static final long CLOCK_SKEW_ERROR_MILLIS = 5 * 60_000;
+    private static final long CLOCK_SKEW_WARN_MILLIS = 30_000;
+
+    /**
+     * Certificates are renewed ten days before expiry, so less validity than this means that
+     * renewal is failing.
+     */
+    private static final Duration RENEWAL_OVERDUE = Duration.ofDays(9);
+
+    private static final Duration MAX_BACKUP_AGE = Duration.ofHours(49);
+    private static final int FLAPPING_CONNECTS = 4;
+
+    private final HealthSnapshot snapshot;
+    private final List<Finding> findings = new ArrayList<>();
+
+    private Diagnosis(HealthSnapshot snapshot) {
+        this.snapshot = snapshot;
+    }
+
+    /** Returns all findings, most urgent first. */
+    public static List<Finding> of(HealthSnapshot snapshot) {
+        Diagnosis diagnosis = new Diagnosis(snapshot);
+        diagnosis.checkDisks();
+        snapshot.coordinators().forEach(diagnosis::checkClock);
+        diagnosis.checkCertificateExpiry();
+        diagnosis.checkRejectedCertificates();
+        if (snapshot.pool().isEmpty()) {
+            diagnosis.reportUnreachable(snapshot.connectionError());
+        }
+        snapshot.peers().forEach(diagnosis::checkPeer);
+        snapshot.pool().ifPresent(diagnosis::checkPool);
+        diagnosis.checkFailingModels();
+        snapshot.coordinators().forEach(diagnosis::checkCoordinatorVersion);
+        snapshot.pool().ifPresent(diagnosis::checkWorkerVersions);
+        diagnosis.checkBackups();
+        return diagnosis.findings.stream().sorted(Comparator.comparing(Finding::urgency)).toList();
+    }
+
+    private void add(Urgency urgency, FindingType fault, Map<String, Object> values) {
+        findings.add(Finding.of(urgency, fault, values));
+    }
+
+    private static String stripPeriod(String message) {
+        return message.replaceFirst("\\.$", "");
+    }
+
+    private void reportUnreachable(String message) {
+        String remedy = FindingType.UNANSWERED.remedy();
+        if (message.contains("speaks encrypted only")) {
+            remedy = "sahkar doctor --ca FILE";
+        } else if (message.contains("nothing listens there")) {
+            remedy = FindingType.COORDINATOR_SILENT.remedy();
+        }
+        Map<String, Object> reason = Map.of("reason", stripPeriod(message));
+        findings.add(Finding.of(Urgency.NOW, FindingType.UNANSWERED, remedy, reason));
+    }
+
+    private void checkDisks() {
+        for (HealthSnapshot.Disk disk : snapshot.disks()) {
+            if (disk.freeBytes() < DISK_LOW_BYTES) {
+                boolean full = disk.freeBytes() < DISK_FULL_BYTES;
+                add(
+                        full ? Urgency.NOW : Urgency.SOON,
+                        full ? FindingType.DISK_FULL : FindingType.DISK_FILLS,
+                        Map.of("folder", disk.folder().toString(), "free_bytes", disk.freeBytes()));
+            }
+        }
+    }
+
+    private void checkClock(PoolStatus pool) {
+        if (pool.getUnixMillis() == 0) {
+            return;
+        }
+        long ahead = snapshot.now().toEpochMilli() - pool.getUnixMillis();
+        long skew = Math.abs(ahead);
+        if (skew >= CLOCK_SKEW_WARN_MILLIS) {
+            add(
+                    skew >= CLOCK_SKEW_ERROR_MILLIS ? Urgency.NOW : Urgency.LATER,
+                    ahead > 0 ? FindingType.CLOCK_AHEAD : FindingType.CLOCK_BEHIND,
+                    Map.of("off_millis", skew, "coordinator", pool.getCoordinatorId()));
+        }
+    }
+
+    private void checkCertificateExpiry() {
+        for (HealthSnapshot.Certificate certificate : snapshot.certificates()) {
+            Duration remaining = Duration.between(snapshot.now(), certificate.expiresAt());
+            if (remaining.compareTo(RENEWAL_OVERDUE) < 0) {
+                boolean expired = remaining.isNegative();
+                add(
+                        expired ? Urgency.NOW : Urgency.SOON,
+                        expired ? FindingType.CERTIFICATE_EXPIRED : FindingType.CERTIFICATE_ENDS,
+                        Map.of("node", certificate.node(), "day", day(certificate.expiresAt())));
+            }
+        }
+    }
+
+    private void checkRejectedCertificates() {
+        for (HealthSnapshot.Certificate certificate : snapshot.rejectedCertificates()) {
+            if (certificate.expiresAt().isAfter(snapshot.now())) {
+                String folder = certificate.folder().toString();
+                add(
+                        Urgency.NOW,
+                        FindingType.CERTIFICATE_REFUSED,
+                        Map.of("node", certificate.node(), "folder", folder));
+            }
+        }
+    }
+
+    private static String day(Instant instant) {
+        return HumanFormat.timestamp(instant.toEpochMilli()).replaceFirst("T.*", "");
+    }
+
+    private void checkPool(PoolStatus pool) {
+        if (pool.getLeaderId().isEmpty()) {
+            add(
+                    Urgency.NOW,
+                    FindingType.NO_MAJORITY,
+                    Map.of("coordinator", pool.getCoordinatorId()));
+        }
+        LayerCoverage coverage = new LayerCoverage(pool);
+        boolean layersMissing = !coverage.missing().isEmpty();
+        pool.getWorkersList().forEach(worker -> checkExcluded(worker, layersMissing));
+        for (Layers blocks : coverage.missing()) {
+            String reason = unservedReason(pool, blocks.modelId());
+            Map<String, Object> values =
+                    Map.of("blocks", blocks.spans(), "model", blocks.modelName(), "reason", reason);
+            findings.add(
+                    Finding.of(
+                            Urgency.NOW,
+                            FindingType.BLOCKS_UNSERVED,
+                            remedyForUnserved(reason),
+                            values));
+        }
+        for (Layers blocks : coverage.unreplicated()) {
+            add(
+                    Urgency.SOON,
+                    FindingType.BLOCKS_AT_ONE_WORKER,
+                    Map.of("blocks", blocks.spans(), "model", blocks.modelName()));
+        }
+        pool.getWorkersList().forEach(this::checkWorker);
+    }
+
+    /** Each coordinator knows only the failures of its own requests. */
+    private void checkFailingModels() {
+        SortedMap<String, String> causes = new TreeMap<>();
+        snapshot.coordinators().stream()
+                .flatMap(pool -> pool.getModelsList().stream())
+                .filter(model -> !model.getFault().isEmpty())
+                .forEach(model -> causes.putIfAbsent(model.getModelId(), model.getFault()));
+        causes.forEach((modelId, cause) ->
+                add(
+                        Urgency.NOW,
+                        FindingType.MODEL_FAILING,
+                        Map.of(
+                                "model",
+                                StatusReport.modelName(modelId),
+                                "reason",
+                                stripPeriod(cause))));
+    }
+
+    private void checkPeer(String address, Optional<PoolStatus> status) {
+        if (status.isEmpty()) {
+            add(Urgency.SOON, FindingType.COORDINATOR_SILENT, Map.of("address", address));
+        }
+    }
+
+    private void checkCoordinatorVersion(PoolStatus pool) {
+        if (!pool.getSoftware().equals(snapshot.software())) {
+            add(
+                    Urgency.LATER,
+                    FindingType.COORDINATOR_VERSION,
+                    Map.of(
+                            "coordinator",
+                            pool.getCoordinatorId(),
+                            "version",
+                            pool.getSoftware(),
+                            "own_version",
+                            snapshot.software()));
+        }
+    }
+
+    private void checkWorkerVersions(PoolStatus pool) {
+        SortedMap<String, Integer> countByVersion = new TreeMap<>();
+        for (WorkerStatus worker : pool.getWorkersList()) {
+            String software = worker.getHello().getSoftware();
+            if (worker.getPresent()
+                    && !software.isEmpty()
+                    && !software.equals(snapshot.software())) {
+                countByVersion.merge(software, 1, Integer::sum);
+            }
+        }
+        countByVersion.forEach((version, workers) ->
+                add(
+                        Urgency.LATER,
+                        FindingType.WORKER_VERSION,
+                        Map.of(
+                                "workers",
+                                workers,
+                                "version",
+                                version,
+                                "own_version",
+                                snapshot.software())));
+    }
+
+    /**
+     * The coordinator's explanation for a model's unserved layers, without the leading sentence
+     * that lists them.
+     */
+    private static String unservedReason(PoolStatus pool, String modelId) {
+        return pool.getModelsList().stream()
+                .filter(model -> model.getModelId().equals(modelId))
+                .map(ModelCoverage::getExplanation)
+                .map(explanation ->
+                        explanation.replaceFirst(
+                                "^No worker serves .*? \\(\\d+ in all\\)\\.\\s*", ""))
+                .map(Diagnosis::stripPeriod)
+                .findFirst()
+                .orElse("");
+    }
+
+    /** Picks the remedy for unserved layers by matching the coordinator's explanation. */
+    private static String remedyForUnserved(String reason) {
+        if (reason.contains("no publisher offers")) {
+            return "sahkar publish FILE, once more, or start those workers again";
+        }
+        if (reason.contains(" failed with ")) {
+            return "sahkar doctor, on that worker's machine";
+        }
+        if (reason.contains(", is away")) {
+            return "start that worker again, or another: sahkar worker";
+        }
+        boolean inProgress =
+                Stream.of(" is fetching ", " is loading ", "in a moment")
+                        .anyMatch(reason::contains);
+        return inProgress
+                ? "wait; sahkar status shows the progress"
+                : FindingType.BLOCKS_UNSERVED.remedy();
+    }
+
+    /**
+     * Reports another machine's excluded worker only if layers are missing, since it may be the
+     * cause.
+     */
+    private void checkExcluded(WorkerStatus worker, boolean layersMissing) {
+        String id = worker.getHello().getWorkerId();
+        boolean local = id.equals(snapshot.workerId());
+        if (!worker.getExcluded().isEmpty() && (local || layersMissing)) {
+            add(
+                    layersMissing ? Urgency.NOW : Urgency.SOON,
+                    local ? FindingType.OWN_WORKER_EXCLUDED : FindingType.WORKER_EXCLUDED,
+                    Map.of("worker", id, "reason", stripPeriod(worker.getExcluded())));
+        }
+    }
+
+    private void checkWorker(WorkerStatus worker) {
+        String id = worker.getHello().getWorkerId();
+        if (worker.getAttachments() >= FLAPPING_CONNECTS) {
+            add(
+                    Urgency.SOON,
+                    FindingType.WORKER_RESTLESS,
+                    Map.of("worker", id, "times", worker.getAttachments()));
+        }
+        if (!id.equals(snapshot.workerId())) {
+            return;
+        }
+        String endpoint = worker.getHello().getEndpoint();
+        Map<String, Object> address = Map.of("address", endpoint);
+        if (worker.getReach() == ReachState.REACH_STATE_UNREACHABLE) {
+            add(Urgency.SOON, FindingType.WORKER_UNREACHABLE, address);
+        } else if (worker.getReach() == ReachState.REACH_STATE_RELAYED) {
+            boolean loopback = Endpoint.isLoopbackLiteral(endpoint);
+            add(
+                    Urgency.LATER,
+                    loopback ? FindingType.WORKER_AT_LOOPBACK : FindingType.WORKER_RELAYED,
+                    address);
+        }
+        long offeredBytes = worker.getHello().getMemoryBytes();
+        long physicalBytes = snapshot.machine().memoryBytes();
+        if (offeredBytes > physicalBytes) {
+            add(
+                    Urgency.SOON,
+                    FindingType.MEMORY_PROMISED,
+                    Map.of("promised_bytes", offeredBytes, "memory_bytes", physicalBytes));
+        }
+    }
+
+    private void checkBackups() {
+        if (!snapshot.expectsBackup()) {
+            return;
+        }
+        if (snapshot.backup().isEmpty()) {
+            add(Urgency.LATER, FindingType.BACKUP_MISSING, Map.of());
+            return;
+        }
+        Instant newest = snapshot.backup().get();
+        if (Duration.between(newest, snapshot.now()).compareTo(MAX_BACKUP_AGE) > 0) {
+            add(Urgency.LATER, FindingType.BACKUP_OLD, Map.of("day", day(newest)));
+        }
+    }
+}

@@ -1,0 +1,113 @@
+package coop.sahkar.deploy.cli.doctor;
+
+import coop.sahkar.deploy.cli.doctor.Finding.Scope;
+import java.util.Locale;
+
+/**
+ * The problems that {@code sahkar doctor} can report. Programs and translations rely on {@link
+ * #code()}; a name in braces is a placeholder for that value of a {@link Finding}. Codes and
+ * placeholder names must not change once released.
+ */
+public enum FindingType {
+    DISK_FULL(
+            "The disk of {folder} is full: {free_bytes} are free",
+            "free some space there, or lend less: sahkar worker --disk SIZE"),
+    DISK_FILLS("The disk of {folder} is almost full: {free_bytes} are free", DISK_FULL.remedy),
+    CLOCK_AHEAD(
+            "This machine's clock is {off_millis} ahead of that of coordinator {coordinator}; tickets and certificates depend on it",
+            "timedatectl set-ntp true"),
+    CLOCK_BEHIND(
+            "This machine's clock is {off_millis} behind that of coordinator {coordinator}; tickets and certificates depend on it",
+            CLOCK_AHEAD.remedy),
+    CERTIFICATE_EXPIRED(
+            "The certificate of {node} expired on {day}",
+            "make sure that the node runs and can reach a coordinator that has the CA key; renewal is then automatic"),
+    CERTIFICATE_ENDS(
+            "The certificate of {node} expires on {day} and has not been renewed",
+            CERTIFICATE_EXPIRED.remedy),
+    CERTIFICATE_REFUSED(
+            "The pool refuses the certificate of {node}: it was revoked, or belongs to another pool",
+            "if it may join again: delete the folder {folder}, and start it once with a new token, --join FILE"),
+    UNREADABLE("{reason}", "make it readable for the coordinator's user"),
+    UNANSWERED("{reason}", "sahkar doctor --coordinator HOST:PORT"),
+    COORDINATOR_SILENT(
+            "The coordinator at {address} does not answer", "sahkar coordinator, on its machine"),
+    NO_MAJORITY(
+            Scope.POOL,
+            "Coordinator {coordinator} cannot reach a majority of the coordinators",
+            "sahkar coordinator status; start those that are down"),
+    OWN_WORKER_EXCLUDED(
+            Scope.POOL,
+            "This machine's worker {worker} is excluded: {reason}",
+            "sahkar workers readmit {worker}, once the cause is fixed"),
+    WORKER_EXCLUDED(
+            Scope.POOL, "Worker {worker} is excluded: {reason}", OWN_WORKER_EXCLUDED.remedy),
+    BLOCKS_UNSERVED(
+            Scope.POOL, "No worker serves layers {blocks} of {model} ({reason})", "sahkar worker"),
+    BLOCKS_AT_ONE_WORKER(
+            Scope.POOL,
+            "Only one worker serves layers {blocks} of {model}: if it leaves, the model is unavailable",
+            "sahkar worker, on one more machine"),
+    MODEL_FAILING(
+            "Model {model} failed on every route: {reason}",
+            "check the model file and publish an intact copy; if it is intact, restart the worker named"),
+    WORKER_RESTLESS(
+            "Worker {worker} keeps reconnecting: {times} times in the last hour",
+            "check logs/worker.log in its data folder, and its network"),
+    WORKER_UNREACHABLE(
+            Scope.POOL,
+            "Other machines cannot reach this machine's worker at {address}",
+            "open that port, or start it with --advertise HOST"),
+    WORKER_RELAYED(
+            WORKER_UNREACHABLE.message + "; every token goes through a relay",
+            WORKER_UNREACHABLE.remedy),
+    WORKER_AT_LOOPBACK(
+            "This machine's worker listens at {address}, which other machines cannot reach; every token goes through a relay",
+            "start it with --listen ADDRESS:7400, at an address of this machine that others reach"),
+    MEMORY_PROMISED(
+            "This machine's worker offers {promised_bytes} of memory, but the machine has {memory_bytes}",
+            "restart it with a smaller --memory, or without that option"),
+    COORDINATOR_VERSION(
+            "Coordinator {coordinator} runs sahkar {version}, and this is {own_version}",
+            "install the newer version on both, one node at a time"),
+    WORKER_VERSION(
+            "{workers} sahkar {version}, and this is {own_version}",
+            "install the newer version there, one node at a time"),
+    BACKUP_OLD(
+            "The newest backup is from {day}",
+            "sahkar coordinator backup FILE; see --backup for daily backups"),
+    BACKUP_MISSING("There is no backup", BACKUP_OLD.remedy);
+
+    private final Scope scope;
+    private final String message;
+    private final String remedy;
+
+    FindingType(String message, String remedy) {
+        this(Scope.MACHINE, message, remedy);
+    }
+
+    FindingType(Scope scope, String message, String remedy) {
+        this.scope = scope;
+        this.message = message;
+        this.remedy = remedy;
+    }
+
+    /** The machine-readable code, such as {@code disk_full}. */
+    String code() {
+        return name().toLowerCase(Locale.ROOT);
+    }
+
+    Scope scope() {
+        return scope;
+    }
+
+    /** The message template, without a final period. */
+    String message() {
+        return message;
+    }
+
+    /** The suggested fix, usually a command. */
+    String remedy() {
+        return remedy;
+    }
+}

@@ -1,0 +1,89 @@
+package coop.sahkar.deploy.cli.model;
+
+import coop.sahkar.client.CoordinatorAddress;
+import coop.sahkar.client.InferenceClient;
+import coop.sahkar.client.ModelInfo;
+import coop.sahkar.deploy.cli.connect.PoolCalls;
+import coop.sahkar.deploy.cli.connect.PoolOptions;
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.deploy.cli.support.ResourceScope;
+import coop.sahkar.deploy.terminal.Progress;
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.worker.store.piece.StoreException;
+import coop.sahkar.worker.store.publish.ModelOrigin;
+import coop.sahkar.worker.store.publish.Publication;
+import coop.sahkar.worker.store.publish.PublishOptions;
+import coop.sahkar.worker.store.publish.Publisher;
+import java.util.List;
+import java.util.Optional;
+import java.util.function.Consumer;
+
+/**
+ * Resolves a hub model name for {@code chat} and {@code complete}, publishing the model if the pool
+ * does not have it.
+ */
+public final class HubModelResolver {
+    private HubModelResolver() {}
+
+    /** True for a hub model name; the names of a pool's models contain no slash. */
+    public static boolean isHubName(String modelName) {
+        return modelName.indexOf('/') >= 0;
+    }
+
+    /**
+     * Finds or publishes the model, and waits until workers serve it.
+     *
+     * @param note receives progress messages
+     * @return the model's id in the pool
+     */
+    public static String resolve(
+            String modelName, PoolOptions pool, InferenceClient client, Consumer<String> note)
+            throws InterruptedException {
+        try (ResourceScope lifetime = new ResourceScope()) {
+            ModelOrigin origin = lifetime.add(ModelLocator.open(modelName, System.getenv(), note));
+            String name = origin.defaultName();
+            Optional<ModelInfo> existing =
+                    client.models().stream()
+                            .filter(model -> model.name().equals(name))
+                            .filter(model -> model.withdrawnAt().isEmpty())
+                            .findFirst();
+            if (existing.isPresent() && existing.get().ready()) {
+                return existing.get().id();
+            }
+            if (existing.isEmpty() && origin.requiresServing()) {
+                throw new CommandFailure(
+                        ExitCode.USAGE,
+                        "Workers need this machine to fetch %s; run 'sahkar publish %s' first."
+                                .formatted(modelName, modelName));
+            }
+            note.accept(
+                    MemoryEstimate.describe(
+                            origin, name, PoolCalls.status(pool.addresses(), pool.transport())));
+            String id = existing.isPresent() ? existing.get().id() : publish(origin, pool, note);
+            ModelReadiness.awaitServed(pool.addresses(), pool.transport(), id);
+            return id;
+        }
+    }
+
+    private static String publish(ModelOrigin origin, PoolOptions pool, Consumer<String> note)
+            throws InterruptedException {
+        Transport transport = pool.publisherTransport();
+        List<String> coordinators =
+                pool.addresses().stream().map(CoordinatorAddress::toString).toList();
+        PublishOptions options =
+                PublishOptions.local(coordinators, Time.system())
+                        .withSources(List.of(), false)
+                        .withTransport(transport);
+        try (Progress bar =
+                        Progress.ofBytes(
+                                "Reading " + origin.fileName(), origin.model().fileBytes());
+                Publication published = Publisher.publish(origin, options, bar::update)) {
+            published.warning().ifPresent(note);
+            return published.modelId();
+        } catch (StoreException e) {
+            throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
+        }
+    }
+}

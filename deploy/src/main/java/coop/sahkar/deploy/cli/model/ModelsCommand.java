@@ -1,0 +1,237 @@
+package coop.sahkar.deploy.cli.model;
+
+import coop.sahkar.client.InferenceClient;
+import coop.sahkar.client.ModelInfo;
+import coop.sahkar.deploy.cli.admin.StatusReport;
+import coop.sahkar.deploy.cli.connect.OperatorOptions;
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.deploy.cli.support.Json;
+import coop.sahkar.deploy.cli.support.OutputOption;
+import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.deploy.cli.support.TimeSpan;
+import coop.sahkar.deploy.terminal.HumanFormat;
+import coop.sahkar.deploy.terminal.Table;
+import coop.sahkar.proto.v1.GiveNoticeReply;
+import coop.sahkar.proto.v1.GiveNoticeRequest;
+import coop.sahkar.proto.v1.SetDraftModelReply;
+import coop.sahkar.proto.v1.SetDraftModelRequest;
+import java.time.Instant;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** {@code sahkar models}. */
+@Command(
+        name = "models",
+        description = {
+            "List or withdraw models, or set a draft model.",
+            "",
+            "A model is withdrawn with advance notice: until the deadline, model lists and responses warn its users; after it, new requests are rejected and running ones get ten minutes to finish. The policy setting pool.withdrawal_notice_seconds is the minimum notice.",
+            "",
+            "A draft model, for speculative decoding, is a small published model with the same vocabulary as a large one, usually from the same family. It runs next to the large model's first layers if that worker has spare memory, and proposes draft tokens, so that one round trip through the workers yields several tokens. The large model verifies every draft token, so the output remains its own.",
+            "",
+            OperatorOptions.AUTH_HELP,
+            "Listing needs no key, and shows why a model is not ready.",
+            ""
+        },
+        footer = {
+            "",
+            "Examples:",
+            "  sahkar models",
+            "  sahkar models --json | jq -r '.[] | select(.ready) | .id'",
+            "  sahkar models --coordinator pool.example:7311",
+            "  sahkar models withdraw old-model              as soon as the policy allows",
+            "  sahkar models withdraw old-model --in 30d",
+            "  sahkar models keep old-model                  cancel the withdrawal",
+            "  sahkar models draft large-model small-model   set the draft model",
+            "  sahkar models draft large-model --none        remove the draft model"
+        })
+public final class ModelsCommand extends Subcommand {
+    enum Action {
+        LIST,
+        WITHDRAW,
+        KEEP,
+        DRAFT
+    }
+
+    @Mixin private OperatorOptions operator = new OperatorOptions();
+
+    @Parameters(
+            index = "0",
+            paramLabel = "ACTION",
+            arity = "0..1",
+            defaultValue = "list",
+            description = "list (the default), withdraw, keep or draft.")
+    private Action action = Action.LIST;
+
+    @Parameters(
+            index = "1",
+            paramLabel = "MODEL",
+            arity = "0..1",
+            defaultValue = "",
+            description = "withdraw, keep, draft: the model's name, or its id.")
+    private String model = "";
+
+    @Parameters(
+            index = "2",
+            paramLabel = "SMALL",
+            arity = "0..1",
+            defaultValue = "",
+            description = "draft: the draft model's name or id.")
+    private String draftModel = "";
+
+    @Option(names = "--none", description = "draft: remove the draft model.")
+    private boolean none;
+
+    @Option(
+            names = "--in",
+            paramLabel = "TIME",
+            converter = TimeSpan.Converter.class,
+            description =
+                    "withdraw: time until the withdrawal, such as 12h or 30d. Default: the policy's minimum notice.")
+    private @Nullable TimeSpan delay;
+
+    @Mixin private OutputOption output = new OutputOption();
+
+    @Override
+    public Integer call() {
+        if (action != Action.DRAFT && (none || !draftModel.isEmpty())) {
+            throw new CommandFailure(
+                    ExitCode.USAGE, "Only draft takes a second model, or --none; see --help.");
+        }
+        return switch (action) {
+            case LIST -> list();
+            case WITHDRAW -> updateWithdrawal(false);
+            case KEEP -> updateWithdrawal(true);
+            case DRAFT -> setDraftModel();
+        };
+    }
+
+    private void requireModel() {
+        if (model.isEmpty()) {
+            throw new CommandFailure(
+                    ExitCode.USAGE, "Specify the model; 'sahkar models' lists them.");
+        }
+    }
+
+    private int setDraftModel() {
+        requireModel();
+        if (none != draftModel.isEmpty()) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "Specify the draft model for %s, or use --none.".formatted(model));
+        }
+        SetDraftModelRequest request =
+                SetDraftModelRequest.newBuilder().setModel(model).setDraftModel(draftModel).build();
+        SetDraftModelReply reply = operator.call(stub -> stub.setDraftModel(request));
+        String draftModelId = reply.getDraftModelId();
+        output.print(
+                out(),
+                () -> Json.object("id", reply.getModelId(), "draft_model", draftModelId),
+                () ->
+                        none
+                                ? "%s no longer has a draft model.".formatted(reply.getModelId())
+                                : "%s is the draft model for %s on workers with memory for both; 'sahkar status' shows which."
+                                        .formatted(draftModelId, reply.getModelId()));
+        return ExitCode.OK;
+    }
+
+    private int updateWithdrawal(boolean cancel) {
+        requireModel();
+        GiveNoticeRequest.Builder request =
+                GiveNoticeRequest.newBuilder().setModel(model).setStays(cancel);
+        if (delay != null) {
+            request.setInMillis(delay.millis());
+        }
+        GiveNoticeReply notice = operator.call(stub -> stub.giveNotice(request.build()));
+        String withdrawnAt = cancel ? "" : HumanFormat.timestamp(notice.getGoneAtMillis());
+        output.print(
+                out(),
+                () -> Json.object("id", notice.getModelId(), "withdrawn_at", withdrawnAt),
+                () ->
+                        cancel
+                                ? notice.getModelId() + " will not be withdrawn."
+                                : "%s takes no new requests from %s on."
+                                        .formatted(notice.getModelId(), withdrawnAt));
+        return ExitCode.OK;
+    }
+
+    private int list() {
+        List<ModelInfo> models;
+        try (InferenceClient client = operator.client()) {
+            models = client.models();
+        }
+        output.print(
+                out(),
+                () -> models.stream().map(ModelsCommand::fields).toList(),
+                () ->
+                        models.isEmpty()
+                                ? "No models yet; publish one with 'sahkar publish FILE.gguf'."
+                                : table(models));
+        return ExitCode.OK;
+    }
+
+    private static String table(List<ModelInfo> models) {
+        Table table = new Table("MODEL", "KIND", "TYPE", "SIZE", "LAYERS", "CONTEXT", "STATE");
+        StringBuilder explanations = new StringBuilder();
+        for (ModelInfo model : models) {
+            table.row(
+                    model.name(),
+                    model.architecture(),
+                    model.quantization(),
+                    HumanFormat.bytes(model.fileBytes()),
+                    model.blockCount(),
+                    model.contextLength(),
+                    state(model));
+            if (!model.ready() && !model.explanation().isEmpty()) {
+                explanations
+                        .append(model.name())
+                        .append(": ")
+                        .append(model.explanation())
+                        .append('\n');
+            }
+        }
+        return table + (explanations.isEmpty() ? "" : "\n" + explanations);
+    }
+
+    private static String state(ModelInfo model) {
+        String readiness =
+                model.ready() ? "ready" : "missing layers " + HumanFormat.blocks(model.missing());
+        return readiness
+                + model.draftModel()
+                        .map(id -> ", draft model " + StatusReport.modelName(id))
+                        .orElse("")
+                + model.withdrawnAt()
+                        .map(time ->
+                                ", withdrawn from "
+                                        + HumanFormat.timestamp(time.toEpochMilli())
+                                        + " on")
+                        .orElse("");
+    }
+
+    private static Map<String, Object> fields(ModelInfo model) {
+        Map<String, Object> fields = new LinkedHashMap<>();
+        fields.put("id", model.id());
+        fields.put("name", model.name());
+        fields.put("architecture", model.architecture());
+        fields.put("quantization", model.quantization());
+        fields.put("file_bytes", model.fileBytes());
+        fields.put("block_count", model.blockCount());
+        fields.put("context_length", model.contextLength());
+        fields.put("ready", model.ready());
+        fields.put(
+                "missing_blocks",
+                model.missing().stream().map(span -> List.of(span.first(), span.end())).toList());
+        fields.put("explanation", model.explanation());
+        fields.put("published_at", model.publishedAt().toString());
+        fields.put("withdrawn_at", model.withdrawnAt().map(Instant::toString).orElse(null));
+        fields.put("draft_model", model.draftModel().orElse(null));
+        return fields;
+    }
+}

@@ -1,0 +1,205 @@
+package coop.sahkar.deploy.cli.model;
+
+import coop.sahkar.client.CoordinatorAddress;
+import coop.sahkar.client.InferenceClient;
+import coop.sahkar.deploy.cli.connect.ExposeOption;
+import coop.sahkar.deploy.cli.connect.ListenOptions;
+import coop.sahkar.deploy.cli.connect.PoolCalls;
+import coop.sahkar.deploy.cli.connect.PoolOptions;
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.DataOptions;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.deploy.cli.support.ResourceScope;
+import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.deploy.terminal.Progress;
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.worker.store.piece.StoreException;
+import coop.sahkar.worker.store.publish.ChatTemplateOverride;
+import coop.sahkar.worker.store.publish.ModelOrigin;
+import coop.sahkar.worker.store.publish.Publication;
+import coop.sahkar.worker.store.publish.PublishOptions;
+import coop.sahkar.worker.store.publish.Publisher;
+import java.util.List;
+import java.util.Optional;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** {@code sahkar publish}. */
+@Command(
+        name = "publish",
+        description = {
+            "Publish a GGUF file or a hub model to the pool.",
+            "",
+            "Reads the model once, sends its manifest to a coordinator, and waits until workers hold every layer. Workers download only the layers they serve, from this machine for a file or from the hub for a hub model, so no machine needs space for the whole model.",
+            ""
+        },
+        footer = {
+            "",
+            "Examples:",
+            "  sahkar publish models/sahkar-tiny/sahkar-tiny-Q8_0.gguf",
+            "  sahkar publish hf.co/USER/REPO:Q4_K_M",
+            "  sahkar publish model-00001-of-00003.gguf --min-stages 3",
+            "  sahkar publish base.gguf --chat-template chatml",
+            "  sahkar publish model.gguf --url https://models.example/model.gguf",
+            "",
+            "HF_TOKEN sets the hub access token for gated models; HF_ENDPOINT selects a mirror.",
+            "Next steps: 'sahkar models' lists the model, and 'sahkar chat' chats with it.",
+            "Publishing the same file again updates its sources; --chat-template, --url and --min-stages keep their values unless given."
+        })
+public final class PublishCommand extends Subcommand {
+    @Mixin private PoolOptions pool = new PoolOptions();
+    @Mixin private DataOptions data = new DataOptions();
+    @Mixin private ExposeOption expose = new ExposeOption();
+
+    @Parameters(
+            paramLabel = "MODEL",
+            description = {
+                "A GGUF file, or a folder with one. For a split model (NAME-00001-of-00003.gguf), any part, with the others in the same folder.",
+                "Or a model that Ollama has pulled on this machine, such as qwen3:8b.",
+                "Or hf.co/USER/REPO, followed by :Q4_K_M or /FILE.gguf if it has several files, or the URL of its page."
+            })
+    private String modelReference = "";
+
+    @Option(
+            names = "--name",
+            paramLabel = "NAME",
+            defaultValue = "",
+            description =
+                    "The model's name in the pool. Default: the file name or, if that is generic, the repository's or the model's own name.")
+    private String name = "";
+
+    @Option(
+            names = "--chat-template",
+            paramLabel = "FILE|NAME",
+            description = {
+                "Override the model's chat template: a Jinja2 file, a tokenizer_config.json,",
+                "another GGUF file, or one of chatml, gemma, llama3, phi3, zephyr. Default: unchanged if already published."
+            })
+    private @Nullable String template;
+
+    @Option(
+            names = "--url",
+            paramLabel = "URL",
+            split = ",",
+            description = {
+                "HTTP(S) URL of the same file, with range request support. Workers download from there, so",
+                "this command exits at once, unless --stay is given."
+            })
+    private List<String> urls = List.of();
+
+    @Option(
+            names = "--min-stages",
+            paramLabel = "N",
+            description =
+                    "Split the model into at least N stages; 0: as few as fit. Default: unchanged if already published, otherwise 0.")
+    private @Nullable Integer minStages;
+
+    @Option(names = "--stay", description = "Keep serving the file until Ctrl-C.")
+    private boolean stay;
+
+    @Mixin private ListenOptions listen = new ListenOptions();
+
+    /** True once the workers no longer need this process. */
+    private volatile boolean fetched;
+
+    @Override
+    public Integer call() throws InterruptedException {
+        pool.withDataFolder(data.explicitFolder());
+        Transport transport = pool.publisherTransport();
+        boolean encrypted = transport.tls().isPresent();
+        expose.check(List.of(listen.listen()), encrypted);
+        String chatTemplate = readTemplate();
+        try (ResourceScope lifetime = new ResourceScope()) {
+            ModelOrigin origin =
+                    lifetime.add(ModelLocator.open(modelReference, System.getenv(), this::note));
+            InferenceClient client = lifetime.add(pool.client());
+            client.models(); // Fails fast if no coordinator is reachable.
+            note(
+                    MemoryEstimate.describe(
+                            origin, name, PoolCalls.status(pool.addresses(), pool.transport())));
+            boolean serve = stay || (urls.isEmpty() && origin.requiresServing());
+            if (serve) {
+                listen.defaultToAddressFacing(pool.addresses().getFirst(), encrypted, this::note);
+            }
+            Publication published = lifetime.add(publish(origin, chatTemplate, serve, transport));
+            note(
+                    "%s as %s"
+                            .formatted(
+                                    published.alreadyPublished()
+                                            ? "Published already"
+                                            : "Published",
+                                    published.modelId()));
+            published.warning().ifPresent(this::note);
+            chatWarning(published).ifPresent(this::note);
+            if (serve || urls.isEmpty()) {
+                if (!serve) {
+                    note(
+                            "Workers are downloading it from the hub. Ctrl-C stops only this wait, not the download.");
+                }
+                fetched = !serve;
+                lifetime.add(this::warnIfInterrupted);
+                ModelReadiness.awaitServed(pool.addresses(), pool.transport(), published.modelId());
+                fetched = true;
+            }
+            if (stay) {
+                note("Serving %s until Ctrl-C.".formatted(modelReference));
+                lifetime.await();
+            }
+            out().println(published.modelId());
+            out().flush();
+        }
+        return ExitCode.OK;
+    }
+
+    /** Warns that Ctrl-C during the download leaves the model incomplete. */
+    private void warnIfInterrupted() {
+        if (!fetched && ResourceScope.isJvmShuttingDown()) {
+            note(
+                    "Workers are still missing part of %s; publish it again to resume."
+                            .formatted(modelReference));
+        }
+    }
+
+    /** Explains why the model cannot be used for chat; empty if it can. */
+    public static Optional<String> chatWarning(Publication published) {
+        return published.chatProblem().isEmpty()
+                ? Optional.empty()
+                : Optional.of(
+                        "The model supports text completion, but not chat. "
+                                + published.chatProblem());
+    }
+
+    private String readTemplate() {
+        try {
+            return template == null ? "" : ChatTemplateOverride.read(template);
+        } catch (StoreException e) {
+            throw new CommandFailure(ExitCode.USAGE, "--chat-template: " + e.getMessage() + ".", e);
+        }
+    }
+
+    private Publication publish(
+            ModelOrigin origin, String chatTemplate, boolean serve, Transport transport)
+            throws InterruptedException {
+        List<String> coordinators =
+                pool.addresses().stream().map(CoordinatorAddress::toString).toList();
+        PublishOptions options =
+                PublishOptions.local(coordinators, Time.system())
+                        .withName(name)
+                        .withChatTemplate(chatTemplate)
+                        .withMinStages(
+                                minStages == null ? PublishOptions.KEEP_MIN_STAGES : minStages)
+                        .withSources(urls, serve)
+                        .withBind(listen.listen().socketAddress(), listen.advertised())
+                        .withTransport(transport);
+        long bytes = origin.model().fileBytes();
+        try (Progress bar = Progress.ofBytes("Reading " + origin.fileName(), bytes)) {
+            return Publisher.publish(origin, options, bar::update);
+        } catch (StoreException e) {
+            throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
+        }
+    }
+}

@@ -1,0 +1,105 @@
+package coop.sahkar.deploy.cli.prompt;
+
+import coop.sahkar.client.Completion;
+import coop.sahkar.client.InferenceClient;
+import coop.sahkar.deploy.chat.ChatLoop;
+import coop.sahkar.deploy.chat.CompletionStats;
+import coop.sahkar.deploy.chat.Conversation;
+import coop.sahkar.deploy.cli.connect.ApiKeyOption;
+import coop.sahkar.deploy.cli.connect.PoolDataOptions;
+import coop.sahkar.deploy.cli.model.ModelOption;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.deploy.cli.support.StdinPrompt;
+import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.deploy.terminal.StandardStreams;
+import java.io.IOException;
+import java.io.PrintWriter;
+import java.util.List;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** {@code sahkar chat}. */
+@Command(
+        name = "chat",
+        description = {
+            "Chat with a model in the pool.",
+            "",
+            "Without a PROMPT, opens an interactive chat; with one, prints the reply on stdout and exits. The prompt is read from stdin if input is piped and no PROMPT is given, or if PROMPT is '-'.",
+            ""
+        },
+        footer = {
+            "",
+            "Examples:",
+            "  sahkar chat",
+            "  sahkar chat \"What is a worker?\"",
+            "  echo \"What is a worker?\" | sahkar chat > answer.txt",
+            "  sahkar chat --model hf.co/USER/REPO:Q4_K_M",
+            "  sahkar chat --fallback groq --allow-training \"What is a worker?\"",
+            "  sahkar chat --model sahkar-tiny-q8_0 --temperature 0.8 --seed 7 \"Tell me a story.\"",
+            "",
+            "In a chat: /help lists the commands, a trailing \\ continues the input on the next line,",
+            "Ctrl-C stops a reply, and Ctrl-D exits (as does Ctrl-C twice at the prompt)."
+        })
+public final class ChatCommand extends Subcommand {
+    @Mixin private PoolDataOptions pool = new PoolDataOptions();
+    @Mixin private ApiKeyOption key = new ApiKeyOption();
+    @Mixin private ModelOption model = new ModelOption();
+    @Mixin private SamplingOptions sampling = new SamplingOptions();
+    @Mixin private FallbackOptions fallback = new FallbackOptions();
+
+    @Option(
+            names = {"-s", "--system"},
+            paramLabel = "TEXT",
+            defaultValue = "",
+            description = "The system prompt.")
+    private String system = "";
+
+    @Option(names = "--stats", description = "Print token counts and timings on stderr.")
+    private boolean stats;
+
+    @Parameters(paramLabel = "PROMPT", arity = "0..*", description = "The message to send.")
+    private List<String> prompt = List.of();
+
+    @Override
+    public Integer call() throws IOException, InterruptedException {
+        FallbackOptions.ClientAndModel target =
+                fallback.client(pool, key, model.name(), this::note);
+        try (InferenceClient client = target.client()) {
+            Conversation conversation =
+                    new Conversation(client, target.model(), system, sampling.options());
+            if (prompt.isEmpty() && StandardStreams.isStdinTerminal()) {
+                return runInteractive(conversation);
+            }
+            boolean piped = prompt.isEmpty() || prompt.equals(List.of("-"));
+            return printCompletion(
+                    conversation, piped ? StdinPrompt.read().strip() : String.join(" ", prompt));
+        }
+    }
+
+    private static int runInteractive(Conversation conversation) throws IOException {
+        ChatLoop loop = new ChatLoop(conversation, HistoryFile.prepare(System.getenv()));
+        return switch (loop.run()) {
+            case DONE -> ExitCode.OK;
+            case INTERRUPTED -> ExitCode.INTERRUPTED;
+        };
+    }
+
+    private int printCompletion(Conversation conversation, String message) {
+        PrintWriter out = out();
+        Completion completion =
+                conversation.ask(
+                        message,
+                        text -> {
+                            out.print(text);
+                            out.flush();
+                        });
+        out.println();
+        out.flush();
+        if (stats) {
+            note(CompletionStats.format(completion));
+        }
+        return ExitCode.OK;
+    }
+}

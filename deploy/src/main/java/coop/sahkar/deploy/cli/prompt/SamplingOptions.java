@@ -1,0 +1,83 @@
+package coop.sahkar.deploy.cli.prompt;
+
+import coop.sahkar.client.GenerationOptions;
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.deploy.cli.support.TimeSpan;
+import java.time.Duration;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Option;
+
+/** Command-line options for sampling and generation limits. */
+final class SamplingOptions {
+    @Option(
+            names = {"-t", "--temperature"},
+            paramLabel = "T",
+            defaultValue = "0",
+            description =
+                    "Sampling temperature. 0, the default, is greedy; 1 samples from the model's own distribution.")
+    private double temperature;
+
+    @Option(
+            names = "--top-p",
+            paramLabel = "P",
+            defaultValue = "1",
+            description = "Keep the smallest set of tokens with this probability. Default 1: all.")
+    private double topP;
+
+    @Option(
+            names = "--top-k",
+            paramLabel = "K",
+            defaultValue = "0",
+            description = "Keep the K likeliest tokens. Default 0: all.")
+    private int topK;
+
+    @Option(
+            names = "--seed",
+            paramLabel = "N",
+            description = "Random seed; the same prompt and seed give the same completion.")
+    private @Nullable Long seed;
+
+    @Option(
+            names = {"-n", "--max-tokens"},
+            paramLabel = "N",
+            defaultValue = "0",
+            description = "Maximum tokens to generate. Default 0: as many as the pool allows.")
+    private int maxTokens;
+
+    @Option(
+            names = "--stop",
+            paramLabel = "TEXT",
+            description = "Stop generating before this text; may be repeated.")
+    private List<String> stop = List.of();
+
+    @Option(
+            names = "--timeout",
+            paramLabel = "SECONDS",
+            converter = TimeSpan.Seconds.class,
+            defaultValue = "0",
+            description = "Give up after this long. Default 0: never.")
+    private int timeoutSeconds;
+
+    GenerationOptions options() {
+        GenerationOptions.Builder options =
+                GenerationOptions.builder()
+                        .temperature(temperature)
+                        .topP(topP)
+                        .topK(topK)
+                        .maxTokens(maxTokens)
+                        .stop(stop.toArray(String[]::new));
+        if (seed != null) {
+            options.seed(seed);
+        }
+        if (timeoutSeconds > 0) {
+            options.timeout(Duration.ofSeconds(timeoutSeconds));
+        }
+        try {
+            return options.build();
+        } catch (IllegalArgumentException e) {
+            throw new CommandFailure(ExitCode.USAGE, String.valueOf(e.getMessage()), e);
+        }
+    }
+}

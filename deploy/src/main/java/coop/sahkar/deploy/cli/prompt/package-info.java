@@ -1,0 +1,5 @@
+/** Commands that send prompts: chat, complete and providers. */
+@NullMarked
+package coop.sahkar.deploy.cli.prompt;
+
+import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,45 @@
+package coop.sahkar.deploy.cli.support;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Option;
+
+/** The {@code --data} option: the base folder for persistent data. */
+public final class DataOptions {
+    @Option(
+            names = "--data",
+            paramLabel = "DIR",
+            description = {
+                "Keep data under this folder. Default: ~/.local/share/sahkar.",
+                "Each coordinator and each worker on a machine needs its own subfolder;"
+                        + " give a second worker a different --data."
+            })
+    private @Nullable Path data;
+
+    /** The folder from the command line; null for the default. */
+    public @Nullable Path explicitFolder() {
+        return data;
+    }
+
+    /** The absolute path of a subfolder, which may not exist. */
+    public Path path(String subfolder) {
+        Path base = data == null ? XdgFolders.data(System.getenv()) : data;
+        return base.resolve(subfolder).toAbsolutePath();
+    }
+
+    /** Returns a subfolder, creating it if necessary. */
+    public Path createFolder(String subfolder) {
+        Path folder = path(subfolder);
+        try {
+            return Files.createDirectories(folder);
+        } catch (IOException e) {
+            throw new CommandFailure(
+                    ExitCode.FAILED,
+                    "The data folder %s cannot be created (%s); choose another with --data."
+                            .formatted(folder, FileErrors.reason(e)),
+                    e);
+        }
+    }
+}

@@ -1,0 +1,49 @@
+package coop.sahkar.deploy.cli.support;
+
+import java.io.PrintWriter;
+import java.nio.file.Path;
+import java.util.concurrent.Callable;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Spec;
+
+/** The base class of all subcommands: common options and output streams. */
+@Command
+public abstract class Subcommand implements Callable<Integer> {
+    @Spec private CommandSpec spec = CommandSpec.create();
+
+    @Option(
+            names = {"-h", "--help"},
+            usageHelp = true,
+            description = "Show this help and exit.")
+    @SuppressWarnings("UnusedVariable") // Read by picocli.
+    private boolean help;
+
+    @Option(
+            names = "--config",
+            paramLabel = "FILE",
+            description =
+                    "Read settings from this file instead of ~/.config/sahkar/config.properties.")
+    @SuppressWarnings("UnusedVariable") // Read by Settings before the options are parsed.
+    private @Nullable Path config;
+
+    @Option(
+            names = {"-v", "--verbose"},
+            description = "Log more on stderr: -v for progress, -vv for debug output.")
+    void verbose(boolean[] flags) {
+        Logging.setVerbosity(flags.length);
+    }
+
+    /** The stream for results (stdout). */
+    public PrintWriter out() {
+        return spec.commandLine().getOut();
+    }
+
+    /** Prints a progress or status line on stderr. */
+    public void note(String line) {
+        spec.commandLine().getErr().println(line);
+        spec.commandLine().getErr().flush();
+    }
+}

@@ -1,0 +1,58 @@
+package coop.sahkar.deploy.cli.support;
+
+import coop.sahkar.proto.Limits;
+import java.util.List;
+import java.util.Optional;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.IVersionProvider;
+import picocli.CommandLine.Mixin;
+
+/** {@code sahkar version}. */
+@Command(
+        name = "version",
+        description = {"Print the versions of sahkar, its wire protocol and Java.", ""},
+        footer = {"", "Example:", "  sahkar version"})
+public final class VersionCommand extends Subcommand {
+    @Mixin private OutputOption output = new OutputOption();
+
+    @Override
+    public Integer call() {
+        output.print(
+                out(),
+                () ->
+                        Json.object(
+                                "sahkar",
+                                software(),
+                                "protocol",
+                                Limits.PROTOCOL_VERSION,
+                                "java",
+                                Runtime.version().toString()),
+                () -> String.join("\n", lines()));
+        return ExitCode.OK;
+    }
+
+    private static List<String> lines() {
+        return List.of(
+                "sahkar " + software(),
+                "protocol " + Limits.PROTOCOL_VERSION,
+                "java %s on %s %s"
+                        .formatted(
+                                Runtime.version(),
+                                System.getProperty("os.name"),
+                                System.getProperty("os.arch")));
+    }
+
+    /** Provides the same text for {@code sahkar --version}. */
+    public static final class VersionProvider implements IVersionProvider {
+        @Override
+        public String[] getVersion() {
+            return lines().toArray(String[]::new);
+        }
+    }
+
+    /** The version from this jar's manifest. */
+    public static String software() {
+        return Optional.ofNullable(VersionCommand.class.getPackage().getImplementationVersion())
+                .orElse("unpackaged");
+    }
+}

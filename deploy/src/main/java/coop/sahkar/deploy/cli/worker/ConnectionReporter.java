@@ -1,0 +1,143 @@
+package coop.sahkar.deploy.cli.worker;
+
+import coop.sahkar.client.CoordinatorAddress;
+import coop.sahkar.deploy.cli.connect.AddressProbe;
+import coop.sahkar.deploy.cli.connect.ConnectionDiagnosis;
+import coop.sahkar.deploy.cli.support.MessageThrottle;
+import coop.sahkar.proto.SpokenTime;
+import coop.sahkar.worker.agent.config.DetachCause;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.concurrent.Executor;
+import java.util.function.Consumer;
+import java.util.function.Function;
+import java.util.function.LongSupplier;
+
+/**
+ * Tells the donor which coordinators the worker cannot attach to, why, and what to do: at the start
+ * of an outage, when its cause changes, and rarely after that. Diagnosis runs off the worker's own
+ * threads.
+ */
+final class ConnectionReporter {
+    private final Function<CoordinatorAddress, AddressProbe> probe;
+    private final boolean encrypted;
+    private final Executor executor;
+    private final LongSupplier clockMillis;
+    private final Consumer<String> output;
+    private final Map<String, Outage> outages = new HashMap<>(); // guarded by this
+
+    /** The current outage of one coordinator. */
+    private static final class Outage {
+        final MessageThrottle throttle = new MessageThrottle();
+        boolean diagnosing;
+        String lastMessage = "";
+    }
+
+    /**
+     * Creates the reporter.
+     *
+     * @param probe probes an address; may take seconds
+     * @param encrypted whether the worker belongs to a co-operative and so uses TLS
+     * @param executor runs the slow diagnosis
+     * @param clockMillis a monotonic clock
+     * @param output prints a line for the donor
+     */
+    ConnectionReporter(
+            Function<CoordinatorAddress, AddressProbe> probe,
+            boolean encrypted,
+            Executor executor,
+            LongSupplier clockMillis,
+            Consumer<String> output) {
+        this.probe = probe;
+        this.encrypted = encrypted;
+        this.executor = executor;
+        this.clockMillis = clockMillis;
+        this.output = output;
+    }
+
+    /** Ends the outage of this coordinator. */
+    synchronized void onAttached(String coordinator) {
+        outages.remove(coordinator);
+    }
+
+    /**
+     * Records a lost connection or a failed attempt to attach.
+     *
+     * @param reason the error message
+     */
+    synchronized void onDetached(String coordinator, String reason, DetachCause detach) {
+        Outage outage = outages.computeIfAbsent(coordinator, _ -> new Outage());
+        if (outage.diagnosing) {
+            return;
+        }
+        outage.throttle
+                .tryReport(reason, clockMillis.getAsLong())
+                .ifPresent(duration -> {
+                    outage.diagnosing = true;
+                    executor.execute(() -> diagnose(coordinator, outage, reason, detach, duration));
+                });
+    }
+
+    private void diagnose(
+            String coordinator,
+            Outage outage,
+            String reason,
+            DetachCause detach,
+            Duration duration) {
+        CoordinatorAddress address = CoordinatorAddress.parse(coordinator);
+        if (detach == DetachCause.REFUSED) {
+            String message =
+                    "The coordinator at %s rejected this worker: %s."
+                            .formatted(address, reason.replaceFirst("\\.$", ""));
+            report(coordinator, outage, message, duration);
+            return;
+        }
+        String message =
+                detach == DetachCause.CERTIFICATE_REJECTED
+                        ? ConnectionDiagnosis.certificateRejected(address)
+                        : describe(address, probe.apply(address), reason);
+        report(coordinator, outage, message, duration);
+    }
+
+    private static String notAdmittedYet(CoordinatorAddress address, String reason) {
+        return "The coordinator at %s is running, but has not admitted this worker yet (%s)."
+                .formatted(address, reason);
+    }
+
+    private String describe(CoordinatorAddress address, AddressProbe probeResult, String reason) {
+        return switch (probeResult) {
+            case TLS ->
+                    encrypted
+                            ? notAdmittedYet(address, reason)
+                            : "The coordinator at %s speaks encrypted only: join its co-operative with --join TOKEN, using a token from 'sahkar identity token --role worker' on its machine."
+                                    .formatted(address);
+            case PLAINTEXT, PLAINTEXT_NO_QUORUM -> {
+                if (encrypted) {
+                    yield "The coordinator at %s does not use TLS, but this worker belongs to a co-operative: specify that co-operative's coordinators with --coordinator, or use another folder with --data."
+                            .formatted(address);
+                }
+                yield probeResult == AddressProbe.PLAINTEXT
+                        ? notAdmittedYet(address, reason)
+                        : ConnectionDiagnosis.describe(address, probeResult, false, "");
+            }
+            case UNKNOWN_HOST, CONNECTION_REFUSED, NO_RESPONSE, OTHER_SERVICE ->
+                    ConnectionDiagnosis.describe(address, probeResult, encrypted, "");
+        };
+    }
+
+    private synchronized void report(
+            String coordinator, Outage outage, String message, Duration duration) {
+        outage.diagnosing = false;
+        boolean attached = outages.get(coordinator) != outage;
+        if (attached || (duration.isZero() && message.equals(outage.lastMessage))) {
+            return;
+        }
+        outage.lastMessage = message;
+        output.accept(
+                duration.isZero()
+                        ? message + " The worker keeps retrying"
+                        : "%s This has lasted for %s"
+                                .formatted(message, SpokenTime.of(duration.toMillis())));
+    }
+}

@@ -1,7 +1,0 @@
-/**
- * Histories of client operations on replicated registers, and a linearizability checker for them.
- */
-@NullMarked
-package coop.sahkar.deploy.history;
-
-import org.jspecify.annotations.NullMarked;

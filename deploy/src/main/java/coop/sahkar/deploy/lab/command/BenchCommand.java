@@ -1,0 +1,506 @@
+package coop.sahkar.deploy.lab.command;
+
+import coop.sahkar.client.InferenceClient;
+import coop.sahkar.deploy.cli.model.ModelFile;
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.deploy.cli.support.Json;
+import coop.sahkar.deploy.cli.support.ResourceScope;
+import coop.sahkar.deploy.cli.support.SahkarHome;
+import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.deploy.demo.DemoException;
+import coop.sahkar.deploy.demo.DemoPool;
+import coop.sahkar.deploy.lab.common.BenchException;
+import coop.sahkar.deploy.lab.load.GatewayReport;
+import coop.sahkar.deploy.lab.load.LogReport;
+import coop.sahkar.deploy.lab.load.PlannerBench;
+import coop.sahkar.deploy.lab.speed.BenchPlan;
+import coop.sahkar.deploy.lab.speed.BenchReport;
+import coop.sahkar.deploy.lab.speed.ChainBench;
+import coop.sahkar.deploy.lab.speed.DraftBench;
+import coop.sahkar.deploy.lab.speed.HttpServerBench;
+import coop.sahkar.deploy.lab.speed.RoundingBench;
+import coop.sahkar.deploy.lab.speed.SharedPrefixBench;
+import coop.sahkar.governance.Policy;
+import coop.sahkar.worker.gguf.GgufFile;
+import coop.sahkar.worker.gguf.ModelSizes;
+import coop.sahkar.worker.gguf.ProgressListener;
+import coop.sahkar.worker.gguf.TensorType;
+import coop.sahkar.worker.gguf.synthetic.RandomModel;
+import coop.sahkar.worker.llama.LlamaLibrary;
+import coop.sahkar.worker.stage.StageException;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+
+/** {@code sahkar bench}. */
+@Command(
+        name = "bench",
+        description = {
+            "Benchmark a route of workers against a single process.",
+            "",
+            "Runs worker processes on this machine, and the same llama.cpp with the whole model in one process. The two alternate, five completions each per round. Reports the medians, the median ratio of the pairs, and the interquartile range of the ratios.",
+            "",
+            "Without --model, the models have random weights: their output is meaningless, but their speed is representative.",
+            ""
+        },
+        footer = {
+            "",
+            "Examples:",
+            "  sahkar bench",
+            "  sahkar bench --shape 160M --shape 1.1B --json bench.json",
+            "  sahkar bench --model other.gguf",
+            "  sahkar bench --stages 2 --threads 2 --sessions 8",
+            "  sahkar bench --llama /opt/llama.cpp/build/bin",
+            "  sahkar bench --delay 25",
+            "  sahkar bench --drafts --delay 25",
+            "  sahkar bench --drafts --delay 25 --model large.gguf --draft-model small.gguf",
+            "  sahkar bench --planner",
+            "  sahkar bench --turns --prompt 400",
+            "  sahkar bench --shared --prompt 3000 --model other.gguf --llama-server /opt/llama.cpp/bin/llama-server",
+            "  sahkar bench --model other.gguf --llama-server /opt/llama.cpp/bin/llama-server",
+            "  sahkar bench --rounding --model other.gguf",
+            "  sahkar bench --gateway",
+            "  sahkar bench --log",
+            "",
+            "Keep the machine otherwise idle, with one core per worker thread."
+        })
+final class BenchCommand extends Subcommand {
+    private static final String BUNDLED = "bundled";
+    private static final String BUNDLED_FILE = "models/sahkar-tiny/sahkar-tiny-Q8_0.gguf";
+    private static final int PROMPT_TOKENS = 512;
+    private static final int TOKENS = 64;
+    private static final int MIN_TOKENS = 16;
+    private static final int MAX_STAGES = 64;
+    private static final int POOL_WORKERS = 10_000;
+    private static final int POOL_MODELS = 100;
+    private static final int POOL_CHANGES = 500;
+    private static final int POOL_REPLACED = 3;
+
+    @Option(
+            names = "--shape",
+            paramLabel = "SHAPE",
+            description =
+                    "160M or 1.1B; may be repeated. Default: 160M; with --turns, the bundled model, which has trained weights.")
+    private List<String> shapes = List.of();
+
+    @Option(
+            names = "--model",
+            paramLabel = "FILE.gguf",
+            description =
+                    "Benchmark this model: any GGUF file that a pool can serve. Unless --prompt and --tokens are given, larger models get shorter prompts and completions.")
+    private @Nullable Path file;
+
+    @Option(
+            names = "--type",
+            paramLabel = "TYPE",
+            defaultValue = "Q4_0",
+            description =
+                    "Tensor type of the random weights: F16, Q8_0, Q4_0, Q4_K, Q6_K. Default: Q4_0.")
+    private String type = "Q4_0";
+
+    @Option(
+            names = "--stages",
+            paramLabel = "N",
+            defaultValue = "3",
+            description = "Number of workers in the route. Default: 3.")
+    private int stages;
+
+    @Option(
+            names = "--threads",
+            paramLabel = "N",
+            defaultValue = "1",
+            description = "Threads of each worker, and of the single process. Default: 1.")
+    private int threads;
+
+    @Option(
+            names = "--llama",
+            paramLabel = "DIR",
+            description =
+                    "Use the llama.cpp release in this folder instead of the bundled one, in the workers and in the single process.")
+    private @Nullable Path llama;
+
+    @Option(
+            names = "--prompt",
+            paramLabel = "TOKENS",
+            description = "Length of the long prompt. Default: 512, or fewer with --model.")
+    private @Nullable Integer promptTokens;
+
+    @Option(
+            names = "--tokens",
+            paramLabel = "N",
+            description = "Tokens generated in each run. Default: 64, or fewer with --model.")
+    private @Nullable Integer tokens;
+
+    @Option(
+            names = "--sessions",
+            paramLabel = "N",
+            defaultValue = "16",
+            description =
+                    "Concurrent sessions, measured in addition to a single session. Default: 16.")
+    private int sessions;
+
+    @Option(
+            names = "--delay",
+            paramLabel = "MILLIS",
+            defaultValue = "0",
+            description =
+                    "One-way network delay between workers, as between two homes. Linux only. Default: 0.")
+    private int delayMillis;
+
+    @Option(
+            names = "--rounds",
+            paramLabel = "N",
+            defaultValue = "3",
+            description = "Number of measurement rounds. Default: 3.")
+    private int rounds;
+
+    @Option(
+            names = "--json",
+            paramLabel = "FILE",
+            description =
+                    "Also write the results to this file as JSON; - prints JSON instead of the table.")
+    private @Nullable String json;
+
+    @Option(
+            names = "--planner",
+            description =
+                    "Benchmark the planner instead: a synthetic pool of 10,000 workers and 100 models, with three workers replaced before each plan.")
+    private boolean planner;
+
+    @Mixin private TurnsBenchOptions turns = new TurnsBenchOptions();
+
+    @Mixin private GatewayBenchOptions gateway = new GatewayBenchOptions();
+
+    @Mixin private LogBenchOptions log = new LogBenchOptions();
+
+    @Mixin private DraftBenchOptions drafts = new DraftBenchOptions();
+
+    @Mixin private RoundingBenchOptions rounding = new RoundingBenchOptions();
+
+    @Mixin private SharedPrefixBenchOptions shared = new SharedPrefixBenchOptions();
+
+    @Mixin private ServerComparisonOptions served = new ServerComparisonOptions();
+
+    @Override
+    public Integer call() throws IOException, InterruptedException {
+        validate();
+        if (gateway.enabled()) {
+            return benchGateway();
+        }
+        if (planner) {
+            return benchPlanner();
+        }
+        if (log.enabled()) {
+            return benchLog();
+        }
+        if (drafts.enabled()) {
+            return benchDrafts();
+        }
+        if (rounding.enabled()) {
+            for (String model : models(BUNDLED)) {
+                measureRounding(model);
+            }
+            return ExitCode.OK;
+        }
+        if (shared.enabled()) {
+            return benchSharedPrefix();
+        }
+        if (served.enabled()) {
+            return benchServers();
+        }
+        if (turns.enabled()) {
+            return benchSecondTurns();
+        }
+        List<BenchReport> reports = new ArrayList<>();
+        for (String model : models("160M")) {
+            BenchReport report = measure(model);
+            reports.add(report);
+            if (!"-".equals(json)) {
+                out().println(report.table());
+                out().flush();
+            }
+        }
+        writeJson(reports.stream().map(BenchReport::values).toList());
+        return ExitCode.OK;
+    }
+
+    /** The models to measure, in order: shape names, or the name of the model file. */
+    private List<String> models(String defaultValue) {
+        if (file != null) {
+            return List.of(String.valueOf(file.getFileName()));
+        }
+        return shapes.isEmpty() ? List.of(defaultValue) : shapes;
+    }
+
+    private void writeJson(Object values) throws IOException {
+        if (json == null) {
+            return;
+        }
+        String text = Json.write(values);
+        if (json.equals("-")) {
+            out().println(text);
+            out().flush();
+        } else {
+            Files.writeString(Path.of(json), text + "\n");
+        }
+    }
+
+    private int benchGateway() throws IOException, InterruptedException {
+        GatewayReport figures = gateway.measure(orElse(tokens, TOKENS), this::reportStep);
+        writeJson(figures);
+        if (!"-".equals(json)) {
+            out().print(figures.table());
+            out().flush();
+        }
+        return figures.faults().isEmpty() ? ExitCode.OK : ExitCode.FAILED;
+    }
+
+    private int benchDrafts() throws IOException, InterruptedException {
+        DraftBenchOptions.Workload workload =
+                new DraftBenchOptions.Workload(
+                        drafts.draftModel(file == null), tokens, delayMillis, rounds);
+        Map<String, DraftBench.Result> results =
+                drafts.measure(trainedModel(), workerConfig(), workload, this::reportStep);
+        writeJson(results);
+        if (!"-".equals(json)) {
+            out().print(DraftBenchOptions.table(results));
+            out().flush();
+        }
+        return ExitCode.OK;
+    }
+
+    private int benchSharedPrefix() throws IOException, InterruptedException {
+        Path model = trainedModel();
+        int sharedTokens = orElse(promptTokens, PROMPT_TOKENS / 2);
+        Map<String, SharedPrefixBench.Result> figures =
+                shared.measure(model, workerConfig(), sharedTokens, served, this::reportStep);
+        writeJson(figures);
+        if (!"-".equals(json)) {
+            out().print(SharedPrefixBenchOptions.table(figures));
+            out().flush();
+        }
+        return ExitCode.OK;
+    }
+
+    private int benchServers() throws IOException, InterruptedException {
+        Map<String, HttpServerBench.Result> figures =
+                served.measure(
+                        trainedModel(),
+                        workerConfig(),
+                        new ServerComparisonOptions.Workload(
+                                orElse(promptTokens, PROMPT_TOKENS / 2),
+                                orElse(tokens, TOKENS),
+                                sessions,
+                                rounds),
+                        this::reportStep);
+        writeJson(figures);
+        if (!"-".equals(json)) {
+            out().print(ServerComparisonOptions.table(figures));
+            out().flush();
+        }
+        return ExitCode.OK;
+    }
+
+    /** A model with trained weights: the given file or the bundled one. */
+    private Path trainedModel() {
+        return file == null ? SahkarHome.folder().resolve(BUNDLED_FILE) : file;
+    }
+
+    private int benchLog() throws IOException {
+        LogReport figures = log.measure(this::reportStep);
+        writeJson(figures);
+        if (!"-".equals(json)) {
+            out().print(figures.table());
+            out().flush();
+        }
+        return ExitCode.OK;
+    }
+
+    private int benchPlanner() throws IOException {
+        reportStep("planning for %,d workers and %d models".formatted(POOL_WORKERS, POOL_MODELS));
+        PlannerBench.Result result =
+                PlannerBench.run(POOL_WORKERS, POOL_MODELS, POOL_CHANGES, POOL_REPLACED, 1);
+        writeJson(result);
+        if ("-".equals(json)) {
+            return ExitCode.OK;
+        }
+        out().printf("first plan of an empty pool  %8.1f ms%n", result.firstMillis());
+        out().printf("planning a change, p50       %8.1f ms%n", result.p50Millis());
+        out().printf("planning a change, p99       %8.1f ms%n", result.p99Millis());
+        out().printf("planning a change, slowest   %8.1f ms%n", result.worstMillis());
+        out().printf("models without a route       %8d%n", result.lostModels());
+        out().printf(
+                        "bytes fetched / bytes lost   %8.3f%n",
+                        (double) result.movedBytes() / Math.max(1, result.lostBytes()));
+        out().flush();
+        return ExitCode.OK;
+    }
+
+    private void validate() {
+        served.validate();
+        drafts.validate(file != null);
+        if (stages < 1 || stages > MAX_STAGES) {
+            throw new CommandFailure(
+                    ExitCode.USAGE, "--stages takes a number from 1 to " + MAX_STAGES + ".");
+        }
+        if (delayMillis < 0) {
+            throw new CommandFailure(ExitCode.USAGE, "--delay takes milliseconds, 0 or more.");
+        }
+        if (threads < 1
+                || orElse(promptTokens, PROMPT_TOKENS) < 1
+                || orElse(tokens, TOKENS) < 2
+                || sessions < 1
+                || rounds < 1) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "--threads, --prompt, --sessions and --rounds take 1 or more, --tokens 2 or more.");
+        }
+        if (file != null && !shapes.isEmpty()) {
+            throw new CommandFailure(ExitCode.USAGE, "--model and --shape are mutually exclusive.");
+        }
+        ModelFile.requireReadable(file);
+        for (String shape : shapes) {
+            if (!RandomModel.presets().contains(shape)) {
+                throw new CommandFailure(
+                        ExitCode.USAGE,
+                        "--shape takes %s, not '%s'."
+                                .formatted(String.join(" or ", RandomModel.presets()), shape));
+            }
+        }
+    }
+
+    /**
+     * Scales a token count down for a large model, so that the run ends in reasonable time.
+     *
+     * @param defaultValue the maximum
+     * @param bytes the budget of weight bytes to read for all tokens
+     */
+    private int scaledTokens(int defaultValue, long bytes) throws IOException {
+        return file == null
+                ? defaultValue
+                : Math.clamp(bytes / Math.max(1, Files.size(file)), MIN_TOKENS, defaultValue);
+    }
+
+    private static int orElse(@Nullable Integer value, int defaultValue) {
+        return value == null ? defaultValue : value;
+    }
+
+    private TensorType tensorType() {
+        return TensorType.ofName(type)
+                .filter(RandomModel.TYPES::contains)
+                .orElseThrow(() ->
+                        new CommandFailure(
+                                ExitCode.USAGE,
+                                "--type takes %s, not '%s'.".formatted(RandomModel.TYPES, type)));
+    }
+
+    private int benchSecondTurns() throws IOException, InterruptedException {
+        for (String model : models(BUNDLED)) {
+            int prompt = orElse(promptTokens, PROMPT_TOKENS);
+            out().print(
+                            TurnsBenchOptions.measure(
+                                    model,
+                                    pool -> serve(pool, model),
+                                    prompt,
+                                    rounds,
+                                    this::reportStep));
+            out().flush();
+        }
+        return ExitCode.OK;
+    }
+
+    /** Starts the workers and publishes the model. */
+    private Path serve(DemoPool pool, String shape) throws IOException, InterruptedException {
+        Path model = model(pool, shape);
+        pool.serve(SahkarHome.launcher(), model, workerConfig(), stages, this::reportStep);
+        return model;
+    }
+
+    private DemoPool.WorkerConfig workerConfig() {
+        return new DemoPool.WorkerConfig(stages, threads, 0, delayMillis > 0, llama);
+    }
+
+    /** The given model, the bundled one, or a newly written one with random weights. */
+    private Path model(DemoPool pool, String shape) throws IOException, InterruptedException {
+        if (file != null) {
+            return file;
+        }
+        if (shape.equals(BUNDLED)) {
+            return SahkarHome.folder().resolve(BUNDLED_FILE);
+        }
+        TensorType tensorType = tensorType();
+        Path model = pool.folder().resolve("random-%s-%s.gguf".formatted(shape, tensorType));
+        reportStep("writing a model of shape " + shape);
+        RandomModel.preset(shape, tensorType, 1).write(model, ProgressListener.NONE);
+        return model;
+    }
+
+    private BenchReport measure(String shape) throws IOException, InterruptedException {
+        BenchPlan plan =
+                new BenchPlan(
+                        shape,
+                        stages,
+                        threads,
+                        orElse(
+                                promptTokens,
+                                scaledTokens(PROMPT_TOKENS, BenchPlan.PREFILL_BUDGET_BYTES)),
+                        orElse(tokens, scaledTokens(TOKENS, BenchPlan.DECODE_BUDGET_BYTES)),
+                        sessions,
+                        delayMillis,
+                        rounds);
+        try (ResourceScope lifetime = new ResourceScope()) {
+            // Disable the prefix cache: the llama.cpp baseline recomputes repeated prompts too.
+            Policy policy =
+                    Policy.DEFAULT.withKvPositions(plan.kvPositions()).withPrefixCacheMillis(0);
+            DemoPool pool = lifetime.add(DemoPool.start(policy));
+            // Load it first, to fail fast if the folder has no library.
+            LlamaLibrary library = library(pool);
+            Path model = serve(pool, shape);
+            InferenceClient client = lifetime.add(pool.client());
+            return new ChainBench(plan, library, model, sizes(model), this::reportStep)
+                    .run(pool, client);
+        } catch (DemoException | BenchException | StageException e) {
+            throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
+        }
+    }
+
+    private LlamaLibrary library(DemoPool pool) throws StageException {
+        return llama == null
+                ? LlamaLibrary.bundled(SahkarHome.folder(), pool.folder().resolve("library"))
+                : LlamaLibrary.inDirectory(llama);
+    }
+
+    private void measureRounding(String shape) throws IOException, InterruptedException {
+        try (ResourceScope lifetime = new ResourceScope()) {
+            DemoPool pool =
+                    lifetime.add(
+                            DemoPool.start(Policy.DEFAULT)); // Only its temporary folder is used.
+            Path model = model(pool, shape);
+            reportStep("computing completions twice");
+            RoundingBench.Result figures =
+                    RoundingBench.measure(library(pool), model, threads, orElse(tokens, TOKENS));
+            out().println(RoundingBenchOptions.table(shape, figures));
+            out().flush();
+        } catch (DemoException | StageException e) {
+            throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
+        }
+    }
+
+    private static ModelSizes sizes(Path model) throws IOException {
+        try (GgufFile gguf = GgufFile.open(model)) {
+            return ModelSizes.of(gguf);
+        }
+    }
+
+    private void reportStep(String message) {
+        note("bench: " + message + " ...");
+    }
+}

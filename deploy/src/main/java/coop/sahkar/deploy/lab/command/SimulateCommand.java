@@ -1,0 +1,147 @@
+package coop.sahkar.deploy.lab.command;
+
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.deploy.lab.simulate.Scenario;
+import coop.sahkar.deploy.lab.simulate.Simulation;
+import coop.sahkar.deploy.lab.simulate.SimulationFailure;
+import coop.sahkar.deploy.lab.simulate.SimulationReport;
+import java.util.function.Consumer;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+
+/** {@code sahkar simulate}. */
+@Command(
+        name = "simulate",
+        description = {
+            "Run deterministic fault simulations of a pool in virtual time.",
+            "",
+            "Runs the production code for placement, routing, liveness, reconciliation, stage engines and repair against workers, disks and a network generated from a seed, with a toy arithmetic model. Workers join, leave, crash, pause, slow down or misreport; networks partition (also one way), delay or duplicate messages; disks are slow or full; coordinators restart. Chats continue from the prefix cache. Invariants are checked after every event, above all that each completion gets every token exactly once. Finally all faults are healed, and the pool must make progress.",
+            "",
+            "Not simulated: relays, admission queues, sockets, llama.cpp, clients.",
+            "",
+            "The same seed gives the same run. A failing run prints its seed and the events that led to the failure.",
+            ""
+        },
+        footer = {
+            "",
+            "Examples:",
+            "  sahkar simulate",
+            "  sahkar simulate --seeds 1..1000",
+            "  sahkar simulate --sessions --seeds 1..1000",
+            "  sahkar simulate --seeds 42 --trace",
+            "  sahkar simulate --workers 10000 --models 100 --hours 1"
+        })
+final class SimulateCommand extends Subcommand {
+    private static final Pattern SEEDS = Pattern.compile("(-?\\d{1,18})(?:\\.\\.(-?\\d{1,18}))?");
+    private static final double MAX_HOURS = 1000;
+
+    @Option(
+            names = "--seeds",
+            paramLabel = "A..B",
+            defaultValue = "1..20",
+            description = "One seed, or an inclusive range. Default: 1..20.")
+    private String seeds = "1..20";
+
+    @Option(
+            names = "--workers",
+            paramLabel = "N",
+            description = "Number of concurrent workers. Default: 2 to 30, depending on the seed.")
+    private @Nullable Integer workers;
+
+    @Option(
+            names = "--models",
+            paramLabel = "N",
+            description = "Number of published models. Default: 1 to 5, depending on the seed.")
+    private @Nullable Integer models;
+
+    @Option(
+            names = "--hours",
+            paramLabel = "H",
+            description =
+                    "Simulated hours with faults. Default: a few minutes, depending on the seed.")
+    private @Nullable Double hours;
+
+    @Option(
+            names = "--sessions",
+            description =
+                    "Smaller scenarios that repeatedly hit the workers and links of running generations.")
+    private boolean sessions;
+
+    @Option(
+            names = "--kept",
+            description =
+                    "Scenarios whose publishers exit, so that models exist only on workers' disks and must be resharded from there.")
+    private boolean kept;
+
+    @Option(names = "--trace", description = "Print the full event trace.")
+    private boolean trace;
+
+    @Override
+    public Integer call() {
+        Matcher range = SEEDS.matcher(seeds);
+        if (!range.matches()) {
+            throw new CommandFailure(
+                    ExitCode.USAGE, "--seeds takes a number or a range such as 1..100.");
+        }
+        long first = Long.parseLong(range.group(1));
+        long last = range.group(2) == null ? first : Long.parseLong(range.group(2));
+        if (last < first) {
+            throw new CommandFailure(
+                    ExitCode.USAGE, "--seeds must go from the smaller to the larger number.");
+        }
+        int failed = 0;
+        for (long seed = first; seed <= last; seed++) {
+            failed += run(seed) ? 0 : 1;
+        }
+        long runs = last - first + 1;
+        note("%d of %d runs passed".formatted(runs - failed, runs));
+        return failed == 0 ? ExitCode.OK : ExitCode.FAILED;
+    }
+
+    private boolean run(long seed) {
+        Consumer<String> traceSink = trace ? line -> out().println(line) : _ -> {};
+        try {
+            SimulationReport report = Simulation.run(scenario(seed), traceSink);
+            out().println(report.text());
+            return true;
+        } catch (SimulationFailure failure) {
+            out().println(failure.getMessage());
+            return false;
+        } finally {
+            out().flush();
+        }
+    }
+
+    private Scenario scenario(long seed) {
+        boolean sized = workers != null || models != null || hours != null;
+        if ((sessions && kept) || (sized && (sessions || kept))) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "--sessions and --kept exclude each other, and --workers, --models and --hours: their size depends on the seed.");
+        }
+        if (!sized) {
+            return sessions
+                    ? Scenario.rough(seed)
+                    : kept ? Scenario.withoutPublishers(seed) : Scenario.small(seed);
+        }
+        double simulatedHours = hours == null ? 1 : hours;
+        if (!(simulatedHours > 0 && simulatedHours <= MAX_HOURS)) {
+            throw new CommandFailure(
+                    ExitCode.USAGE, "--hours takes a number above 0, at most " + MAX_HOURS + ".");
+        }
+        try {
+            return Scenario.sized(
+                    seed,
+                    workers == null ? 100 : workers,
+                    models == null ? 5 : models,
+                    simulatedHours);
+        } catch (IllegalArgumentException e) {
+            throw new CommandFailure(ExitCode.USAGE, "--" + e.getMessage());
+        }
+    }
+}

@@ -1,0 +1,249 @@
+package coop.sahkar.deploy.lab.simulate;
+
+import coop.sahkar.coordinator.placement.PlacementSnapshot;
+import coop.sahkar.coordinator.state.AssignedShard;
+import coop.sahkar.coordinator.state.ModelFootprint;
+import coop.sahkar.coordinator.state.ModelRecord;
+import coop.sahkar.coordinator.state.Placement;
+import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.WorkerRecord;
+import coop.sahkar.coordinator.state.command.Command;
+import coop.sahkar.coordinator.state.command.Command.AdoptPlacement;
+import coop.sahkar.coordinator.state.rules.Outcome;
+import coop.sahkar.coordinator.state.rules.Transition;
+import coop.sahkar.proto.Span;
+import coop.sahkar.worker.engine.SteppedEngine.SessionSnapshot;
+import coop.sahkar.worker.stage.StageShape;
+import java.util.List;
+import java.util.Set;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import java.util.TreeSet;
+
+/**
+ * The invariants that must hold under any fault. A failed check throws a {@link
+ * InvariantViolation}.
+ */
+final class Invariants {
+    private static final int MAX_SHARDS_PER_WORKER = 4096;
+
+    private final LedgerChecker ledgerChecker = new LedgerChecker();
+
+    LedgerChecker ledgerChecker() {
+        return ledgerChecker;
+    }
+
+    /** Checks the state after a committed command was applied. */
+    void checkApplied(PoolState before, Command command, Outcome outcome) {
+        ledgerChecker.onApplied(before, command, outcome);
+        PoolState after = outcome.state();
+        long oldGeneration = before.placement().generation();
+        long newGeneration = after.placement().generation();
+        boolean adopts = command instanceof AdoptPlacement && outcome.refusal() == null;
+        require(
+                newGeneration == (adopts ? oldGeneration + 1 : oldGeneration),
+                "placement %d followed %d",
+                newGeneration,
+                oldGeneration);
+        require(
+                after.recent().size() <= Transition.MAX_RECENT,
+                "%d commands are remembered",
+                after.recent().size());
+        require(
+                after.workers().size() <= Transition.MAX_WORKERS,
+                "%d workers are known",
+                after.workers().size());
+    }
+
+    /** Checks that a duplicate command changes nothing and gets the same result. */
+    void checkIdempotent(PoolState state, Outcome first, Outcome second) {
+        require(second.state().equals(state), "a duplicate command changed the state again");
+        require(
+                String.valueOf(first.refusal()).equals(String.valueOf(second.refusal())),
+                "a duplicate command got a different result");
+    }
+
+    /** Checks that another coordinator reached the same state from the same command. */
+    void checkReplicaState(String coordinator, PoolState expected, PoolState actual) {
+        require(
+                expected.equals(actual),
+                "%s reached a different state from the same log",
+                coordinator);
+    }
+
+    /** Checks the state that a coordinator restored from disk. */
+    void checkSnapshotRoundTrip(PoolState written, PoolState read) {
+        require(written.equals(read), "the restored snapshot differs from the written state");
+    }
+
+    /** Checks a newly adopted placement. */
+    void checkPlacement(PlacementSnapshot snapshot, Placement next) {
+        next.assignments().forEach((worker, shards) -> checkFits(snapshot.state(), worker, shards));
+        new MakeBeforeBreak(snapshot, next).check();
+    }
+
+    private static void checkFits(PoolState state, String worker, List<AssignedShard> shards) {
+        WorkerRecord record = state.workers().get(worker);
+        require(record != null, "unknown worker %s is in the placement", worker);
+        long bytes = 0;
+        for (AssignedShard shard : shards) {
+            ModelRecord model = state.models().get(shard.modelId());
+            if (model == null) {
+                throw new InvariantViolation("a shard of an unknown model is placed: " + shard);
+            }
+            ModelFootprint footprint = model.footprint();
+            bytes += footprint.memoryBytes(shard.span(), shard.kvCells());
+        }
+        require(
+                record != null && bytes <= record.memoryBytes(),
+                "worker %s is assigned %d bytes, more than it lends",
+                worker,
+                bytes);
+    }
+
+    /** Checks a worker after it acted on its assignment. */
+    void checkReconciled(VirtualWorker worker) {
+        require(
+                worker.desired().generation() >= worker.newestGeneration(),
+                "%s acts on placement %d although it has received %d",
+                worker.id,
+                worker.desired().generation(),
+                worker.newestGeneration());
+        long bytes = 0;
+        for (VirtualShard shard : worker.shards()) {
+            boolean inMemory =
+                    switch (shard.phase) {
+                        case FETCHING, FETCHED, FAILED -> false;
+                        case LOADING, LOADED, SERVING, DRAINING, DRAINED -> true;
+                    };
+            bytes += inMemory ? shard.memoryBytes : 0;
+        }
+        require(
+                bytes <= worker.hardware.memoryBytes(),
+                "%s holds %d bytes, more than it lends",
+                worker.id,
+                bytes);
+        require(
+                worker.shards().size() <= MAX_SHARDS_PER_WORKER,
+                "%s has %d shards",
+                worker.id,
+                worker.shards().size());
+    }
+
+    /** Checks everything that can be recomputed from scratch. */
+    void checkAll(World world) {
+        for (VirtualWorker worker : world.workers()) {
+            checkBoundaryLogs(worker, world.scenario().logBytes());
+            require(
+                    worker.queuedCount() <= ControlPath.MAX_QUEUED,
+                    "%d messages wait for %s",
+                    worker.queuedCount(),
+                    worker.id);
+        }
+        require(
+                world.ring().maxQueued() <= VirtualLink.MAX_QUEUED,
+                "%d messages wait on a link",
+                world.ring().maxQueued());
+        for (String model : world.log().committed().models().keySet()) {
+            SortedMap<Span, Integer> counted = new TreeMap<>();
+            for (VirtualWorker worker : world.workers()) {
+                if (worker.isAvailable()) {
+                    worker.shards().stream()
+                            .filter(s -> s.isServing() && s.key.modelId().equals(model))
+                            .forEach(s -> counted.merge(s.key.span(), 1, Integer::sum));
+                }
+            }
+            require(
+                    counted.equals(world.coverage().replicaCounts(model)),
+                    "the simulation's replica counts for %s are wrong",
+                    model);
+        }
+    }
+
+    private static void checkBoundaryLogs(VirtualWorker worker, long maxBytes) {
+        long logged = 0;
+        for (VirtualStage stage : worker.stages()) {
+            for (SessionSnapshot session : stage.engine().sessions()) {
+                logged += session.logBytes();
+            }
+        }
+        require(logged <= maxBytes, "the boundary logs of %s have %d bytes", worker.id, logged);
+    }
+
+    /**
+     * Checks, after a stage received messages or computed, that its sessions share no resources.
+     */
+    void checkSessions(String workerId, VirtualStage stage) {
+        StageShape shape = stage.model().shape();
+        Set<Integer> sequences = new TreeSet<>();
+        int held = 0;
+        int reserved = 0;
+        List<SessionSnapshot> sessions = stage.engine().sessions();
+        for (SessionSnapshot session : sessions) {
+            reserved += session.maxPositions();
+            if (session.isOffloaded()) {
+                continue; // migrating to another worker
+            }
+            held += checkKvSequence(workerId, stage, session, sequences);
+        }
+        for (SessionSnapshot cached : stage.engine().cachedSessions()) {
+            held += cached.isOffloaded() ? 0 : checkKvSequence(workerId, stage, cached, sequences);
+        }
+        require(
+                stage.model().usedCells() == held && reserved <= shape.kvCells(),
+                "on %s the KV cache has %d positions, but its sessions hold %d and have reserved %d of %d",
+                workerId,
+                stage.model().usedCells(),
+                held,
+                reserved,
+                shape.kvCells());
+        require(
+                stage.model().openSamplers() <= sessions.size(),
+                "on %s %d samplers are open for %d sessions",
+                workerId,
+                stage.model().openSamplers(),
+                sessions.size());
+    }
+
+    /**
+     * Checks that a session has its KV cache sequence to itself, and returns its position count.
+     */
+    private static int checkKvSequence(
+            String workerId, VirtualStage stage, SessionSnapshot session, Set<Integer> sequences) {
+        boolean exclusive = sequences.add(session.sequence());
+        int cells = stage.model().cells(session.sequence());
+        require(
+                exclusive && cells == session.held() && session.end() <= session.maxPositions(),
+                "on %s session %s reports %d positions held and %d queued; the KV cache has %d",
+                workerId,
+                session.session(),
+                session.held(),
+                session.end() - session.held(),
+                cells);
+        return session.held();
+    }
+
+    /**
+     * Checks that a stage holds no resources once the world has healed and all generations have
+     * ended.
+     */
+    void checkReleased(VirtualStage stage) {
+        require(
+                stage.engine().isIdle()
+                        && stage.model().usedCells() == 0
+                        && stage.model().offloadedCount() == 0
+                        && stage.engine().stats().kvReserved() == 0
+                        && stage.engine().waitingRows() == 0
+                        && stage.model().openSamplers() == 0,
+                "%s still has sessions %s although all generations have ended",
+                stage.shard().displayName(),
+                stage.engine().sessions());
+    }
+
+    @SuppressWarnings({"FormatStringAnnotation", "AnnotateFormatMethod"})
+    private static void require(boolean condition, String format, Object... values) {
+        if (!condition) {
+            throw new InvariantViolation(format.formatted(values));
+        }
+    }
+}

@@ -1,0 +1,75 @@
+package coop.sahkar.deploy.lab.simulate;
+
+import coop.sahkar.worker.agent.reconcile.DesiredState;
+
+/**
+ * The graceful shutdown of a simulated worker, following the rules of the real worker. It keeps
+ * serving each shard while the pool assigns it, and exits with its last shard or on timeout.
+ */
+final class VirtualDrain {
+    /** The longest wait for sessions to migrate, like {@code --drain-timeout}. */
+    private static final long DRAIN_TIMEOUT_MILLIS = 60_000;
+
+    /**
+     * The end of the timeout is reserved for migrating sessions off shards that are still assigned.
+     */
+    private static final long MIGRATION_RESERVE_MILLIS = 10_000;
+
+    private static final long TICK_MILLIS = 500;
+
+    private final VirtualWorker worker;
+    private final World world;
+    private boolean started;
+    private boolean shardsReleased;
+    private long startMillis;
+
+    VirtualDrain(VirtualWorker worker, World world) {
+        this.worker = worker;
+        this.world = world;
+    }
+
+    void start() {
+        started = true;
+        startMillis = world.nowMillis();
+    }
+
+    boolean isStarted() {
+        return started;
+    }
+
+    /** Checks the deadlines periodically until the worker has exited. */
+    void tick() {
+        if (!started || !world.has(worker)) {
+            return;
+        }
+        long elapsedMillis = world.nowMillis() - startMillis;
+        if (elapsedMillis >= DRAIN_TIMEOUT_MILLIS) {
+            world.trace().log(worker.id, "reaches its drain timeout");
+            finish();
+            return;
+        }
+        boolean mayWait = elapsedMillis < DRAIN_TIMEOUT_MILLIS - MIGRATION_RESERVE_MILLIS;
+        if (!shardsReleased && !(mayWait && worker.control().isAttached())) {
+            shardsReleased = true;
+            worker.releaseAllShards();
+        }
+        worker.schedule(TICK_MILLIS, this::tick);
+    }
+
+    /** Keeps only the shards that already serve: a draining worker starts no new ones. */
+    DesiredState retainServing(DesiredState all) {
+        return new DesiredState(
+                all.generation(),
+                all.shards().stream()
+                        .filter(desired -> {
+                            VirtualShard shard = worker.shard(desired.key());
+                            return shard != null && shard.isServing();
+                        })
+                        .toList());
+    }
+
+    void finish() {
+        world.stats().recordDrain(world.nowMillis() - startMillis, worker.shards().isEmpty());
+        world.remove(worker);
+    }
+}

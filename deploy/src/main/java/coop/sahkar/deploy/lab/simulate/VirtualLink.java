@@ -1,0 +1,263 @@
+package coop.sahkar.deploy.lab.simulate;
+
+import coop.sahkar.worker.ring.AddressedMessage;
+import coop.sahkar.worker.ring.RecentCloses;
+import coop.sahkar.worker.stage.StageMessage;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * A simulated one-way connection between two workers. It preserves order. When it breaks, messages
+ * in flight are lost and each end is notified after its own delay. An unreliable network also
+ * delays or duplicates some messages, as happens when an old connection's messages overlap with
+ * those of its successor.
+ */
+final class VirtualLink {
+    /** More queued messages than this at one end violate the invariant that queues are bounded. */
+    static final int MAX_QUEUED = 8192;
+
+    /** A link that is silent for this long counts as lost. */
+    static final long SILENCE_TIMEOUT_MILLIS = 15_000;
+
+    private static final long CONNECT_TIMEOUT_MILLIS = 5_000;
+    private static final long REDELIVERY_MILLIS = 5;
+    private static final long MIN_BACKOFF_MILLIS = 200;
+    private static final long MAX_BACKOFF_MILLIS = 5_000;
+    private static final int JITTER_MILLIS = 3;
+    private static final int MAX_DELAY_MILLIS = 400;
+
+    private enum State {
+        /** The next message opens a connection. */
+        CLOSED,
+        /** Messages are delivered. */
+        OPEN,
+        /** Messages are lost, and neither end has noticed yet. */
+        DEAD
+    }
+
+    final VirtualWorker from;
+    final VirtualWorker to;
+    private final VirtualRing ring;
+    private final SeededRandom random;
+    private final int latencyMillis;
+    private final Deque<AddressedMessage> outbox = new ArrayDeque<>();
+    private final Deque<AddressedMessage> inbox = new ArrayDeque<>();
+    private State state = State.CLOSED;
+    private int connection;
+    private long lastArrivalMillis;
+    private long notBeforeMillis;
+    private boolean redeliveryScheduled;
+    private RecentCloses pendingCloses = new RecentCloses();
+    private boolean resendScheduled;
+
+    /** Whether the connection was opened only to resend session close messages. */
+    private boolean onlyForCloses;
+
+    /** Consecutive connections that delivered nothing. */
+    private int failures;
+
+    VirtualLink(VirtualWorker from, VirtualWorker to, VirtualRing ring, SeededRandom random) {
+        this.from = from;
+        this.to = to;
+        this.ring = ring;
+        this.random = random;
+        this.latencyMillis = (int) random.logUniform(1, 60);
+    }
+
+    void send(AddressedMessage message) {
+        onlyForCloses = false;
+        boolean backingOff = state == State.CLOSED && ring.nowMillis() < notBeforeMillis;
+        if (state == State.CLOSED && !backingOff) {
+            connect();
+        }
+        if (message.message() instanceof StageMessage.Close) {
+            pendingCloses.add(message, nowNanos());
+        }
+        if (backingOff) {
+            ring.notifyPeerLost(from, to, "the link failed recently");
+            scheduleCloseResend();
+        } else {
+            sendOrQueue(message);
+        }
+    }
+
+    private void sendOrQueue(AddressedMessage message) {
+        if (state == State.OPEN && ring.isCut(from, to)) {
+            outbox.addLast(message);
+        } else if (state == State.OPEN) {
+            transmit(message);
+        }
+    }
+
+    private long nowNanos() {
+        return TimeUnit.MILLISECONDS.toNanos(ring.nowMillis());
+    }
+
+    /** Schedules a reconnect if the peer may have missed session close messages. */
+    private void scheduleCloseResend() {
+        if (resendScheduled || pendingCloses.toResend(nowNanos()).isEmpty()) {
+            return;
+        }
+        resendScheduled = true;
+        from.schedule(Math.max(1, notBeforeMillis - ring.nowMillis()), this::reconnectForCloses);
+    }
+
+    private void reconnectForCloses() {
+        resendScheduled = false;
+        if (state == State.CLOSED && !pendingCloses.toResend(nowNanos()).isEmpty()) {
+            onlyForCloses = true;
+            connect();
+        }
+    }
+
+    private void connect() {
+        connection++;
+        state = to.isUp() ? State.OPEN : State.DEAD;
+        int attempt = connection;
+        if (state == State.DEAD) {
+            breakLater(2L * latencyMillis + 1, "the connection was refused");
+        } else if (ring.isCut(from, to) || ring.isCut(to, from) || to.isPaused()) {
+            ring.after(
+                    CONNECT_TIMEOUT_MILLIS,
+                    () -> {
+                        boolean stillUnreachable =
+                                ring.isCut(from, to) || ring.isCut(to, from) || to.isPaused();
+                        if (stillUnreachable) {
+                            breakIfCurrent(attempt, "the connection attempt timed out");
+                        }
+                    });
+        }
+        pendingCloses.toResend(nowNanos()).forEach(this::sendOrQueue);
+    }
+
+    private void transmit(AddressedMessage message) {
+        int sentOn = connection;
+        long arrival = ring.nowMillis() + latencyMillis + random.below(JITTER_MILLIS);
+        if (ring.shouldReorder(random)) {
+            long late = arrival + 1 + random.below(MAX_DELAY_MILLIS);
+            ring.at(late, () -> arrive(message, sentOn));
+            if (random.happens(0.5)) {
+                return;
+            }
+        }
+        lastArrivalMillis = Math.max(arrival, lastArrivalMillis);
+        ring.at(lastArrivalMillis, () -> arrive(message, sentOn));
+    }
+
+    private void arrive(AddressedMessage message, int sentOn) {
+        if (sentOn == connection && state == State.OPEN && to.isUp()) {
+            failures = 0;
+            inbox.addLast(message);
+            deliver();
+        }
+    }
+
+    /** Delivers the received messages until the receiver's mailbox is full. */
+    void deliver() {
+        while (!inbox.isEmpty() && to.isUp() && !to.isPaused()) {
+            AddressedMessage rejected = to.directory().receive(inbox.removeFirst());
+            if (rejected != null) {
+                inbox.addFirst(rejected);
+                deliverLater();
+                return;
+            }
+        }
+    }
+
+    private void deliverLater() {
+        if (!redeliveryScheduled) {
+            redeliveryScheduled = true;
+            ring.after(
+                    REDELIVERY_MILLIS,
+                    () -> {
+                        redeliveryScheduled = false;
+                        deliver();
+                    });
+        }
+    }
+
+    /** Sends the queued messages if the network cut has healed. */
+    void onHealed() {
+        if (!ring.isCut(from, to) && state == State.OPEN) {
+            while (!outbox.isEmpty()) {
+                transmit(outbox.removeFirst());
+            }
+        }
+    }
+
+    /** Breaks the link if it is still cut or paused when the silence timeout expires. */
+    void startSilenceTimer() {
+        if (state != State.CLOSED) {
+            int cutOn = connection;
+            ring.after(
+                    SILENCE_TIMEOUT_MILLIS + random.below(2000),
+                    () -> {
+                        boolean stillUnreachable =
+                                ring.isCut(from, to)
+                                        || ring.isCut(to, from)
+                                        || from.isPaused()
+                                        || to.isPaused();
+                        if (stillUnreachable) {
+                            breakIfCurrent(cutOn, "nothing was received for 15 s");
+                        }
+                    });
+        }
+    }
+
+    /** Marks the link dead; the surviving end notices after the given delay. */
+    void onPeerDied(long detectionMillis) {
+        outbox.clear();
+        inbox.clear();
+        if (state != State.CLOSED) {
+            state = State.DEAD;
+            breakLater(detectionMillis, "the connection was closed");
+        }
+    }
+
+    /** Breaks the connection although both ends are healthy. */
+    void reset() {
+        breakIfCurrent(connection, "the connection was reset");
+    }
+
+    private void breakLater(long millis, String reason) {
+        int dead = connection;
+        ring.after(millis, () -> breakIfCurrent(dead, reason));
+    }
+
+    private void breakIfCurrent(int connectionId, String reason) {
+        if (connection != connectionId || state == State.CLOSED) {
+            return;
+        }
+        boolean unused = onlyForCloses && failures > 0;
+        state = State.CLOSED;
+        connection++;
+        long backoffMillis =
+                Math.min(MAX_BACKOFF_MILLIS, MIN_BACKOFF_MILLIS << Math.min(failures++, 10));
+        notBeforeMillis = ring.nowMillis() + backoffMillis;
+        outbox.clear();
+        if (random.happens(0.5)) {
+            inbox.clear(); // otherwise they are in the receiver's buffers and are still read
+        }
+        scheduleCloseResend();
+        if (!unused) {
+            ring.notifyPeerLost(from, to, reason);
+            ring.notifyPeerLost(to, from, reason);
+        }
+    }
+
+    /** Clears the state that the sender loses when its process ends. */
+    void resetSenderState() {
+        pendingCloses = new RecentCloses();
+        resendScheduled = false;
+        failures = 0;
+    }
+
+    boolean isOpen() {
+        return state == State.OPEN;
+    }
+
+    int maxQueued() {
+        return Math.max(outbox.size(), inbox.size());
+    }
+}

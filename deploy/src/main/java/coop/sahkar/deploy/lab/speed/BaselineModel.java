@@ -1,0 +1,113 @@
+package coop.sahkar.deploy.lab.speed;
+
+import coop.sahkar.proto.Span;
+import coop.sahkar.worker.llama.LlamaLibrary;
+import coop.sahkar.worker.llama.LlamaModel;
+import coop.sahkar.worker.llama.LlamaStage;
+import coop.sahkar.worker.llama.StageOptions;
+import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.Sampling;
+import coop.sahkar.worker.stage.StageException;
+import coop.sahkar.worker.stage.TokenSampler;
+import java.lang.foreign.Arena;
+import java.nio.file.Path;
+import java.util.Arrays;
+import java.util.TreeMap;
+
+/**
+ * The benchmark baseline: the same library running the whole model in this process, without
+ * workers, links or sessions. Confined to the thread that opened it.
+ */
+final class BaselineModel implements AutoCloseable {
+    /** The same batch size as a stage, so that both do the same arithmetic. */
+    static final int BATCH_ROWS = 128;
+
+    static final Sampling GREEDY = new Sampling(0, 0, 1, 0, 1, 1, 0, 0, 0, new TreeMap<>(), 0);
+
+    private final LlamaModel model;
+    private final LlamaStage stage;
+    private final Arena arena = Arena.ofConfined();
+    private final BatchInput rows;
+    private int[] history = new int[0];
+
+    BaselineModel(LlamaLibrary library, Path file, int threads, int positions)
+            throws StageException {
+        model = LlamaModel.load(library, file, 0);
+        stage =
+                model.openStage(
+                        new Span(0, model.blocks()), model.blocks(), options(threads, positions));
+        rows = new BatchInput(arena, BATCH_ROWS, model.width());
+    }
+
+    static StageOptions options(int threads, int positions) {
+        return new StageOptions(threads, positions, 1, BATCH_ROWS, StageOptions.KvType.F16);
+    }
+
+    /** Tokenizes a prompt, including the BOS token. */
+    int[] tokenize(String prompt) {
+        return model.vocabulary().tokenize(prompt, true, false);
+    }
+
+    int countTokens(String prompt) {
+        return tokenize(prompt).length;
+    }
+
+    /**
+     * Prefills a prompt for {@link #decode}.
+     *
+     * @return prompt tokens per second, measured up to the first output token
+     */
+    double prefill(int[] prompt) throws StageException {
+        stage.truncate(0, 0);
+        try (TokenSampler sampler = stage.newSampler(GREEDY)) {
+            long startNanos = System.nanoTime();
+            int lastRow = computePrompt(prompt);
+            history = Arrays.copyOf(prompt, prompt.length + 1);
+            history[prompt.length] = sampler.sample(stage.logits(lastRow), prompt.length, history);
+            return prompt.length * 1e9 / (System.nanoTime() - startNanos);
+        }
+    }
+
+    /**
+     * Decodes greedily from the last prefilled prompt; may be called repeatedly.
+     *
+     * @param tokens the output length, including the first token, which prefill produced
+     * @return tokens per second from the first token to the last
+     */
+    double decode(int tokens) throws StageException {
+        int from = history.length - 1;
+        int[] sequence = Arrays.copyOf(history, from + tokens);
+        stage.truncate(0, from);
+        try (TokenSampler sampler = stage.newSampler(GREEDY)) {
+            long startNanos = System.nanoTime();
+            for (int position = from; position < sequence.length - 1; position++) {
+                rows.clear();
+                rows.add(sequence[position], position, 0, true);
+                stage.compute(rows);
+                sequence[position + 1] = sampler.sample(stage.logits(0), position + 1, sequence);
+            }
+            return (tokens - 1) * 1e9 / (System.nanoTime() - startNanos);
+        }
+    }
+
+    private int computePrompt(int[] prompt) throws StageException {
+        int lastRow = 0;
+        for (int from = 0; from < prompt.length; from += BATCH_ROWS) {
+            rows.clear();
+            for (int position = from;
+                    position < Math.min(from + BATCH_ROWS, prompt.length);
+                    position++) {
+                lastRow = rows.add(prompt[position], position, 0, position == prompt.length - 1);
+            }
+            stage.compute(rows);
+        }
+        return lastRow;
+    }
+
+    @Override
+    public void close() {
+        stage.close();
+        model.close();
+        arena.close();
+    }
+}

@@ -1,0 +1,152 @@
+package coop.sahkar.deploy.lab.speed;
+
+import coop.sahkar.deploy.lab.common.BenchException;
+import coop.sahkar.worker.llama.LlamaStage;
+import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.TokenSampler;
+import java.lang.foreign.MemorySegment;
+import java.lang.foreign.ValueLayout;
+import java.util.Arrays;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.atomic.AtomicInteger;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The shared state of one greedy run of the in-process pipeline. A step is a prompt chunk or one
+ * token. The stages take turns, and the stage whose turn it is owns the data that they pass on.
+ */
+final class PipelineRun {
+    private final int stageCount;
+    private final int promptTokens;
+    private final int chunks;
+    private final int firstStep;
+    private final int[] sequence;
+    private float[] hidden = new float[0];
+    private long firstNanos;
+    private long lastNanos;
+    private final AtomicInteger turn;
+    private final CountDownLatch runningStages;
+    private volatile @Nullable Throwable failure;
+
+    private PipelineRun(
+            int stageCount, int[] sequence, int promptTokens, int chunks, int firstStep) {
+        this.stageCount = stageCount;
+        this.sequence = sequence;
+        this.promptTokens = promptTokens;
+        this.chunks = chunks;
+        this.firstStep = firstStep;
+        turn = new AtomicInteger(firstStep * stageCount);
+        runningStages = new CountDownLatch(stageCount);
+    }
+
+    /** A run that prefills a prompt and samples the first output token. */
+    static PipelineRun prefill(int stageCount, int[] prompt) {
+        int[] sequence = Arrays.copyOf(prompt, prompt.length + 1);
+        return new PipelineRun(stageCount, sequence, prompt.length, chunks(prompt.length), 0);
+    }
+
+    /**
+     * A run that decodes the rest of the output; {@code tokens} includes the first one from
+     * prefill.
+     */
+    PipelineRun decode(int tokens) {
+        int[] extended = Arrays.copyOf(sequence, promptTokens + tokens);
+        return new PipelineRun(stageCount, extended, promptTokens, chunks, chunks);
+    }
+
+    private static int chunks(int tokens) {
+        return Math.ceilDiv(tokens, BaselineModel.BATCH_ROWS);
+    }
+
+    int firstStep() {
+        return firstStep;
+    }
+
+    /** The position of a step's first row. */
+    int firstPosition(int step) {
+        return step < chunks ? step * BaselineModel.BATCH_ROWS : promptTokens + step - chunks;
+    }
+
+    private int endPosition(int step) {
+        int first = firstPosition(step);
+        return step < chunks ? Math.min(first + BaselineModel.BATCH_ROWS, promptTokens) : first + 1;
+    }
+
+    /** Whether the step exists and the run has not failed. */
+    boolean hasStep(int step) {
+        return step != chunks + sequence.length - promptTokens - 1 && failure == null;
+    }
+
+    /** Whether a step decodes a token rather than a prompt chunk. */
+    boolean isDecodeStep(int step) {
+        return step >= chunks;
+    }
+
+    int rowCount(int step) {
+        return endPosition(step) - firstPosition(step);
+    }
+
+    /** Spins until it is a stage's turn; false if the run has failed. */
+    boolean awaitTurn(int step, int index) {
+        while (turn.get() != step * stageCount + index && failure == null) {
+            Thread.onSpinWait();
+        }
+        if (firstNanos == 0 && index == 0) {
+            firstNanos = System.nanoTime();
+        }
+        return failure == null;
+    }
+
+    /** Writes a step's input rows; always returns true. */
+    boolean fill(BatchInput rows, int step, int index) {
+        int end = endPosition(step);
+        rows.clear();
+        for (int position = firstPosition(step); position < end; position++) {
+            rows.add(sequence[position], position, 0, position == end - 1 && end >= promptTokens);
+        }
+        if (index > 0) {
+            MemorySegment from = MemorySegment.ofArray(hidden);
+            MemorySegment.copy(from, 0, rows.hidden, 0, from.byteSize());
+        }
+        return true;
+    }
+
+    void forward(MemorySegment results) {
+        hidden = results.toArray(ValueLayout.JAVA_FLOAT);
+        turn.incrementAndGet();
+    }
+
+    /** Ends a step at the tail, sampling a token once the prompt is complete. */
+    void sample(int step, LlamaStage stage, int row, TokenSampler sampler) {
+        int position = endPosition(step);
+        if (position >= promptTokens) {
+            sequence[position] = sampler.sample(stage.logits(row), position, sequence);
+            lastNanos = System.nanoTime();
+        }
+        turn.incrementAndGet();
+    }
+
+    void fail(Throwable cause) {
+        failure = cause;
+    }
+
+    void onStageDone() {
+        runningStages.countDown();
+    }
+
+    /**
+     * Waits until all stages are done.
+     *
+     * @return the tokens per second generated by this run
+     */
+    double finish() throws InterruptedException {
+        runningStages.await();
+        Throwable cause = failure;
+        if (cause != null) {
+            throw new BenchException(
+                    "The in-process pipeline failed: " + cause.getMessage(), cause);
+        }
+        int generatedTokens = sequence.length - promptTokens - (firstStep == 0 ? 0 : 1);
+        return generatedTokens * 1e9 / (lastNanos - firstNanos);
+    }
+}

@@ -1,0 +1,55 @@
+package coop.sahkar.deploy.lab.speed;
+
+import coop.sahkar.deploy.lab.common.BenchException;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.stream.Collectors;
+
+/** A set of local llama.cpp RPC servers, llama.cpp's own mechanism for distributed inference. */
+public final class RpcServers implements AutoCloseable {
+    private final List<LocalServer> servers = new ArrayList<>();
+
+    /**
+     * Starts the servers.
+     *
+     * @param program rpc-server or ggml-rpc-server
+     * @param threads threads per server
+     * @throws BenchException if a server does not start listening
+     */
+    public static RpcServers start(Path program, int count, int threads)
+            throws InterruptedException {
+        RpcServers result = new RpcServers();
+        try {
+            for (int i = 0; i < count; i++) {
+                result.servers.add(
+                        LocalServer.start(program, List.of("--threads", String.valueOf(threads))));
+            }
+            for (LocalServer server : result.servers) {
+                if (!server.await(server::isListening)) {
+                    throw new BenchException(program + " does not listen.");
+                }
+            }
+            return result;
+        } catch (IOException e) {
+            result.close();
+            throw new BenchException(program + " cannot be started: " + e.getMessage() + ".", e);
+        } catch (BenchException | InterruptedException e) {
+            result.close();
+            throw e;
+        }
+    }
+
+    /** The llama-server arguments that offload the model to these servers. */
+    public List<String> arguments() {
+        String addresses =
+                servers.stream().map(LocalServer::address).collect(Collectors.joining(","));
+        return List.of("--rpc", addresses, "--n-gpu-layers", "999");
+    }
+
+    @Override
+    public void close() {
+        servers.forEach(LocalServer::close);
+    }
+}

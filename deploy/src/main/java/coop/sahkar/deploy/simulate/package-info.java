@@ -1,9 +1,0 @@
-/**
- * Deterministic simulation of a pool in virtual time. Runs the production placement, routing,
- * liveness and reconciliation code against simulated workers, disks and a network with injected
- * faults. The same seed gives the same run.
- */
-@NullMarked
-package coop.sahkar.deploy.simulate;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,55 @@
+package coop.sahkar.deploy.cli.admin;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import coop.sahkar.proto.v1.PoolStatus;
+import coop.sahkar.proto.v1.ShardReport;
+import coop.sahkar.proto.v1.ShardState;
+import coop.sahkar.proto.v1.SpanMessage;
+import coop.sahkar.proto.v1.WorkerHello;
+import coop.sahkar.proto.v1.WorkerStatus;
+import org.junit.jupiter.api.Test;
+
+class StatusReportTest {
+    @Test
+    void aHeadShowsItsDraftModelOrWhyItHasNone() {
+        PoolStatus status =
+                PoolStatus.newBuilder()
+                        .addWorkers(worker("w1", head().setDraftModel("small@12")))
+                        .addWorkers(worker("w2", head().setDraftProblem("it needs 1 GB more")))
+                        .addWorkers(worker("w3", head()))
+                        .build();
+        assertThat(StatusReport.tables(status).lines())
+                .anyMatch(line -> line.matches("w1 .* large .* serving, draft model small"))
+                .anyMatch(line -> line.matches("w2 .* large .* serving"))
+                .contains("w2 has no draft model for large: it needs 1 GB more")
+                .anyMatch(line -> line.matches("w3 .* large .* serving"))
+                .noneMatch(line -> line.startsWith("w3 has no"));
+    }
+
+    @Test
+    void gpuMemoryCountsAsLent() {
+        WorkerStatus worker =
+                worker("w1", head()).toBuilder()
+                        .setHello(WorkerHello.newBuilder().setMemoryBytes(4L << 30))
+                        .setCardBytes(8L << 30)
+                        .build();
+        assertThat(StatusReport.tables(PoolStatus.newBuilder().addWorkers(worker).build()))
+                .contains("12.0 GiB");
+    }
+
+    private static ShardReport.Builder head() {
+        return ShardReport.newBuilder()
+                .setModelId("large@34")
+                .setSpan(SpanMessage.newBuilder().setEnd(6))
+                .setState(ShardState.SHARD_STATE_SERVING);
+    }
+
+    private static WorkerStatus worker(String id, ShardReport.Builder shard) {
+        return WorkerStatus.newBuilder()
+                .setHello(WorkerHello.newBuilder().setWorkerId(id))
+                .setPresent(true)
+                .addShards(shard)
+                .build();
+    }
+}

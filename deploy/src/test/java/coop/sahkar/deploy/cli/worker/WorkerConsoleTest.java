@@ -1,0 +1,32 @@
+package coop.sahkar.deploy.cli.worker;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import coop.sahkar.worker.agent.config.RelayMode;
+import coop.sahkar.worker.agent.config.WorkerDescriptor;
+import java.util.ArrayList;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+class WorkerConsoleTest {
+    private final List<String> lines = new ArrayList<>();
+    private final WorkerConsole console = new WorkerConsole(false, lines::add);
+
+    /** A forwarded port does not help a worker that listens on loopback only. */
+    @Test
+    void aRelayedWorkerExplainsHowToAllowDirectConnections() {
+        console.onReady(self("127.0.0.1:40112"));
+        console.onRelayed("127.0.0.1:7311", "nobody answers at 127.0.0.1:40112");
+        assertThat(lines.getLast())
+                .endsWith("That is slower; --listen 127.0.0.1:7400 may allow direct connections");
+        console.onReady(self("home.example:7400"));
+        console.onRelayed("127.0.0.1:7311", "nobody answers at home.example:7400");
+        assertThat(lines.getLast())
+                .endsWith(
+                        "That is slower; --advertise and a forwarded port allow direct connections");
+    }
+
+    private static WorkerDescriptor self(String endpoint) {
+        return new WorkerDescriptor("w", endpoint, "1.0", "", 1, 1, 1, RelayMode.AUTO, "");
+    }
+}

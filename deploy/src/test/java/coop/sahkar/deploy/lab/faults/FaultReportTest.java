@@ -1,0 +1,46 @@
+package coop.sahkar.deploy.lab.faults;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import coop.sahkar.deploy.judge.Verdict;
+import java.util.List;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+
+class FaultReportTest {
+    private static final Verdict SAME = new Verdict.Same();
+    private static final Verdict DIVERGED = new Verdict.Diverged(57, 0.25);
+
+    @Test
+    void divergenceAtANearTieIsCountedAndPasses() {
+        FaultReport report = report(trial(true, SAME), trial(true, DIVERGED));
+
+        assertThat(report.passed()).isTrue();
+        assertThat(report.table())
+                .contains("diverged at a near tie: 1")
+                .contains("logit gap 0.25 at the median and 0.25 at most");
+        assertThat(report.values())
+                .containsEntry("equal", 1L)
+                .containsEntry("in_other_words", 1)
+                .containsEntry("wrong", 0L);
+    }
+
+    @Test
+    void aTokenThatTheModelWouldNotHaveChosenFails() {
+        assertThat(report(trial(true, new Verdict.Wrong(3, 4))).passed()).isFalse();
+    }
+
+    @Test
+    void anAbortedGenerationFails() {
+        assertThat(report(trial(false, SAME)).passed()).isFalse();
+    }
+
+    private static FaultReport report(FaultReport.Trial... trials) {
+        List<String> targets = List.of("head", "middle", "tail");
+        return new FaultReport("KILL", 300, 40, 0, targets, Stream.of(trials).toList());
+    }
+
+    private static FaultReport.Trial trial(boolean finished, Verdict verdict) {
+        return new FaultReport.Trial(0, 5, finished, true, verdict, 900, 50, 1, 0, 305, "lost");
+    }
+}

@@ -1,0 +1,43 @@
+package coop.sahkar.worker.agent.config;
+
+/**
+ * How many of a shard's layers are offloaded to the GPU.
+ *
+ * @param maxLayers the maximum number of layers
+ * @param explicit whether the donor set the number, in which case it is not fitted to GPU memory
+ */
+public record GpuOffload(int maxLayers, boolean explicit) {
+    /** CPU only. */
+    public static final GpuOffload OFF = new GpuOffload(0, true);
+
+    /** As many layers as fit on the available GPUs. */
+    public static final GpuOffload AUTO = new GpuOffload(Integer.MAX_VALUE, false);
+
+    public GpuOffload {
+        if (maxLayers < 0) {
+            throw new IllegalArgumentException(
+                    "the number of GPU layers must be 0 or more, not " + maxLayers);
+        }
+    }
+
+    /**
+     * Parses {@code off}, {@code auto} or a number of layers.
+     *
+     * @throws IllegalArgumentException for any other text
+     */
+    public static GpuOffload parse(String text) {
+        if (text.equals("off")) {
+            return OFF;
+        }
+        if (text.equals("auto")) {
+            return AUTO;
+        }
+        if (!text.matches("[0-9]{1,6}")) {
+            throw new IllegalArgumentException(
+                    "the GPU setting must be off, auto, or a number of layers, not \""
+                            + text
+                            + "\"");
+        }
+        return new GpuOffload(Integer.parseInt(text), true);
+    }
+}

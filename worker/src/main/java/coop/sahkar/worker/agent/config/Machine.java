@@ -1,0 +1,93 @@
+package coop.sahkar.worker.agent.config;
+
+import com.sun.management.OperatingSystemMXBean;
+import java.io.IOException;
+import java.lang.management.ManagementFactory;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.stream.Stream;
+
+/**
+ * The resources that this machine can lend.
+ *
+ * @param memoryBytes the total memory
+ * @param availableBytes the memory that is available without swapping
+ * @param cores the physical cores that this process may use
+ */
+public record Machine(long memoryBytes, long availableBytes, int cores) {
+    /**
+     * Device nodes that indicate a GPU on Linux. Loading drivers costs 60 MB even if none is found.
+     */
+    private static final List<Path> DEVICE_PATHS =
+            Stream.of("/dev/dri", "/dev/nvidiactl", "/dev/kfd", "/dev/dxg").map(Path::of).toList();
+
+    private static final Path MEMINFO = Path.of("/proc/meminfo");
+    private static final Path CPUINFO = Path.of("/proc/cpuinfo");
+    private static final double LENT_SHARE_OF_AVAILABLE = 0.7;
+    private static final double LENT_SHARE_OF_MEMORY = 0.6;
+
+    /** Detects this machine's resources. */
+    public static Machine read() {
+        OperatingSystemMXBean system =
+                ManagementFactory.getPlatformMXBean(OperatingSystemMXBean.class);
+        long memory = system.getTotalMemorySize();
+        long available = parseAvailableBytes(readLines(MEMINFO), system.getFreeMemorySize());
+        int processors = Runtime.getRuntime().availableProcessors();
+        return new Machine(
+                memory,
+                Math.min(memory, available),
+                countPhysicalCores(readLines(CPUINFO), processors));
+    }
+
+    /** Whether the machine may have GPUs, whose memory is not counted here. */
+    public static boolean mayHaveGpus() {
+        return !System.getProperty("os.name").startsWith("Linux")
+                || System.getenv("GGML_VK_VISIBLE_DEVICES") != null
+                || DEVICE_PATHS.stream().anyMatch(Files::exists);
+    }
+
+    /** The memory to lend if the donor sets no amount. */
+    public long defaultLentBytes() {
+        return (long)
+                Math.min(
+                        availableBytes * LENT_SHARE_OF_AVAILABLE,
+                        memoryBytes * LENT_SHARE_OF_MEMORY);
+    }
+
+    private static List<String> readLines(Path path) {
+        try {
+            return Files.readAllLines(path);
+        } catch (IOException e) {
+            return List.of();
+        }
+    }
+
+    static long parseAvailableBytes(List<String> meminfo, long fallback) {
+        for (String line : meminfo) {
+            String[] fields = line.split("\\s+", -1);
+            if (fields.length >= 2 && fields[0].equals("MemAvailable:")) {
+                return Long.parseLong(fields[1]) * 1024;
+            }
+        }
+        return fallback;
+    }
+
+    /**
+     * Counts physical cores, because the hardware threads of one core share its arithmetic units.
+     */
+    static int countPhysicalCores(List<String> cpuinfo, int processors) {
+        Set<String> cores = new HashSet<>();
+        String socket = "";
+        for (String line : cpuinfo) {
+            if (line.startsWith("physical id")) {
+                socket = line;
+            } else if (line.startsWith("core id")) {
+                cores.add(socket + line);
+            }
+        }
+        return cores.isEmpty() ? processors : Math.min(cores.size(), processors);
+    }
+}

@@ -1,0 +1,42 @@
+package coop.sahkar.worker.agent.config;
+
+import coop.sahkar.worker.agent.reconcile.ShardStatus;
+import java.util.List;
+
+/**
+ * Receives a worker's events for display to its donor. Called from several threads; must not block.
+ */
+public interface WorkerListener {
+    /** Ignores all events. */
+    WorkerListener NONE = new WorkerListener() {};
+
+    /** The worker is listening and starts connecting to its coordinators. */
+    default void onReady(WorkerDescriptor self) {}
+
+    /**
+     * Reports how the worker uses GPUs.
+     *
+     * @param message a message for the donor
+     */
+    default void onGpuStatus(String message) {}
+
+    /** A coordinator admitted the worker. */
+    default void onAttached(String coordinator, String coordinatorId) {}
+
+    /**
+     * A coordinator could not reach the worker's endpoint, so it relays the connections from peers.
+     *
+     * @param reason a message for the donor
+     */
+    default void onRelayed(String coordinator, String reason) {}
+
+    /**
+     * A coordinator is unreachable or rejected the worker, which keeps retrying.
+     *
+     * @param reason a message for the donor
+     */
+    default void onDetached(String coordinator, String reason, DetachCause cause) {}
+
+    /** The hosted shards have changed. Poll {@code WorkerNode.shards} for fetch progress. */
+    default void onShardsChanged(List<ShardStatus> shards) {}
+}

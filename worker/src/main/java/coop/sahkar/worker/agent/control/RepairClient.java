@@ -1,0 +1,224 @@
+package coop.sahkar.worker.agent.control;
+
+import com.google.protobuf.InvalidProtocolBufferException;
+import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.SealedTicket;
+import coop.sahkar.proto.Tickets;
+import coop.sahkar.proto.Wire;
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.tls.PeerRule;
+import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.proto.v1.RepairReply;
+import coop.sahkar.proto.v1.RepairRequest;
+import coop.sahkar.proto.v1.RoutesGrpc;
+import coop.sahkar.proto.v1.SignedTicket;
+import coop.sahkar.proto.v1.Ticket;
+import coop.sahkar.worker.head.RerouteResult;
+import coop.sahkar.worker.head.RouteProvider;
+import coop.sahkar.worker.ring.SessionDirectory;
+import io.grpc.ManagedChannel;
+import io.grpc.Status;
+import io.grpc.stub.StreamObserver;
+import java.util.Iterator;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Consumer;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Requests a replacement route from the coordinators, trying each in turn until one replies.
+ * Thread-safe and non-blocking.
+ */
+public final class RepairClient implements RouteProvider, AutoCloseable {
+    /** A coordinator that does not reply within this time is skipped. */
+    private static final long TIMEOUT_MILLIS = 1_500;
+
+    private final Time time;
+    private final Supplier<List<String>> coordinators;
+    private final SessionDirectory directory;
+    private final Transport transport;
+    private final Map<String, ManagedChannel> channels = new LinkedHashMap<>(); // guarded by itself
+    private boolean closed; // guarded by channels
+
+    /**
+     * Creates a client.
+     *
+     * @param coordinators all known coordinators as host:port, in order of preference
+     * @param transport opens connections to them
+     */
+    public RepairClient(
+            Supplier<List<String>> coordinators,
+            SessionDirectory directory,
+            Transport transport,
+            Time time) {
+        this.time = time;
+        this.coordinators = coordinators;
+        this.directory = directory;
+        this.transport = transport;
+    }
+
+    @Override
+    public void requestRoute(
+            SealedTicket newest,
+            Set<String> lost,
+            Problem cause,
+            Consumer<RerouteResult> callback) {
+        RepairRequest request =
+                RepairRequest.newBuilder()
+                        .setCurrent(Tickets.toWire(newest))
+                        .addAllLostWorkers(lost)
+                        .setWhy(Wire.toWire(cause))
+                        .build();
+        tryNext(request, coordinators.get().iterator(), callback, null);
+    }
+
+    /** Connects to a coordinator in advance, so that a repair does not wait for the handshake. */
+    public void connect(String coordinator) {
+        ManagedChannel channel = channel(coordinator);
+        if (channel != null) {
+            var _ = channel.getState(true);
+        }
+    }
+
+    private void tryNext(
+            RepairRequest request,
+            Iterator<String> remaining,
+            Consumer<RerouteResult> callback,
+            @Nullable Problem lastProblem) {
+        ManagedChannel channel = remaining.hasNext() ? channel(remaining.next()) : null;
+        if (channel == null) {
+            callback.accept(
+                    new RerouteResult.Unavailable(
+                            lastProblem == null ? noCoordinator() : lastProblem));
+            return;
+        }
+        RoutesGrpc.newStub(channel)
+                .withDeadlineAfter(time.stretch(TIMEOUT_MILLIS), TimeUnit.MILLISECONDS)
+                .repair(request, new ReplyObserver(request, remaining, callback));
+    }
+
+    private @Nullable ManagedChannel channel(String coordinator) {
+        synchronized (channels) {
+            return closed
+                    ? null
+                    : channels.computeIfAbsent(
+                            coordinator,
+                            address ->
+                                    transport
+                                            .to(address, PeerRule.COORDINATOR)
+                                            .directExecutor()
+                                            .build());
+        }
+    }
+
+    private static Problem noCoordinator() {
+        return Problem.of(Problem.Kind.NOT_LEADER, "No coordinator is reachable.");
+    }
+
+    /** An older coordinator drops this flag, and may route over workers that ignore samplers. */
+    private static boolean hasExtendedSampling(SignedTicket signed) {
+        try {
+            return Ticket.parseFrom(signed.getTicket()).getExtendedSampling();
+        } catch (InvalidProtocolBufferException _) {
+            return false;
+        }
+    }
+
+    private static Problem outdatedCoordinator() {
+        return Problem.of(
+                Problem.Kind.NOT_LEADER,
+                "A coordinator is too old for the samplers of this request; upgrade it.");
+    }
+
+    /** Handles one coordinator's reply. */
+    private final class ReplyObserver implements StreamObserver<RepairReply> {
+        private final RepairRequest request;
+        private final Iterator<String> remaining;
+        private final Consumer<RerouteResult> callback;
+        private final AtomicBoolean handled = new AtomicBoolean();
+
+        ReplyObserver(
+                RepairRequest request,
+                Iterator<String> remaining,
+                Consumer<RerouteResult> callback) {
+            this.request = request;
+            this.remaining = remaining;
+            this.callback = callback;
+        }
+
+        @Override
+        public void onNext(RepairReply reply) {
+            if (!handled.compareAndSet(false, true)) {
+                return;
+            }
+            switch (reply.getReplyCase()) {
+                case NEXT -> {
+                    if (hasExtendedSampling(request.getCurrent())
+                            && !hasExtendedSampling(reply.getNext())) {
+                        tryNext(request, remaining, callback, outdatedCoordinator());
+                    } else {
+                        admit(reply);
+                    }
+                }
+                case REFUSED -> {
+                    Problem problem = Wire.fromWire(reply.getRefused());
+                    if (reply.getAnotherHead()) {
+                        callback.accept(new RerouteResult.NeedsNewHead(problem));
+                    } else {
+                        callback.accept(
+                                problem.kind().retryable()
+                                        ? new RerouteResult.Unavailable(problem)
+                                        : new RerouteResult.Rejected(problem));
+                    }
+                }
+                case REPLY_NOT_SET -> tryNext(request, remaining, callback, null);
+            }
+        }
+
+        private void admit(RepairReply reply) {
+            switch (directory.admitHead(reply.getNext())) {
+                case SessionDirectory.Admitted(SealedTicket ticket) ->
+                        callback.accept(new RerouteResult.Found(ticket));
+                case SessionDirectory.Denied(SealedTicket _, Problem problem) ->
+                        callback.accept(new RerouteResult.Unavailable(problem));
+                case SessionDirectory.Invalid(Problem problem) ->
+                        callback.accept(new RerouteResult.Unavailable(problem));
+            }
+        }
+
+        @Override
+        public void onError(Throwable failure) {
+            if (handled.compareAndSet(false, true)) {
+                Status status = Status.fromThrowable(failure);
+                tryNext(
+                        request,
+                        remaining,
+                        callback,
+                        Problem.of(
+                                Problem.Kind.NOT_LEADER,
+                                "A coordinator did not answer (%s).".formatted(status.getCode())));
+            }
+        }
+
+        @Override
+        public void onCompleted() {
+            if (handled.compareAndSet(false, true)) {
+                tryNext(request, remaining, callback, null);
+            }
+        }
+    }
+
+    @Override
+    public void close() {
+        synchronized (channels) {
+            closed = true;
+            channels.values().forEach(ManagedChannel::shutdownNow);
+            channels.clear();
+        }
+    }
+}

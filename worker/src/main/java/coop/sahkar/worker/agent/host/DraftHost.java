@@ -1,0 +1,292 @@
+package coop.sahkar.worker.agent.host;
+
+import coop.sahkar.proto.Span;
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.worker.agent.reconcile.DesiredDraft;
+import coop.sahkar.worker.agent.reconcile.DesiredShard;
+import coop.sahkar.worker.agent.reconcile.DesiredState;
+import coop.sahkar.worker.agent.reconcile.ShardPhase;
+import coop.sahkar.worker.draft.DraftModel;
+import coop.sahkar.worker.llama.StageOptions;
+import coop.sahkar.worker.stage.LoadedStage;
+import coop.sahkar.worker.stage.StageException;
+import coop.sahkar.worker.stage.Vocabulary;
+import coop.sahkar.worker.store.piece.ShardKey;
+import coop.sahkar.worker.store.piece.StoreException;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.Collection;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.concurrent.CancellationException;
+import java.util.concurrent.Executor;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Runs the draft models that the pool assigns to heads on this worker, in the lent memory that
+ * shards leave free; shards always take priority. A head without its draft model still works, only
+ * slower. Confined to the shard host's thread.
+ */
+final class DraftHost {
+    private static final Logger LOG = LoggerFactory.getLogger(DraftHost.class);
+
+    private static final long RETRY_MILLIS = 60_000;
+
+    /** One token in this many may differ: models of a family differ in a few special tokens. */
+    private static final int TOKENS_PER_ALLOWED_MISMATCH = 100;
+
+    /** A smaller KV cache is useless, because typical texts are longer. */
+    private static final int MIN_KV_CELLS = 1024;
+
+    private static final long MEGABYTE = 1_000_000;
+
+    private final HostOptions options;
+    private final ShardFetcher fetcher;
+    private final StageLoader loader;
+    private final Executor hostExecutor;
+    private final Time time;
+    private final Map<ShardKey, HostedDraft> drafts = new TreeMap<>();
+
+    /**
+     * Creates a host with no draft models.
+     *
+     * @param hostExecutor runs a task on the shard host's thread and reconciles afterwards
+     */
+    DraftHost(
+            HostOptions options,
+            ShardFetcher fetcher,
+            StageLoader loader,
+            Executor hostExecutor,
+            Time time) {
+        this.options = options;
+        this.fetcher = fetcher;
+        this.loader = loader;
+        this.hostExecutor = hostExecutor;
+        this.time = time;
+    }
+
+    /** Fetches, loads and unloads draft models to match the desired state. */
+    void reconcile(DesiredState desired, Collection<HostedShard> hosted) {
+        long shardBytes = shardBytes(hosted);
+        for (HostedDraft draft : List.copyOf(drafts.values())) {
+            if (!isWanted(draft, desired, hosted)) {
+                unload(draft, "");
+            } else if (draft.model != null && freeBytes(shardBytes) < 0) {
+                unload(draft, outOfMemoryMessage(draft));
+            }
+        }
+        for (DesiredShard spec : desired.shards()) {
+            DesiredDraft draft = spec.draft();
+            if (draft != null && !drafts.containsKey(spec.key())) {
+                hosted.stream()
+                        .filter(shard ->
+                                shard.key().equals(spec.key()) && shard.phase == ShardPhase.SERVING)
+                        .findFirst()
+                        .ifPresent(shard -> fetch(new HostedDraft(draft, shard)));
+            }
+        }
+        for (HostedDraft draft : drafts.values()) {
+            ShardFetcher.FetchedDraft file = draft.fetched;
+            if (file != null && draft.model == null && !draft.failed) {
+                if (shrinkToFit(draft, freeBytes(shardBytes))) {
+                    load(draft, file);
+                } else {
+                    draft.shard.draftProblem = outOfMemoryMessage(draft);
+                }
+            }
+        }
+    }
+
+    /**
+     * Halves the draft model's KV cache, starting at the head's size, until it fits; false if it
+     * cannot. Generations that exceed the cache continue without draft tokens.
+     */
+    private static boolean shrinkToFit(HostedDraft draft, long freeBytes) {
+        draft.kvCells = draft.shard.spec.kvCells();
+        while (draft.neededBytes() > freeBytes && draft.kvCells / 2 >= MIN_KV_CELLS) {
+            draft.kvCells /= 2;
+        }
+        return draft.neededBytes() <= freeBytes;
+    }
+
+    private static long shardBytes(Collection<HostedShard> hosted) {
+        return hosted.stream()
+                .filter(shard -> shard.phase != ShardPhase.FAILED)
+                .mapToLong(shard -> shard.memoryBytes)
+                .sum();
+    }
+
+    /** Returns the lent memory that neither shards nor draft models use. */
+    long spareBytes(Collection<HostedShard> hosted) {
+        return freeBytes(shardBytes(hosted));
+    }
+
+    /** True if a failed draft model should be retried now. */
+    boolean isRetryDue() {
+        long now = time.monotonicMillis();
+        return drafts.values().stream()
+                .anyMatch(draft -> draft.failed && now >= draft.retryAtMillis);
+    }
+
+    private boolean isWanted(
+            HostedDraft draft, DesiredState desired, Collection<HostedShard> hosted) {
+        boolean retryDue = draft.failed && time.monotonicMillis() >= draft.retryAtMillis;
+        return !retryDue
+                && hosted.contains(draft.shard)
+                && draft.shard.phase == ShardPhase.SERVING
+                && desired.shards().stream()
+                        .filter(spec -> spec.key().equals(draft.shard.key()))
+                        .map(DesiredShard::draft)
+                        .anyMatch(spec ->
+                                spec != null && spec.modelId().equals(draft.spec.modelId()));
+    }
+
+    private long freeBytes(long shardBytes) {
+        long draftBytes = drafts.values().stream().mapToLong(HostedDraft::memoryBytes).sum();
+        return options.lentBytes() - shardBytes - draftBytes;
+    }
+
+    private String outOfMemoryMessage(HostedDraft draft) {
+        return "%s needs %d MB of memory in addition to this worker's shards; lend more than %d MB"
+                .formatted(
+                        draft.spec.name(),
+                        Math.ceilDiv(draft.neededBytes(), MEGABYTE),
+                        options.lentBytes() / MEGABYTE);
+    }
+
+    private void fetch(HostedDraft draft) {
+        drafts.put(draft.shard.key(), draft);
+        Thread.ofVirtual()
+                .name("fetch-draft")
+                .start(() -> {
+                    try {
+                        ShardFetcher.FetchedDraft file =
+                                fetcher.fetchDraft(draft.spec, draft.cancellation);
+                        hostExecutor.execute(() -> {
+                            draft.fetched = file;
+                            if (!isCurrent(draft)) {
+                                file.stored().close();
+                            }
+                        });
+                    } catch (StoreException e) {
+                        postFailure(draft, String.valueOf(e.getMessage()));
+                    } catch (CancellationException | InterruptedException e) {
+                        LOG.debug("fetching {} was cancelled", draft.spec.modelId());
+                    } catch (RuntimeException e) {
+                        LOG.error("internal error while fetching {}", draft.spec.modelId(), e);
+                        postFailure(draft, "internal error while fetching: " + e);
+                    }
+                });
+    }
+
+    private boolean isCurrent(HostedDraft draft) {
+        return drafts.get(draft.shard.key()) == draft;
+    }
+
+    private void postFailure(HostedDraft draft, String reason) {
+        hostExecutor.execute(() -> fail(draft, reason));
+    }
+
+    private void fail(HostedDraft draft, String reason) {
+        if (isCurrent(draft)) {
+            draft.failed = true;
+            draft.retryAtMillis = time.monotonicMillis() + RETRY_MILLIS;
+            draft.shard.draft.set(null);
+            draft.shard.draftProblem = "%s: %s".formatted(draft.spec.name(), reason);
+            LOG.warn(
+                    "speculative decoding disabled for {}: {}",
+                    draft.shard.key().description(),
+                    reason);
+        }
+    }
+
+    private void load(HostedDraft draft, ShardFetcher.FetchedDraft file) {
+        StageLoader.Loaded head = draft.shard.weights.get();
+        Vocabulary targetVocabulary = head == null ? null : head.stage().vocabulary();
+        if (targetVocabulary == null) {
+            throw new IllegalStateException("draft model assigned to a shard that is not a head");
+        }
+        StageOptions stageOptions = options.draftOptions(draft.kvCells);
+        DraftModel model =
+                new DraftModel(
+                        draft.spec.modelId(),
+                        () -> open(draft, file, targetVocabulary, stageOptions),
+                        targetVocabulary.size(),
+                        time);
+        draft.model = model;
+        model.launch();
+        var _ =
+                model.ready()
+                        .whenComplete((_, error) ->
+                                hostExecutor.execute(() -> onLoaded(draft, model, error)));
+        var _ = model.failure().thenAccept(error -> postFailure(draft, "internal error: " + error));
+    }
+
+    private void onLoaded(HostedDraft draft, DraftModel model, @Nullable Throwable error) {
+        if (error != null) {
+            fail(draft, String.valueOf(error.getMessage()));
+        } else if (isCurrent(draft)) {
+            draft.shard.draft.set(model);
+            draft.shard.draftProblem = "";
+            LOG.info(
+                    "{} is the draft model for {}",
+                    draft.spec.name(),
+                    draft.shard.key().description());
+        }
+    }
+
+    /** Runs on the draft model's thread. */
+    private LoadedStage open(
+            HostedDraft draft,
+            ShardFetcher.FetchedDraft file,
+            Vocabulary targetVocabulary,
+            StageOptions stageOptions)
+            throws StageException {
+        Span all = file.span();
+        StageLoader.Loaded loaded =
+                loader.load(file.stored().path(), all, all.length(), stageOptions);
+        draft.weights.set(loaded);
+        Vocabulary draftVocabulary = loaded.stage().vocabulary();
+        String mismatch =
+                draftVocabulary == null
+                        ? "it has no vocabulary"
+                        : describeMismatch(targetVocabulary, draftVocabulary);
+        if (!mismatch.isEmpty()) {
+            loaded.stage().stage().close();
+            throw new StageException("incompatible with the target model: " + mismatch);
+        }
+        return loaded.stage();
+    }
+
+    /** Describes how two vocabularies differ; empty if they are compatible. */
+    private static String describeMismatch(Vocabulary target, Vocabulary draft) {
+        int common = Math.min(target.size(), draft.size());
+        List<Integer> mismatches = new ArrayList<>();
+        for (int token = 0; token < common; token++) {
+            if (!Arrays.equals(target.piece(token), draft.piece(token))) {
+                mismatches.add(token);
+            }
+        }
+        return mismatches.size() > common / TOKENS_PER_ALLOWED_MISMATCH
+                ? "%d of %d tokens map to different text, starting with token %d"
+                        .formatted(mismatches.size(), common, mismatches.getFirst())
+                : "";
+    }
+
+    private void unload(HostedDraft draft, String reason) {
+        drafts.remove(draft.shard.key());
+        draft.shard.draft.set(null);
+        draft.shard.draftProblem = reason;
+        Thread.ofVirtual().name("release").start(draft::release);
+    }
+
+    /** Unloads all draft models and waits for that to finish. */
+    void close() {
+        List<HostedDraft> all = List.copyOf(drafts.values());
+        drafts.clear();
+        all.forEach(HostedDraft::release);
+    }
+}

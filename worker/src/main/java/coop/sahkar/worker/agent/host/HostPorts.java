@@ -1,0 +1,35 @@
+package coop.sahkar.worker.agent.host;
+
+import coop.sahkar.worker.boundarylog.LogStorage;
+import coop.sahkar.worker.head.RouteProvider;
+import coop.sahkar.worker.ring.SessionDirectory;
+import coop.sahkar.worker.stage.Links;
+import coop.sahkar.worker.store.piece.ShardKey;
+
+/**
+ * The collaborators of a {@link ShardHost}.
+ *
+ * @param loader loads shards into memory
+ * @param links connections to other workers
+ * @param logs storage for the stages' boundary logs
+ * @param directory where other workers' links look up stages
+ * @param heads where generations look up heads
+ * @param rerouting requests replacement routes for heads
+ * @param onChange called on the host's thread after every change; must not block
+ */
+public record HostPorts(
+        StageLoader loader,
+        Links links,
+        LogStorage logs,
+        SessionDirectory directory,
+        HeadRegistry heads,
+        RouteProvider rerouting,
+        Runnable onChange) {
+
+    /** Registers heads so that generations can start on them. */
+    public interface HeadRegistry {
+        void register(HostedHead head);
+
+        void unregister(ShardKey key);
+    }
+}

@@ -1,0 +1,27 @@
+package coop.sahkar.worker.agent.host;
+
+import coop.sahkar.worker.draft.DraftModel;
+import coop.sahkar.worker.engine.StageEngine;
+import coop.sahkar.worker.prompt.ChatTemplate;
+import coop.sahkar.worker.stage.Vocabulary;
+import coop.sahkar.worker.store.piece.ShardKey;
+import java.util.concurrent.atomic.AtomicReference;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * A head stage on which generations can start.
+ *
+ * @param key model and span
+ * @param engine the engine that runs the stage
+ * @param vocabulary the model's vocabulary
+ * @param chatTemplate the model's chat template
+ * @param contextLength maximum tokens per session on this worker
+ * @param draft the draft model for speculative decoding; holds null if there is none
+ */
+record HostedHead(
+        ShardKey key,
+        StageEngine engine,
+        Vocabulary vocabulary,
+        ChatTemplate chatTemplate,
+        int contextLength,
+        AtomicReference<@Nullable DraftModel> draft) {}

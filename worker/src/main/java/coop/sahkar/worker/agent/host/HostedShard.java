@@ -1,0 +1,86 @@
+package coop.sahkar.worker.agent.host;
+
+import coop.sahkar.worker.agent.reconcile.DesiredShard;
+import coop.sahkar.worker.agent.reconcile.ObservedShard;
+import coop.sahkar.worker.agent.reconcile.ShardPhase;
+import coop.sahkar.worker.agent.reconcile.ShardStatus;
+import coop.sahkar.worker.draft.DraftModel;
+import coop.sahkar.worker.engine.StageEngine;
+import coop.sahkar.worker.gguf.ModelManifest;
+import coop.sahkar.worker.prompt.ChatTemplate;
+import coop.sahkar.worker.store.disk.StoredFile;
+import coop.sahkar.worker.store.piece.Cancellation;
+import coop.sahkar.worker.store.piece.ShardKey;
+import java.util.concurrent.atomic.AtomicReference;
+import org.jspecify.annotations.Nullable;
+
+/** A shard and its open resources. Modified only by the shard host's thread. */
+final class HostedShard {
+    final DesiredShard spec;
+    final Cancellation cancellation = new Cancellation();
+
+    /** Set by the engine's thread after loading. */
+    final LoadedWeights weights = new LoadedWeights();
+
+    /** This head's draft model; holds null if there is none. */
+    final AtomicReference<@Nullable DraftModel> draft = new AtomicReference<>();
+
+    /** Why the assigned draft model is not running; empty if there is no problem. */
+    volatile String draftProblem = "";
+
+    ShardPhase phase = ShardPhase.FETCHING;
+    String failure = "";
+    long memoryBytes;
+    long retryAtMillis;
+    long drainUntilMillis;
+    boolean closing;
+    @Nullable ModelManifest manifest;
+    @Nullable StoredFile stored;
+    @Nullable StageEngine engine;
+    @Nullable ChatTemplate chatTemplate;
+
+    /** Written by fetch threads. */
+    volatile long bytesDone;
+
+    volatile long bytesTotal;
+
+    HostedShard(DesiredShard spec) {
+        this.spec = spec;
+    }
+
+    ShardKey key() {
+        return spec.key();
+    }
+
+    ObservedShard observed() {
+        return new ObservedShard(key(), spec.kvCells(), phase, memoryBytes, retryAtMillis);
+    }
+
+    ShardStatus status() {
+        StageEngine running = engine;
+        DraftModel draftModel = draft.get();
+        return new ShardStatus(
+                key(),
+                phase,
+                bytesDone,
+                bytesTotal,
+                failure,
+                running == null ? null : running.stats(),
+                draftModel == null ? "" : draftModel.name(),
+                draftProblem);
+    }
+
+    /** Closes all resources in order. May block until the current batch finishes. */
+    void release() {
+        cancellation.cancel();
+        StageEngine running = engine;
+        if (running != null) {
+            running.close();
+        }
+        weights.free(key().description());
+        StoredFile file = stored;
+        if (file != null) {
+            file.close();
+        }
+    }
+}

@@ -1,0 +1,167 @@
+package coop.sahkar.worker.agent.host;
+
+import coop.sahkar.proto.Span;
+import coop.sahkar.worker.agent.reconcile.DesiredDraft;
+import coop.sahkar.worker.agent.reconcile.Reconciler;
+import coop.sahkar.worker.gguf.GgufException;
+import coop.sahkar.worker.gguf.GgufFile;
+import coop.sahkar.worker.gguf.ModelManifest;
+import coop.sahkar.worker.gguf.ModelSizes;
+import coop.sahkar.worker.prompt.ChatTemplate;
+import coop.sahkar.worker.relay.TunneledSources;
+import coop.sahkar.worker.store.ShardStore;
+import coop.sahkar.worker.store.disk.StoredFile;
+import coop.sahkar.worker.store.piece.Cancellation;
+import coop.sahkar.worker.store.piece.FetchProgress;
+import coop.sahkar.worker.store.piece.StoreException;
+import coop.sahkar.worker.store.publish.ChatTemplates;
+import java.io.IOException;
+import java.util.List;
+import java.util.concurrent.CancellationException;
+import java.util.function.BiConsumer;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** Downloads shards to disk. Calls block; thread-safe. */
+public final class ShardFetcher {
+    private static final Logger LOG = LoggerFactory.getLogger(ShardFetcher.class);
+
+    private final HostOptions options;
+    private final ManifestSource manifests;
+    private final ShardStore store;
+    private final Function<List<String>, TunneledSources> sourceConnector;
+
+    /** Provides model manifests. */
+    @FunctionalInterface
+    public interface ManifestSource {
+        /** Returns the verified manifest of a model. */
+        ModelManifest get(String modelId) throws StoreException, InterruptedException;
+    }
+
+    /** Notified when a shard is on disk. */
+    @FunctionalInterface
+    interface FetchListener {
+        void onFetched(HostedShard shard, Fetched result);
+    }
+
+    /**
+     * A shard on disk.
+     *
+     * @param manifest the model's manifest
+     * @param stored the shard file, pinned until closed
+     * @param memoryBytes memory needed once loaded
+     * @param chatTemplate the model's chat template; null unless the shard is a head
+     */
+    record Fetched(
+            ModelManifest manifest,
+            StoredFile stored,
+            long memoryBytes,
+            @Nullable ChatTemplate chatTemplate) {}
+
+    /**
+     * Creates a fetcher.
+     *
+     * @param sourceConnector connects to the usable sources of an assignment
+     */
+    public ShardFetcher(
+            HostOptions options,
+            ManifestSource manifests,
+            ShardStore store,
+            Function<List<String>, TunneledSources> sourceConnector) {
+        this.options = options;
+        this.manifests = manifests;
+        this.store = store;
+        this.sourceConnector = sourceConnector;
+    }
+
+    /** Fetches a shard and reports the outcome; reports nothing if cancelled. */
+    void fetch(
+            HostedShard shard, FetchListener listener, BiConsumer<HostedShard, String> onFailure) {
+        try {
+            ModelManifest manifest = manifests.get(shard.key().modelId());
+            long neededBytes =
+                    ModelSizes.of(manifest).memoryBytes(shard.key().span(), shard.spec.kvCells());
+            if (neededBytes > options.lentBytes()) {
+                onFailure.accept(
+                        shard,
+                        Reconciler.outOfMemoryMessage(
+                                shard.key(),
+                                neededBytes,
+                                options.lentBytes(),
+                                options.lentBytes()));
+                return;
+            }
+            FetchProgress progress =
+                    (bytes, total) -> {
+                        shard.bytesDone = bytes;
+                        shard.bytesTotal = total;
+                    };
+            StoredFile stored =
+                    obtain(
+                            manifest,
+                            shard.key().span(),
+                            shard.spec.sources(),
+                            progress,
+                            shard.cancellation);
+            listener.onFetched(
+                    shard, new Fetched(manifest, stored, neededBytes, chatTemplate(shard, stored)));
+        } catch (StoreException | GgufException e) {
+            onFailure.accept(shard, String.valueOf(e.getMessage()));
+        } catch (CancellationException | InterruptedException e) {
+            LOG.debug("fetching {} was cancelled", shard.key().description());
+        } catch (RuntimeException | OutOfMemoryError e) {
+            LOG.error("internal error while fetching {}", shard.key().description(), e);
+            onFailure.accept(
+                    shard, "internal error while fetching: " + e + "; see the worker's log");
+        }
+    }
+
+    private static @Nullable ChatTemplate chatTemplate(HostedShard shard, StoredFile stored)
+            throws StoreException {
+        if (!shard.key().span().isHead()) {
+            return null;
+        }
+        try (GgufFile file = GgufFile.open(stored.path())) {
+            return ChatTemplates.of(file.metadata());
+        } catch (IOException e) {
+            stored.close();
+            throw new StoreException("%s cannot be read: %s".formatted(stored.path(), e), e);
+        }
+    }
+
+    /** A draft model on disk; its file is pinned until closed. */
+    record FetchedDraft(StoredFile stored, ModelSizes sizes) {
+        Span span() {
+            return new Span(0, sizes.blockBytes().size());
+        }
+    }
+
+    /** Fetches all layers of a draft model. */
+    FetchedDraft fetchDraft(DesiredDraft spec, Cancellation cancellation)
+            throws StoreException, InterruptedException {
+        try {
+            ModelManifest manifest = manifests.get(spec.modelId());
+            Span all = new Span(0, manifest.blockCount());
+            ModelSizes sizes = ModelSizes.of(manifest);
+            StoredFile stored =
+                    obtain(manifest, all, spec.sources(), FetchProgress.NONE, cancellation);
+            return new FetchedDraft(stored, sizes);
+        } catch (GgufException e) {
+            throw new StoreException(String.valueOf(e.getMessage()), e);
+        }
+    }
+
+    private StoredFile obtain(
+            ModelManifest manifest,
+            Span span,
+            List<String> sourceAddresses,
+            FetchProgress progress,
+            Cancellation cancellation)
+            throws StoreException, InterruptedException {
+        try (TunneledSources sources = sourceConnector.apply(sourceAddresses)) {
+            return store.obtain(manifest, span, sources.addresses(), progress, cancellation);
+        }
+    }
+}

@@ -1,0 +1,138 @@
+package coop.sahkar.worker.agent.host;
+
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.worker.gguf.Architecture;
+import coop.sahkar.worker.gguf.ProgressListener;
+import coop.sahkar.worker.gguf.TensorType;
+import coop.sahkar.worker.gguf.synthetic.RandomModel;
+import coop.sahkar.worker.llama.LlamaLibrary;
+import coop.sahkar.worker.llama.LlamaModel;
+import coop.sahkar.worker.llama.LlamaStage;
+import coop.sahkar.worker.llama.StageOptions;
+import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.StageException;
+import java.io.IOException;
+import java.lang.foreign.Arena;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
+import java.util.concurrent.TimeUnit;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Measures single-token decode speed in weight bytes per second; together with a span's size, this
+ * predicts a stage's latency. The result is cached on disk per llama.cpp release and thread count.
+ */
+public final class SpeedProbe {
+    private static final Logger LOG = LoggerFactory.getLogger(SpeedProbe.class);
+    private static final int CONTEXT_LENGTH = 256;
+    private static final int WARM_UP_TOKENS = 3;
+    private static final int MAX_TOKENS = 200;
+    private static final long MEASURE_NANOS = TimeUnit.MILLISECONDS.toNanos(300);
+
+    /** Too large for the CPU caches, yet quick to generate. */
+    private static final RandomModel MODEL =
+            new RandomModel(
+                    Architecture.LLAMA,
+                    2,
+                    2048,
+                    32,
+                    8,
+                    64,
+                    5632,
+                    512,
+                    CONTEXT_LENGTH,
+                    0,
+                    0,
+                    TensorType.Q4_0,
+                    true,
+                    1);
+
+    private final LlamaLibrary library;
+    private final int threads;
+    private final Path dataDir;
+    private final int gpuLayers;
+
+    /**
+     * Creates a probe.
+     *
+     * @param gpuLayers number of layers to offload to the GPU
+     */
+    public SpeedProbe(LlamaLibrary library, int threads, Path dataDir, int gpuLayers) {
+        this.library = library;
+        this.threads = threads;
+        this.dataDir = dataDir;
+        this.gpuLayers = gpuLayers;
+    }
+
+    /**
+     * Returns the cached speed, measuring it if necessary.
+     *
+     * @throws StageException if the library cannot decode at all
+     */
+    public long bytesPerSecond() throws StageException, IOException {
+        Path cacheFile = dataDir.resolve(gpuLayers == 0 ? "speed" : "card-speed");
+        String cacheKey = library.release() + " " + threads + " ";
+        if (Files.exists(cacheFile)) {
+            String text = Files.readString(cacheFile).strip();
+            if (text.startsWith(cacheKey)
+                    && text.substring(cacheKey.length()).matches("[0-9]{1,18}")) {
+                return Long.parseLong(text.substring(cacheKey.length()));
+            }
+        }
+        long speed = measure();
+        Path temp = dataDir.resolve("speed.new");
+        Files.writeString(temp, cacheKey + speed + "\n");
+        Files.move(temp, cacheFile, StandardCopyOption.REPLACE_EXISTING);
+        return speed;
+    }
+
+    private long measure() throws StageException, IOException {
+        long startNanos = Time.system().nanoTime();
+        Path file = dataDir.resolve("speed-probe.gguf");
+        try {
+            MODEL.write(file, ProgressListener.NONE);
+            StageOptions options =
+                    new StageOptions(threads, CONTEXT_LENGTH, 1, 1, StageOptions.KvType.F16);
+            try (LlamaModel model = LlamaModel.load(library, file, gpuLayers);
+                    LlamaStage stage = model.openUnsplit(options)) {
+                long speed = decode(stage, Files.size(file));
+                LOG.debug(
+                        "decodes {} MB/s, measured in {} ms",
+                        speed / 1_000_000,
+                        TimeUnit.NANOSECONDS.toMillis(Time.system().nanoTime() - startNanos));
+                return speed;
+            }
+        } finally {
+            Files.deleteIfExists(file);
+        }
+    }
+
+    private static long decode(LlamaStage stage, long bytes) throws StageException {
+        try (Arena arena = Arena.ofConfined()) {
+            BatchInput rows = new BatchInput(arena, 1, stage.shape().width());
+            int position = 0;
+            for (; position < WARM_UP_TOKENS; position++) {
+                decodeToken(stage, rows, position);
+            }
+            long startNanos = Time.system().nanoTime();
+            long nanos = 0;
+            int decoded = 0;
+            while (nanos < MEASURE_NANOS && decoded < MAX_TOKENS) {
+                decodeToken(stage, rows, position + decoded);
+                decoded++;
+                nanos = Time.system().nanoTime() - startNanos;
+            }
+            return (long)
+                    ((double) bytes * decoded * TimeUnit.SECONDS.toNanos(1) / Math.max(1, nanos));
+        }
+    }
+
+    private static void decodeToken(LlamaStage stage, BatchInput rows, int position)
+            throws StageException {
+        rows.clear();
+        rows.add(position % stage.shape().vocabularySize(), position, 0, true);
+        stage.compute(rows);
+    }
+}

@@ -1,0 +1,29 @@
+package coop.sahkar.worker.agent.host;
+
+import coop.sahkar.proto.Span;
+import coop.sahkar.worker.llama.StageOptions;
+import coop.sahkar.worker.stage.LoadedStage;
+import coop.sahkar.worker.stage.StageException;
+import java.nio.file.Path;
+
+/** Loads shards from files. Implemented with llama.cpp in production and with fakes in tests. */
+@FunctionalInterface
+public interface StageLoader {
+    /** A loaded shard; close it after its stage. */
+    interface Loaded extends AutoCloseable {
+        LoadedStage stage();
+
+        /** Frees the weights and invalidates the vocabulary. The stage must already be closed. */
+        @Override
+        void close();
+    }
+
+    /**
+     * Loads a shard. Called on the thread that will own the stage.
+     *
+     * @param file the shard file
+     * @param blockCount number of layers in the whole model
+     * @throws StageException with a user-facing message if loading fails
+     */
+    Loaded load(Path file, Span span, int blockCount, StageOptions options) throws StageException;
+}

@@ -1,0 +1,73 @@
+package coop.sahkar.worker.agent.reconcile;
+
+import coop.sahkar.proto.Wire;
+import coop.sahkar.proto.v1.ShardReport;
+import coop.sahkar.proto.v1.ShardState;
+import coop.sahkar.worker.engine.session.StageStats;
+import coop.sahkar.worker.store.piece.ShardKey;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The status of a shard, for reports to coordinators and for display.
+ *
+ * @param key model and span
+ * @param phase lifecycle phase
+ * @param bytesDone bytes downloaded and verified
+ * @param bytesTotal total bytes; 0 while unknown
+ * @param failure error message; empty unless the shard failed
+ * @param stats stage statistics; null unless the shard is in memory
+ * @param draftModel id of the running draft model; empty if there is none
+ * @param draftProblem why the assigned draft model is not running; empty otherwise
+ */
+public record ShardStatus(
+        ShardKey key,
+        ShardPhase phase,
+        long bytesDone,
+        long bytesTotal,
+        String failure,
+        @Nullable StageStats stats,
+        String draftModel,
+        String draftProblem) {
+
+    public ShardReport toReport() {
+        ShardReport.Builder report =
+                ShardReport.newBuilder()
+                        .setModelId(key.modelId())
+                        .setSpan(Wire.toWire(key.span()))
+                        .setState(state())
+                        .setBytesDone(bytesDone)
+                        .setBytesTotal(bytesTotal)
+                        .setFailure(failure)
+                        .setDraftModel(draftModel)
+                        .setDraftProblem(draftProblem);
+        if (stats != null) {
+            report.setKvCells(stats.kvCells())
+                    .setKvReserved(stats.kvReserved())
+                    .setSessions(stats.sessions())
+                    .setQueuedRows(stats.queuedRows())
+                    .setDecodeMicros(stats.decodeMicros())
+                    .setRowsComputed(stats.rowsComputed())
+                    .setLoneDecodeMicros(stats.soloDecodeMicros())
+                    .setLoneTokenMicros(stats.soloRoundTripMicros())
+                    .setLoneOutsideMicros(stats.soloOverheadMicros())
+                    .setInnerHopMicros(stats.hopMicrosP50())
+                    .setRepairs(stats.repairs())
+                    .setReopened(stats.reopened())
+                    .setRowsAgain(stats.rowsRecomputed())
+                    .setResting(stats.cachedSessions())
+                    .setRestingCells(stats.cachedCells())
+                    .setRowsReused(stats.rowsReused());
+        }
+        return report.build();
+    }
+
+    private ShardState state() {
+        return switch (phase) {
+            case FETCHING -> ShardState.SHARD_STATE_FETCHING;
+            case FETCHED, LOADING, LOADED -> ShardState.SHARD_STATE_LOADING;
+            case SERVING -> ShardState.SHARD_STATE_SERVING;
+            case DRAINING, DRAINED -> ShardState.SHARD_STATE_DRAINING;
+            case FAILED -> ShardState.SHARD_STATE_FAILED;
+        };
+    }
+}

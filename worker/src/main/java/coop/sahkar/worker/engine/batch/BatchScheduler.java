@@ -1,0 +1,143 @@
+package coop.sahkar.worker.engine.batch;
+
+import coop.sahkar.worker.engine.session.BatchSlice;
+import coop.sahkar.worker.engine.session.StageSession;
+import coop.sahkar.worker.head.HeadGeneration;
+import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.Stage;
+import coop.sahkar.worker.stage.StageShape;
+import java.util.ArrayList;
+import java.util.Iterator;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.function.LongSupplier;
+
+/**
+ * Selects the rows of the next batch: decode rows first, then prefill chunks, each in the order in
+ * which sessions became ready. A {@link Stage#recurrent} stage alternates between decode rows and
+ * prefill, one chunk at a time.
+ */
+public final class BatchScheduler {
+    private final StageShape shape;
+    private final BatchPolicy policy;
+    private final BatchInput rows;
+    private final Set<StageSession> ready = new LinkedHashSet<>();
+    private final boolean recurrent;
+    private final LongSupplier nanoClock;
+    private final BatchWidthTuner widthTuner = new BatchWidthTuner();
+    private boolean lastWasPrefill;
+
+    public BatchScheduler(
+            Stage stage, BatchPolicy policy, BatchInput rows, LongSupplier nanoClock) {
+        this.nanoClock = nanoClock;
+        this.shape = stage.shape();
+        this.recurrent = stage.recurrent();
+        this.policy = policy;
+        this.rows = rows;
+    }
+
+    /** Marks a session as possibly having queued rows. */
+    public void markReady(StageSession session) {
+        ready.add(session);
+    }
+
+    public void remove(StageSession session) {
+        ready.remove(session);
+    }
+
+    public boolean isEmpty() {
+        ready.removeIf(session -> session.waitingRows() == 0);
+        return ready.isEmpty();
+    }
+
+    /** Returns the queued rows of all sessions. */
+    public int waitingRows() {
+        return ready.stream().mapToInt(StageSession::waitingRows).sum();
+    }
+
+    /**
+     * Fills the row buffer and returns each session's slice; picked sessions move to the back of
+     * the queue.
+     */
+    public List<BatchSlice> pick(List<StageSession> all) {
+        rows.clear();
+        List<BatchSlice> slices = new ArrayList<>();
+        boolean prefillPending = ready.stream().anyMatch(session -> !session.isDecoding());
+        int stages = maxRouteLength(all);
+        if (!recurrent) {
+            pickDecodes(slices, all, stages, prefillPending);
+            pickPrefill(
+                    slices, shape.isHead() ? policy.enoughPrefillRows(stages) : shape.maxRows());
+        } else if (prefillPending
+                && !(lastWasPrefill && ready.stream().anyMatch(StageSession::isDecoding))) {
+            pickPrefill(slices, 1);
+            lastWasPrefill = true;
+        } else {
+            pickDecodes(slices, all, stages, false);
+            lastWasPrefill = false;
+        }
+        slices.forEach(slice -> ready.add(slice.session()));
+        return slices;
+    }
+
+    private void pickDecodes(
+            List<BatchSlice> slices, List<StageSession> all, int stages, boolean prefillPending) {
+        int decoding = shape.isHead() ? countDecoding(all) : 0;
+        int maxRows =
+                Math.min(
+                        decodeShare(decoding, stages),
+                        policy.decodeRows(shape.maxRows(), prefillPending));
+        Iterator<StageSession> queue = ready.iterator();
+        while (queue.hasNext() && rows.count() < maxRows) {
+            StageSession session = queue.next();
+            int waitingRows = session.waitingRows();
+            if (session.isDecoding() && rows.count() + waitingRows <= shape.maxRows()) {
+                slices.add(session.fill(rows, shape.width(), waitingRows));
+                queue.remove();
+            }
+        }
+        if (shape.isHead()) {
+            widthTuner.onBatch(rows.count(), decoding, nanoClock.getAsLong());
+        }
+    }
+
+    private void pickPrefill(List<BatchSlice> slices, int targetRows) {
+        int capacity = policy.prefillRows(shape.maxRows(), rows.count());
+        int remaining = capacity;
+        Iterator<StageSession> queue = ready.iterator();
+        while (queue.hasNext() && remaining > 0 && capacity - remaining < targetRows) {
+            StageSession session = queue.next();
+            if (!session.isDecoding()) {
+                BatchSlice slice = session.fill(rows, shape.width(), remaining);
+                slices.add(slice);
+                remaining -= slice.count();
+                queue.remove();
+            }
+        }
+    }
+
+    private static int maxRouteLength(List<StageSession> all) {
+        return all.stream().mapToInt(session -> session.ticket().stages().size()).max().orElse(1);
+    }
+
+    /** Returns the decode row limit of a head; other stages take all rows that arrive. */
+    private int decodeShare(int decoding, int stages) {
+        return shape.isHead()
+                ? widthTuner.choose(
+                        policy.decodeShare(decoding, stages), policy.wideShare(decoding, stages))
+                : Integer.MAX_VALUE;
+    }
+
+    /** Counts the head's generations that have finished prefill. */
+    private static int countDecoding(List<StageSession> all) {
+        int decoding = 0;
+        for (StageSession session : all) {
+            HeadGeneration generation = session.generation();
+            if (generation != null && generation.isDecoding()) {
+                decoding++;
+            }
+        }
+        return decoding;
+    }
+}

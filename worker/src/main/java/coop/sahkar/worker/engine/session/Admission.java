@@ -1,0 +1,106 @@
+package coop.sahkar.worker.engine.session;
+
+import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.RouteStage;
+import coop.sahkar.proto.Ticket;
+import coop.sahkar.worker.stage.EngineLimits;
+import coop.sahkar.worker.stage.StageMessage.Open;
+import coop.sahkar.worker.stage.StageShape;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/** Admission control for a stage: accepts sessions that match its span and fit its capacity. */
+public final class Admission {
+    private final SessionTable table;
+    private final StageShape shape;
+    private final EngineLimits limits;
+    private boolean draining;
+
+    public Admission(SessionTable table, StageShape shape, EngineLimits limits) {
+        this.table = table;
+        this.shape = shape;
+        this.limits = limits;
+    }
+
+    /** Rejects all new sessions from now on. */
+    public void drain() {
+        draining = true;
+    }
+
+    public boolean isDraining() {
+        return draining;
+    }
+
+    /** True if the route's stage at {@code index} matches this stage's span and model size. */
+    public static boolean serves(Ticket ticket, int index, StageShape shape) {
+        return index >= 0
+                && index < ticket.stages().size()
+                && ticket.blockCount() == shape.blockCount()
+                && ticket.stages().get(index).span().equals(shape.span());
+    }
+
+    /**
+     * Returns why a new session cannot be admitted at {@code index} of its route; null if it can.
+     */
+    public @Nullable Problem checkAdmission(Ticket ticket, int index) {
+        return draining
+                ? drainingProblem(ticket.stages().get(index))
+                : table.checkCapacity(ticket, index);
+    }
+
+    /**
+     * Opens a session on a non-head stage; returns the problem, or null on success.
+     *
+     * @param forward called as soon as admission is certain
+     */
+    public @Nullable Problem open(Open open, long nowNanos, Consumer<Open> forward) {
+        Problem problem = checkSpan(open);
+        if (problem == null) {
+            problem = checkAdmission(open.ticket().ticket(), open.stage());
+        }
+        if (problem == null) {
+            forward.accept(open);
+            table.open(open, nowNanos);
+        }
+        return problem;
+    }
+
+    /** Like {@link #open}, but moves an existing session to a newer route. */
+    public @Nullable Problem reopen(
+            StageSession existing, Open open, long nowNanos, Consumer<Open> forward) {
+        Problem problem = checkSpan(open);
+        if (problem == null && !table.reroute(existing, open)) {
+            problem = table.checkCapacity(open.ticket().ticket(), open.stage());
+        }
+        if (problem == null) {
+            forward.accept(open);
+            existing.touch(nowNanos);
+        }
+        return problem;
+    }
+
+    /** Builds the error for a head that lacks capacity for a session's newer route. */
+    public Problem noCapacity(Ticket ticket) {
+        Problem problem = table.checkCapacity(ticket, 0);
+        return problem == null ? drainingProblem(ticket.head()) : problem;
+    }
+
+    private @Nullable Problem checkSpan(Open open) {
+        if (serves(open.ticket().ticket(), open.stage(), shape)) {
+            return null;
+        }
+        return Problem.of(
+                Problem.Kind.PROTOCOL,
+                "Stage %d of the route was opened on a worker that holds layers %s of %d."
+                        .formatted(open.stage(), shape.span(), shape.blockCount()));
+    }
+
+    private Problem drainingProblem(RouteStage self) {
+        return new Problem(
+                Problem.Kind.OVERLOADED,
+                "Worker %s is draining layers %s and accepts no new sessions for them."
+                        .formatted(self.workerId(), self.span()),
+                "",
+                limits.retryAfterMillis());
+    }
+}

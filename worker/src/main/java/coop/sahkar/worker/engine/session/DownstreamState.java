@@ -1,0 +1,88 @@
+package coop.sahkar.worker.engine.session;
+
+import coop.sahkar.worker.stage.FrameSlicer;
+import coop.sahkar.worker.stage.StageMessage.Frame;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Tracks which positions of a session the downstream stage holds, and so what must be sent to it.
+ */
+public final class DownstreamState {
+    /** The downstream stage has not reported yet. */
+    private static final int UNKNOWN = -1;
+
+    /** No replay is in progress. */
+    private static final int NO_RESEND = -1;
+
+    /**
+     * The reported position count, until the first frame is sent; rows below it are skipped. On a
+     * repaired route nothing is sent before the report.
+     */
+    private int held;
+
+    /** First position still to be replayed; new frames wait in the boundary log meanwhile. */
+    private int resendFrom = NO_RESEND;
+
+    /**
+     * Creates the state.
+     *
+     * @param awaitingReport whether the downstream stage has yet to report what it holds
+     */
+    DownstreamState(boolean awaitingReport) {
+        held = awaitingReport ? UNKNOWN : 0;
+    }
+
+    /** Holds back frames until the downstream stage reports on a repaired route. */
+    void awaitReport() {
+        setHeld(UNKNOWN);
+    }
+
+    /** Records that the downstream stage holds the positions below {@code position}. */
+    public void setHeld(int position) {
+        held = position;
+        resendFrom = NO_RESEND;
+    }
+
+    /**
+     * Returns how many of these positions the downstream stage also holds; all of them until it
+     * reports.
+     */
+    int commonPositions(int positions) {
+        return held == UNKNOWN ? positions : Math.min(held, positions);
+    }
+
+    /** Records that the log must still be replayed from {@code position} on. */
+    public void startResend(int position) {
+        resendFrom = position;
+    }
+
+    public boolean isResending() {
+        return resendFrom != NO_RESEND;
+    }
+
+    /** Returns the next position to replay, while {@link #isResending}. */
+    public int resendFrom() {
+        return resendFrom;
+    }
+
+    /** Adjusts the replay position after the log was truncated. */
+    void truncate(int position) {
+        resendFrom = Math.min(resendFrom, position);
+    }
+
+    /** True once the downstream stage has reported, so that frames may be sent. */
+    boolean isFlowing() {
+        return held != UNKNOWN;
+    }
+
+    /** Returns the part of a computed frame that must be sent; null for none. */
+    public @Nullable Frame toSend(Frame computed) {
+        int end = computed.endPosition();
+        if (!isFlowing() || isResending() || (end <= held && !computed.wantToken())) {
+            return null;
+        }
+        int first = Math.max(computed.firstPosition(), Math.min(held, computed.confirmedEnd() - 1));
+        held = 0;
+        return FrameSlicer.slice(computed, first, end);
+    }
+}

@@ -1,0 +1,134 @@
+package coop.sahkar.worker.engine.session;
+
+import coop.sahkar.proto.ComputeFaults;
+import coop.sahkar.proto.HiddenCodec;
+import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.RouteStage;
+import coop.sahkar.worker.stage.StageMessage.Frame;
+import coop.sahkar.worker.stage.StageShape;
+import java.lang.foreign.MemorySegment;
+import java.lang.foreign.ValueLayout;
+import java.nio.ByteBuffer;
+import java.nio.ByteOrder;
+import org.jspecify.annotations.Nullable;
+
+/** Validates the hidden states in a frame and copies them between frame bytes and batch floats. */
+public final class FrameTensors {
+    private static final ValueLayout.OfFloat FLOAT =
+            ValueLayout.JAVA_FLOAT_UNALIGNED.withOrder(ByteOrder.LITTLE_ENDIAN);
+
+    // With the sign bit cleared, infinity and NaN have the largest bit patterns. The bits are
+    // copied into arrays first, because array loops are fast even before the JIT has warmed up.
+    private static final int FLOAT_ABS_MASK = 0x7fff_ffff;
+    private static final int FLOAT_INFINITY = 0x7f80_0000;
+    private static final int HALF_ABS_MASK = 0x7fff;
+    private static final int HALF_INFINITY = 0x7c00;
+
+    private FrameTensors() {}
+
+    /** Validates a frame that the previous stage sent for a session; null if it is valid. */
+    public static @Nullable Problem validate(Frame frame, StageShape shape, StageSession session) {
+        String malformed = formatError(frame, shape, session.ticket().maxPositions());
+        if (malformed != null) {
+            return Problem.of(Problem.Kind.PROTOCOL, malformed);
+        }
+        if (isFinite(frame)) {
+            return null;
+        }
+        RouteStage sender = session.ticket().stages().get(session.index() - 1);
+        // Only older releases put non-finite values into an F16 frame.
+        String advice =
+                frame.codec() == HiddenCodec.F16
+                        ? " They may have overflowed F16: upgrade that worker, or start it with --codec F32."
+                        : "";
+        return ComputeFaults.inFrame(
+                "Worker %s produced NaN or infinite hidden states in layers %d to %d.%s"
+                        .formatted(
+                                sender.workerId(),
+                                sender.span().first(),
+                                sender.span().end() - 1,
+                                advice));
+    }
+
+    private static @Nullable String formatError(Frame frame, StageShape shape, int maxPositions) {
+        int width = shape.width();
+        int rows = frame.tokens().length;
+        if (rows < 1 || rows > Limits.MAX_FRAME_POSITIONS) {
+            return "A frame carries %d positions; 1 to %d are allowed."
+                    .formatted(rows, Limits.MAX_FRAME_POSITIONS);
+        }
+        if (frame.firstPosition() < 0 || frame.firstPosition() > maxPositions - rows) {
+            return "A frame covers positions %d to %d; the session's ticket allows %d."
+                    .formatted(
+                            frame.firstPosition(),
+                            (long) frame.firstPosition() + rows,
+                            maxPositions);
+        }
+        long bytes = (long) rows * width * frame.codec().bytesPerValue();
+        if (frame.hidden().remaining() != bytes) {
+            return "A frame of %d positions has %d bytes of hidden states; width %d makes %d."
+                    .formatted(rows, frame.hidden().remaining(), width, bytes);
+        }
+        if (frame.drafts() > 0 && (!frame.wantToken() || frame.drafts() >= rows)) {
+            return "A frame of %d positions marks %d of them as draft tokens and requests %s token."
+                    .formatted(rows, frame.drafts(), frame.wantToken() ? "a" : "no");
+        }
+        for (int token : frame.tokens()) {
+            if (shape.isTail() && (token < 0 || token >= shape.vocabularySize())) {
+                return "A frame names token %d; the vocabulary has %d."
+                        .formatted(token, shape.vocabularySize());
+            }
+        }
+        return null;
+    }
+
+    /** Returns true if no value is NaN or infinite. One such value would fail the whole batch. */
+    private static boolean isFinite(Frame frame) {
+        ByteBuffer bytes = frame.hidden().duplicate().order(ByteOrder.LITTLE_ENDIAN);
+        return switch (frame.codec()) {
+            case F32 -> {
+                int[] bits = new int[bytes.remaining() / Float.BYTES];
+                bytes.asIntBuffer().get(bits);
+                int largest = 0;
+                for (int value : bits) {
+                    largest = Math.max(largest, value & FLOAT_ABS_MASK);
+                }
+                yield largest < FLOAT_INFINITY;
+            }
+            case F16 -> {
+                short[] bits = new short[bytes.remaining() / Short.BYTES];
+                bytes.asShortBuffer().get(bits);
+                int largest = 0;
+                for (short value : bits) {
+                    largest = Math.max(largest, value & HALF_ABS_MASK);
+                }
+                yield largest < HALF_INFINITY;
+            }
+        };
+    }
+
+    /** Copies {@code count} rows of a frame, starting at row {@code from}, into a batch. */
+    static void read(Frame frame, int from, int count, int width, MemorySegment batch, int row) {
+        int rowBytes = width * frame.codec().bytesPerValue();
+        ByteBuffer all = frame.hidden();
+        ByteBuffer rows = all.slice(all.position() + from * rowBytes, count * rowBytes);
+        long floats = (long) width * Float.BYTES;
+        ByteBuffer target = batch.asSlice(row * floats, count * floats).asByteBuffer();
+        coop.sahkar.proto.HiddenStates.decode(rows, frame.codec(), target);
+    }
+
+    /** Copies {@code count} rows of a batch's output, starting at {@code row}, into F32 bytes. */
+    static ByteBuffer write(MemorySegment results, int row, int count, int width) {
+        byte[] bytes = new byte[Math.multiplyExact(count * width, Float.BYTES)];
+        MemorySegment.copy(
+                results,
+                ValueLayout.JAVA_FLOAT,
+                (long) row * width * Float.BYTES,
+                MemorySegment.ofArray(bytes),
+                FLOAT,
+                0,
+                (long) count * width);
+        return ByteBuffer.wrap(bytes).asReadOnlyBuffer().order(ByteOrder.LITTLE_ENDIAN);
+    }
+}

@@ -1,0 +1,506 @@
+package coop.sahkar.worker.engine.session;
+
+import coop.sahkar.proto.RouteStage;
+import coop.sahkar.proto.SealedTicket;
+import coop.sahkar.proto.SessionId;
+import coop.sahkar.proto.Ticket;
+import coop.sahkar.worker.boundarylog.BoundaryLog;
+import coop.sahkar.worker.head.HeadGeneration;
+import coop.sahkar.worker.head.PastTurn;
+import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.CachedPrefix;
+import coop.sahkar.worker.stage.Sampling;
+import coop.sahkar.worker.stage.Stage;
+import coop.sahkar.worker.stage.StageException;
+import coop.sahkar.worker.stage.StageMessage.Frame;
+import coop.sahkar.worker.stage.StageMessage.Open;
+import coop.sahkar.worker.stage.TokenLogprob;
+import java.util.Arrays;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * One session in one stage: the positions in its KV cache, its queued rows, what was sent
+ * downstream and what was requested from upstream. Confined to the engine's thread.
+ *
+ * <p>The first {@code held} positions are in the KV cache; those from {@code held} to {@code end}
+ * are queued in frames.
+ */
+public final class StageSession {
+    private final SessionKv kv;
+    private final @Nullable BoundaryLog log;
+    private final FrameQueue waiting = new FrameQueue();
+
+    private SealedTicket sealed;
+    private int index;
+    private Sampling sampling;
+    private CachedPrefix retention;
+    private @Nullable HeadGeneration generation;
+    private @Nullable PastTurn pastTurn;
+    private final TokenHistory tokens;
+    private int held;
+    private int end;
+
+    /** The draft tokens at the end of the KV cache, if any. */
+    private UnverifiedDrafts drafts = UnverifiedDrafts.NONE;
+
+    /** Number of positions that this stage or its predecessor has ever computed. */
+    private int highWaterMark;
+
+    private int requestedFrom = FrameRules.NO_REQUEST;
+    private long requestedAtNanos;
+    private long lastActiveNanos;
+
+    private final DownstreamState downstreamState;
+    private final LostPeers lostPeers = new LostPeers();
+    private boolean cached;
+    private long cachedUntilNanos;
+    private @Nullable IncomingKvTransfer incomingTransfer;
+    private @Nullable OutgoingKvTransfer outgoingTransfer;
+
+    StageSession(Stage stage, int sequence, @Nullable BoundaryLog log, Open open, long nowNanos) {
+        this.kv = new SessionKv(stage, sequence);
+        this.tokens = new TokenHistory(stage);
+        this.log = log;
+        this.sealed = open.ticket();
+        this.index = open.stage();
+        this.sampling = open.sampling();
+        this.retention = open.cachedPrefix();
+        this.highWaterMark = retention.maxPositions();
+        this.lastActiveNanos = nowNanos;
+        this.downstreamState = new DownstreamState(isRenewedRoute());
+    }
+
+    /** Makes this the head's session for a generation. */
+    public void attachGeneration(HeadGeneration generation) {
+        this.generation = generation;
+        this.pastTurn = null;
+    }
+
+    /** Returns the tokens of the current or most recent generation. Head only. */
+    public @Nullable PastTurn pastTurn() {
+        return generation == null ? pastTurn : generation.snapshotTokens();
+    }
+
+    /** Returns the epoch in which this stage's latest generation started. */
+    public int turn() {
+        return retention.turn();
+    }
+
+    /** Returns which positions a stage may keep, as specified when the route was opened. */
+    public CachedPrefix retention() {
+        return retention;
+    }
+
+    /** Ends the generation and keeps the KV data as a cached prefix until {@code untilNanos}. */
+    void markCached(long untilNanos) {
+        dropDrafts();
+        tokens.closeSampler();
+        pastTurn = pastTurn();
+        generation = null;
+        requestedFrom = FrameRules.NO_REQUEST;
+        markCached(true);
+        cachedUntilNanos = untilNanos;
+    }
+
+    private void markCached(boolean cached) {
+        this.cached = cached;
+        if (log != null) {
+            log.setIdle(cached);
+        }
+    }
+
+    public boolean isCached() {
+        return cached;
+    }
+
+    /** True if that epoch is older than this session's, or the same one after it has finished. */
+    public boolean isStaleEpoch(int otherEpoch) {
+        return cached ? otherEpoch <= epoch() : otherEpoch < epoch();
+    }
+
+    long cachedUntilNanos() {
+        return cachedUntilNanos;
+    }
+
+    /**
+     * Moves to a newer route. Keeps only the KV and log positions that the head allows, and none if
+     * the route belongs to another account.
+     */
+    void reroute(Open open) {
+        SealedTicket newer = open.ticket();
+        boolean sameAccount = newer.ticket().account().equals(ticket().account());
+        int kept = sameAccount ? open.cachedPrefix().reusablePositions(turn()) : 0;
+        if (open.cachedPrefix().turn() != turn()) {
+            highWaterMark = open.cachedPrefix().maxPositions();
+        }
+        dropDrafts();
+        tokens.closeSampler();
+        incomingTransfer = null;
+        outgoingTransfer = null;
+        sealed = newer;
+        index = open.stage();
+        sampling = open.sampling();
+        retention = open.cachedPrefix();
+        markCached(false);
+        requestedFrom = FrameRules.NO_REQUEST;
+        downstreamState.awaitReport();
+        lostPeers.clear();
+        truncate(Math.min(kept, Math.min(held, newer.ticket().maxPositions())));
+    }
+
+    /** Sets the incoming KV cache transfer; null clears it. */
+    public void setIncomingTransfer(@Nullable IncomingKvTransfer transfer) {
+        incomingTransfer = transfer;
+    }
+
+    public @Nullable IncomingKvTransfer incomingTransfer() {
+        return incomingTransfer;
+    }
+
+    /**
+     * Adopts KV data from another worker or session. Keeps only the positions that the downstream
+     * stage also holds, because the boundary log starts here and cannot replay earlier ones.
+     *
+     * @param history the token at each position; tail only
+     */
+    public void adoptPositions(int positions, int[] history) {
+        incomingTransfer = null;
+        held = positions;
+        end = positions;
+        drafts = UnverifiedDrafts.NONE;
+        if (downstream() == null) {
+            tokens.setTokens(history);
+        } else {
+            truncate(downstreamState.commonPositions(positions));
+        }
+        if (log != null) {
+            log.beginAt(held);
+        }
+    }
+
+    /** Marks the session as migrated, with its KV data reserved for the successor. */
+    public void startOutgoingTransfer(OutgoingKvTransfer transfer) {
+        dropDrafts();
+        tokens.closeSampler();
+        outgoingTransfer = transfer;
+    }
+
+    /** Returns the transfer to the successor; null unless the session has migrated. */
+    public @Nullable OutgoingKvTransfer outgoingTransfer() {
+        return outgoingTransfer;
+    }
+
+    /** Returns the first {@code positions} tokens on a tail, otherwise an empty array. */
+    int[] tokens(int positions) {
+        return downstream() == null ? tokens.first(positions) : new int[0];
+    }
+
+    /** True after the session's first epoch, when stages may already hold positions. */
+    public boolean isRenewedRoute() {
+        return epoch() > 1;
+    }
+
+    /** Returns what the downstream stage holds; meaningless on the tail. */
+    public DownstreamState downstreamState() {
+        return downstreamState;
+    }
+
+    /** Returns one past the last position sent downstream or, on the tail, computed. */
+    public int sentEnd() {
+        if (log == null) {
+            return held;
+        }
+        return downstreamState.isResending()
+                ? Math.min(downstreamState.resendFrom(), log.end())
+                : log.end();
+    }
+
+    /** True if frames may be sent downstream; always true on the tail. */
+    public boolean isFlowing() {
+        return downstreamState.isFlowing() || downstream() == null;
+    }
+
+    /**
+     * Records a break in the route; the session is kept for a while so that a repair can take it
+     * over.
+     *
+     * @param workerId a lost worker that the session {@linkplain #dependsOn depends on}
+     * @return true if the loss is new on this route
+     */
+    public boolean markPeerLost(String workerId, long nowNanos) {
+        return lostPeers.add(workerId, nowNanos);
+    }
+
+    /** True if no repair has arrived within {@code timeoutNanos} of the first loss. */
+    public boolean isAbandoned(long nowNanos, long timeoutNanos) {
+        return lostPeers.olderThan(nowNanos, timeoutNanos);
+    }
+
+    public SessionId id() {
+        return ticket().session();
+    }
+
+    public int epoch() {
+        return ticket().epoch();
+    }
+
+    public Ticket ticket() {
+        return sealed.ticket();
+    }
+
+    public SealedTicket sealed() {
+        return sealed;
+    }
+
+    public int index() {
+        return index;
+    }
+
+    public SessionKv kv() {
+        return kv;
+    }
+
+    /** Restores offloaded KV data; if it does not fit, the session restarts at position 0. */
+    public void restoreKv() {
+        if (!kv.restore(held)) {
+            truncate(0);
+        }
+    }
+
+    public Sampling sampling() {
+        return sampling;
+    }
+
+    public RouteStage self() {
+        return ticket().stages().get(index);
+    }
+
+    public @Nullable RouteStage upstream() {
+        return index == 0 ? null : ticket().stages().get(index - 1);
+    }
+
+    public @Nullable RouteStage downstream() {
+        int next = index + 1;
+        return next == ticket().stages().size() ? null : ticket().stages().get(next);
+    }
+
+    /** True if losing the worker breaks this stage's part of the route. */
+    public boolean dependsOn(String workerId) {
+        return LostPeers.dependsOn(ticket(), index, workerId);
+    }
+
+    public @Nullable HeadGeneration generation() {
+        return generation;
+    }
+
+    public @Nullable BoundaryLog log() {
+        return log;
+    }
+
+    public int held() {
+        return held;
+    }
+
+    /** Returns the number of held positions, excluding draft tokens. */
+    int committedEnd() {
+        return Math.min(held, drafts.first());
+    }
+
+    public int end() {
+        return end;
+    }
+
+    public int waitingRows() {
+        return end - held;
+    }
+
+    /** True if the queue holds exactly one row that requests a token, plus any draft tokens. */
+    public boolean isDecoding() {
+        return end > held
+                && waiting.first().wantToken()
+                && end - held == 1 + waiting.first().drafts();
+    }
+
+    /** True if the KV cache ends with draft tokens, which the next frame may replace. */
+    public boolean hasComputedDrafts() {
+        return drafts.tokens().length > 0;
+    }
+
+    /** Returns the draft tokens at the end of the session, computed or queued. */
+    public UnverifiedDrafts drafts() {
+        return waiting.isEmpty() ? drafts : waiting.drafts();
+    }
+
+    /**
+     * Discards queued rows and computed draft tokens: only the next frame would tell which drafts
+     * were accepted, and it may never arrive.
+     */
+    private void dropDrafts() {
+        dropWaiting(held);
+        truncate(committedEnd());
+        drafts = UnverifiedDrafts.NONE;
+    }
+
+    public void touch(long nowNanos) {
+        lastActiveNanos = nowNanos;
+    }
+
+    public long lastActiveNanos() {
+        return lastActiveNanos;
+    }
+
+    public int requestedFrom() {
+        return requestedFrom;
+    }
+
+    public long requestedAtNanos() {
+        return requestedAtNanos;
+    }
+
+    public void markRequested(int position, long nowNanos) {
+        requestedFrom = position;
+        requestedAtNanos = nowNanos;
+    }
+
+    /**
+     * Queues a frame, replacing everything from its first position on; false if that leaves a gap.
+     */
+    public boolean accept(Frame frame, long arrivedNanos) {
+        truncate(frame.firstPosition());
+        if (end < frame.firstPosition()) {
+            return false;
+        }
+        requestedFrom = FrameRules.NO_REQUEST;
+        drafts = UnverifiedDrafts.NONE;
+        waiting.add(frame, arrivedNanos);
+        end = frame.endPosition();
+        return true;
+    }
+
+    /**
+     * Discards the positions from {@code position} on, and more if the stage cannot roll back
+     * exactly there.
+     */
+    public void truncate(int position) {
+        dropWaiting(position);
+        if (position < held) {
+            held = kv.truncate(position);
+            end = held;
+            if (log != null) {
+                log.truncate(held);
+                downstreamState.truncate(held);
+            }
+        }
+    }
+
+    /**
+     * Adds up to {@code maxRows} rows of the first queued frame, which must exist, to a batch.
+     * Later frames wait for the next batch, so that a prompt's chunks are pipelined through the
+     * route.
+     */
+    public BatchSlice fill(BatchInput rows, int width, int maxRows) {
+        int row = rows.count();
+        long arrived = waiting.firstArrivedNanos();
+        Frame frame = waiting.first();
+        if (frame.drafts() > 0 && frame.endPosition() - held > maxRows) {
+            dropWaiting(frame.confirmedEnd()); // draft tokens are not worth a separate batch
+            frame = waiting.first();
+        }
+        int from = held - frame.firstPosition();
+        int count = Math.min(frame.tokens().length - from, maxRows);
+        boolean last = from + count == frame.tokens().length;
+        boolean wantToken = last && frame.wantToken() && held < frame.confirmedEnd();
+        int draftCount = wantToken ? frame.drafts() : 0;
+        copyRows(frame, from, count, wantToken ? draftCount + 1 : 0, rows, width);
+        if (last) {
+            waiting.removeFirst();
+        }
+        int[] filled = Arrays.copyOfRange(rows.token, row, rows.count());
+        return new BatchSlice(
+                this,
+                row,
+                held,
+                filled,
+                wantToken,
+                draftCount,
+                from == 0 ? frame.acceptedDrafts() : new int[0],
+                arrived,
+                frame.computedMicros());
+    }
+
+    /** Records that the positions below {@code position} have been computed, here or elsewhere. */
+    void markReached(int position) {
+        highWaterMark = Math.max(highWaterMark, position);
+    }
+
+    /**
+     * Records that the slice has been computed.
+     *
+     * @return how many of its rows had been computed for this session before, here or elsewhere
+     */
+    public int onComputed(BatchSlice slice) {
+        int recomputed = Math.clamp((long) highWaterMark - slice.firstPosition(), 0, slice.count());
+        markReached(
+                slice.endPosition()
+                        - slice.drafts()); // replacing a rejected draft token is not recomputation
+        held = slice.endPosition();
+        drafts = UnverifiedDrafts.ofLast(slice.drafts(), slice.tokens(), held);
+        if (downstream() == null) {
+            tokens.append(slice, ticket().maxPositions());
+        }
+        return recomputed;
+    }
+
+    /** Samples the token at {@code position} from the logits of {@code row}. Tail only. */
+    public int sample(int row, int position) throws StageException {
+        return tokens.sample(row, position, sampling);
+    }
+
+    /** Returns the logprobs of the sampled token and its top alternatives, if requested. */
+    public List<TokenLogprob> logprobs(int row, int sampled) {
+        return tokens.logprobs(row, sampled, sampling);
+    }
+
+    /** True if the final hidden state is returned with each token. */
+    public boolean wantsEmbedding() {
+        return sampling.embedding();
+    }
+
+    /** Releases everything except the sequence id. */
+    void close() {
+        incomingTransfer = null;
+        dropWaiting(0);
+        held = 0;
+        end = 0;
+        kv.close();
+        tokens.closeSampler();
+        if (log != null) {
+            log.close();
+        }
+    }
+
+    /**
+     * Copies rows of a frame into the batch.
+     *
+     * @param logitRows how many of the last rows need logits
+     */
+    private void copyRows(
+            Frame frame, int from, int count, int logitRows, BatchInput rows, int width) {
+        int row = rows.count();
+        for (int i = 0; i < count; i++) {
+            int position = frame.firstPosition() + from + i;
+            rows.add(frame.tokens()[from + i], position, kv.sequence(), i >= count - logitRows);
+        }
+        if (logitRows > 0 && sampling.embedding()) {
+            rows.requestEmbeddings();
+        }
+        if (index > 0) {
+            FrameTensors.read(frame, from, count, width, rows.hidden, row);
+        }
+    }
+
+    private void dropWaiting(int position) {
+        end = waiting.drop(position, held);
+    }
+}

@@ -1,0 +1,34 @@
+package coop.sahkar.worker.headservice;
+
+import coop.sahkar.proto.SessionId;
+import coop.sahkar.proto.Span;
+import coop.sahkar.worker.head.GenerationStart;
+import coop.sahkar.worker.prompt.ChatTemplate;
+import coop.sahkar.worker.stage.Vocabulary;
+import java.util.Optional;
+
+/** Gives the head service access to this worker's loaded head shards. Thread-safe. */
+public interface HeadHost {
+    /** Returns the model's head for this span, if this worker currently serves it. */
+    Optional<HeadModel> find(String modelId, Span span);
+
+    /** A running head stage of one model. */
+    interface HeadModel {
+        Vocabulary vocabulary();
+
+        ChatTemplate chatTemplate();
+
+        /** The maximum context length of this head, in positions. */
+        int contextLength();
+
+        /** Submits a generation to the engine; false if its mailbox is full. */
+        boolean start(GenerationStart start);
+
+        /**
+         * Cancels a generation and frees its KV in all stages.
+         *
+         * @param epoch the epoch in which it started on this head
+         */
+        void cancel(SessionId session, int epoch);
+    }
+}

@@ -1,0 +1,100 @@
+package coop.sahkar.worker.prompt;
+
+import coop.sahkar.proto.v1.ThoughtMarks;
+import coop.sahkar.worker.stage.Vocabulary;
+import java.nio.charset.StandardCharsets;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+
+/**
+ * The tags around the reasoning that precedes a model's content.
+ *
+ * @param contentHeader for a model that writes messages with headers, what starts a message of
+ *     content; {@link HarmonyTranslator} then inserts the tags. Empty for other models.
+ */
+public record ReasoningTags(String begin, String end, String contentHeader) {
+    static final ReasoningTags GEMMA = new ReasoningTags("<|channel>thought", "<channel|>");
+
+    private static final List<ReasoningTags> KNOWN =
+            List.of(
+                    new ReasoningTags("<think>", "</think>"),
+                    new ReasoningTags("<seed:think>", "</seed:think>"),
+                    new ReasoningTags("<mm:think>", "</mm:think>"),
+                    new ReasoningTags("[THINK]", "[/THINK]"),
+                    GEMMA,
+                    new ReasoningTags("<|START_THINKING|>", "<|END_THINKING|>"),
+                    new ReasoningTags("<|inner_prefix|>", "<|inner_suffix|>"));
+
+    /** The reasoning header in a template, and the content header of that format. */
+    private static final List<Map.Entry<String, String>> HEADERS =
+            List.of(
+                    Map.entry("<|channel|>analysis", "<|channel|>final<|message|>"), // Harmony
+                    Map.entry(" to=self<|message|>", " to=user<|message|>"), // Muse
+                    Map.entry("<|begin|>assistant<|think|>", "<|content|>")); // Solar Open
+
+    /** How many trailing prompt tokens are searched for the opening tag. */
+    private static final int LOOKBACK_TOKENS = 16;
+
+    private ReasoningTags(String begin, String end) {
+        this(begin, end, "");
+    }
+
+    /** Detects the tags in a chat template's source. */
+    static Optional<ReasoningTags> fromTemplateSource(String template) {
+        return HEADERS.stream()
+                .filter(headers -> template.contains(headers.getKey()))
+                .map(headers ->
+                        new ReasoningTags(
+                                HarmonyTranslator.REASONING_BEGIN,
+                                HarmonyTranslator.REASONING_END,
+                                headers.getValue()))
+                .findFirst()
+                .or(() -> KNOWN.stream().filter(tags -> template.contains(tags.end)).findFirst());
+    }
+
+    /** The tags in a model's template, or else those in its vocabulary. */
+    public static Optional<ReasoningTags> of(ChatTemplate template, Vocabulary vocabulary) {
+        return template.reasoningTags()
+                .or(() ->
+                        KNOWN.stream()
+                                .filter(tags -> vocabulary.markers().contains(tags.end))
+                                .findFirst());
+    }
+
+    /** Whether the model writes messages with headers. */
+    boolean usesChannels() {
+        return !contentHeader.isEmpty();
+    }
+
+    /** The wire form of the tags, including whether the prompt ends inside reasoning. */
+    public ThoughtMarks toWire(int[] prompt, Vocabulary vocabulary) {
+        return ThoughtMarks.newBuilder()
+                .setBegin(begin)
+                .setEnd(end)
+                .setBegun(isOpen(prompt, vocabulary))
+                .build();
+    }
+
+    /** Whether the prompt ends with the opening tag. */
+    boolean isOpen(int[] prompt, Vocabulary vocabulary) {
+        StringBuilder suffix = new StringBuilder();
+        for (int i = Math.max(0, prompt.length - LOOKBACK_TOKENS); i < prompt.length; i++) {
+            suffix.append(
+                    new String(vocabulary.pieceWithSpecial(prompt[i]), StandardCharsets.UTF_8));
+        }
+        return suffix.toString().stripTrailing().endsWith(begin);
+    }
+
+    /**
+     * The text to append to a prompt so that the model skips reasoning.
+     *
+     * @param prompt the rendered prompt; some templates end it with the opening tag
+     */
+    public String skipReasoningText(String prompt) {
+        if (usesChannels()) {
+            return contentHeader;
+        }
+        return prompt.stripTrailing().endsWith(begin) ? end + "\n\n" : "";
+    }
+}

@@ -1,0 +1,74 @@
+package coop.sahkar.worker.stage;
+
+import java.lang.foreign.Arena;
+import java.lang.foreign.MemorySegment;
+
+/**
+ * The input of one {@link Stage#compute}: up to {@code capacity} rows, each being one token of one
+ * sequence at one position. Reused across batches; owned by the engine thread.
+ *
+ * <p>At the head a row holds a token ID. At other stages its hidden state is in {@link #hidden}:
+ * F32 in native memory, {@code width} floats per row, in row order.
+ */
+public final class BatchInput {
+    public final int[] token;
+    public final int[] position;
+    public final int[] sequence;
+
+    /** Whether to output logits for each row. Read only at the tail. */
+    public final boolean[] wantLogits;
+
+    /** F32 hidden states, {@code capacity × width}, native. */
+    public final MemorySegment hidden;
+
+    private final int width;
+    private int count;
+    private boolean embeddingsRequested;
+
+    public BatchInput(Arena arena, int capacity, int width) {
+        this.token = new int[capacity];
+        this.position = new int[capacity];
+        this.sequence = new int[capacity];
+        this.wantLogits = new boolean[capacity];
+        this.hidden = arena.allocate((long) capacity * width * Float.BYTES, 64);
+        this.width = width;
+    }
+
+    public int capacity() {
+        return token.length;
+    }
+
+    public int count() {
+        return count;
+    }
+
+    public void clear() {
+        count = 0;
+        embeddingsRequested = false;
+    }
+
+    /** Asks the tail to output the hidden states after the output norm in addition to logits. */
+    public void requestEmbeddings() {
+        embeddingsRequested = true;
+    }
+
+    public boolean embeddingsRequested() {
+        return embeddingsRequested;
+    }
+
+    /** Appends a row and returns its index. The caller writes its hidden state, if any. */
+    public int add(int token, int position, int sequence, boolean wantLogits) {
+        int row = count++;
+        this.token[row] = token;
+        this.position[row] = position;
+        this.sequence[row] = sequence;
+        this.wantLogits[row] = wantLogits;
+        return row;
+    }
+
+    /** Returns the memory for the hidden state of {@code row}: {@code width} F32 values. */
+    public MemorySegment hiddenOf(int row) {
+        long bytes = (long) width * Float.BYTES;
+        return hidden.asSlice(row * bytes, bytes);
+    }
+}

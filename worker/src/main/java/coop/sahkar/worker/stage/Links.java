@@ -1,0 +1,51 @@
+package coop.sahkar.worker.stage;
+
+import coop.sahkar.proto.HiddenCodec;
+import coop.sahkar.proto.RouteStage;
+
+/**
+ * The outbound side of a stage. Called on the engine thread; implementations must not block.
+ *
+ * <p>Messages to one peer arrive in order or not at all: when a link breaks, all later messages are
+ * lost and the engine is notified through {@link StageInbox#onPeerLost}.
+ *
+ * <p>Frames are passed in F32 or in the codec returned by {@link #codec}. The link re-encodes
+ * frames that are not in the negotiated codec.
+ */
+public interface Links {
+    /** Sends a message to a peer, connecting first if necessary. */
+    void send(RouteStage to, StageMessage message);
+
+    /**
+     * Returns the codec negotiated with a peer. Until negotiation completes this is F32, which
+     * loses no precision whatever the outcome.
+     */
+    default HiddenCodec codec(RouteStage to) {
+        return HiddenCodec.F32;
+    }
+
+    /** Returns true if messages to a peer are queued because of network backpressure. */
+    default boolean isCongested(RouteStage to) {
+        return false;
+    }
+
+    /**
+     * Reads incoming messages for a stage on the caller's thread, from the links that it polls. A
+     * {@linkplain StageInbox#isPolling polling} stage calls this in a loop instead of sleeping.
+     *
+     * @return true if anything arrived
+     */
+    default boolean poll(StageInbox stage) {
+        return false;
+    }
+
+    /**
+     * Runs the code path between two batches on dummy data, so that it is in the CPU caches when
+     * the next message arrives. A polling stage calls this while it waits. Takes tens of
+     * microseconds.
+     */
+    default void warmCpuCaches() {}
+
+    /** Ends polling; the network thread delivers the stage's messages again. */
+    default void stopPolling(StageInbox stage) {}
+}

@@ -1,0 +1,138 @@
+package coop.sahkar.worker.stage;
+
+import java.lang.foreign.MemorySegment;
+import java.nio.ByteBuffer;
+import java.util.List;
+import java.util.function.LongConsumer;
+import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * A loaded shard with its KV cache. Confined to one thread, which creates, uses and closes it.
+ *
+ * <p>The production implementation in {@code coop.sahkar.worker.llama} uses llama.cpp. Tests use a
+ * small mock whose output depends on every earlier row.
+ */
+public interface Stage extends AutoCloseable {
+    StageShape shape();
+
+    /**
+     * Returns true if the model keeps recurrent state in addition to its KV cache. That state has
+     * no per-position history, so the stage cannot roll back freely (see {@link #truncate}), and a
+     * batch with several sequences may contain only one row of each.
+     */
+    default boolean recurrent() {
+        return false;
+    }
+
+    /**
+     * Computes all rows as one batch and appends them to the KV cache. The rows of a sequence must
+     * continue it without a gap.
+     *
+     * @throws StageException if the library rejects the batch; the KV state of its sequences is
+     *     then undefined and the caller must truncate or release them
+     * @throws StageLostException if all later batches will fail too
+     */
+    void compute(BatchInput rows) throws StageException;
+
+    /** Returns true if {@link #computeEarly} is worth calling. */
+    default boolean supportsEarlyStart() {
+        return false;
+    }
+
+    /**
+     * Starts the next row of {@code sequence} before its input is known. Prepares everything that
+     * depends only on the position, obtains the input from {@code source}, and then computes the
+     * row as {@link #compute} would.
+     *
+     * @param source blocks on the caller's thread until the token or hidden state arrives and
+     *     writes it to row 0 of its argument; returns false if none arrives. Not called if the row
+     *     cannot be started. Must not modify any sequence
+     * @param onResult called on the caller's thread with the compute time in nanoseconds as soon as
+     *     the results are readable. Cleanup may still be pending, so it must not modify any
+     *     sequence either
+     * @return true if the row was computed; otherwise no state has changed
+     * @throws StageException if the library rejects the row, as in {@link #compute}
+     */
+    default boolean computeEarly(int sequence, Predicate<BatchInput> source, LongConsumer onResult)
+            throws StageException {
+        return false;
+    }
+
+    /**
+     * Returns the hidden states of the last {@link #compute}: F32, {@code count × width}, in row
+     * order. Valid until the next call. Not available at the tail.
+     */
+    MemorySegment hiddenStates();
+
+    /**
+     * Returns the logits of a row of the last {@link #compute} that requested them: {@code
+     * vocabulary} F32 values. Tail only.
+     */
+    MemorySegment logits(int row);
+
+    /**
+     * Returns the hidden state of a row with logits after the output norm: {@code width} F32
+     * values. The batch must have called {@link BatchInput#requestEmbeddings}. Valid until the next
+     * call. Tail only.
+     *
+     * @throws IllegalStateException if it is not available
+     */
+    default MemorySegment embedding(int row) {
+        throw new IllegalStateException("this stage does not support embeddings");
+    }
+
+    /**
+     * Removes all positions of {@code sequence} from {@code position} on.
+     *
+     * @return the remaining length; a {@link #recurrent} stage may also have to remove some or all
+     *     earlier positions
+     */
+    int truncate(int sequence, int position);
+
+    /**
+     * Makes {@code to}, which must be empty, share the first {@code end} positions of {@code from}.
+     *
+     * @return false if a {@link #recurrent} stage cannot do so; {@code to} is then still empty
+     */
+    boolean copyPrefix(int from, int to, int end);
+
+    /**
+     * Moves the KV state of {@code sequence} out of the cache, where it slows down other sequences,
+     * and leaves the sequence empty.
+     *
+     * @return null if the sequence is empty, exceeds {@code maxBytes} or cannot be offloaded; it is
+     *     then unchanged
+     */
+    @Nullable OffloadedKv offload(int sequence, long maxBytes);
+
+    /**
+     * Copies KV state offloaded by this stage into {@code sequence}, which must be empty. The
+     * offloaded state is unchanged and may be closed afterwards.
+     *
+     * @return false if the cache has no contiguous space for it; the sequence then stays empty
+     */
+    boolean restore(OffloadedKv offloaded, int sequence);
+
+    /**
+     * Identifies the serialization format of offloaded KV state. Stages with the same model, span
+     * and format can read each other's state.
+     */
+    String kvFormat();
+
+    /**
+     * Imports KV state offloaded by another stage with the same model, span and format, so that it
+     * can be restored here. Data that such a stage cannot have written is rejected.
+     *
+     * @param positions the number of positions that the sender claims
+     * @param chunks the complete serialized state, in order
+     * @return null if the data is invalid
+     */
+    @Nullable OffloadedKv importKv(int positions, List<ByteBuffer> chunks);
+
+    /** Creates a sampler over this stage's vocabulary. Tail only. */
+    TokenSampler newSampler(Sampling sampling);
+
+    @Override
+    void close();
+}

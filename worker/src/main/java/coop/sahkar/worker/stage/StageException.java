@@ -1,0 +1,18 @@
+package coop.sahkar.worker.stage;
+
+import java.io.Serial;
+
+/**
+ * Thrown if a shard cannot be loaded or the library rejects a batch. The message names a remedy.
+ */
+public final class StageException extends Exception {
+    @Serial private static final long serialVersionUID = 1L;
+
+    public StageException(String message) {
+        super(message);
+    }
+
+    public StageException(String message, Throwable cause) {
+        super(message, cause);
+    }
+}

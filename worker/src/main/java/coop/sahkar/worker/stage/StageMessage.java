@@ -1,0 +1,410 @@
+package coop.sahkar.worker.stage;
+
+import coop.sahkar.proto.HiddenCodec;
+import coop.sahkar.proto.HiddenStates;
+import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.SealedTicket;
+import coop.sahkar.proto.SessionId;
+import coop.sahkar.proto.Ticket;
+import java.nio.ByteBuffer;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/** A message between the stages of a route; the domain form of the protobuf {@code RingMessage}. */
+public sealed interface StageMessage {
+
+    /** A message addressed to one epoch of one session. */
+    interface SessionMessage {
+        SessionId session();
+
+        /** The route epoch. */
+        int epoch();
+    }
+
+    /** Returns true if the message carries exactly one position or token of one session. */
+    default boolean isSingleToken() {
+        return switch (this) {
+            case Frames(List<Frame> frames) ->
+                    frames.size() == 1 && frames.getFirst().tokens().length == 1;
+            case Tokens(List<Token> tokens) -> tokens.size() == 1;
+            case Open _,
+                    Progress _,
+                    ResendRequest _,
+                    Close _,
+                    Failed _,
+                    Leaving _,
+                    KvRequest _,
+                    KvChunk _,
+                    Probe _,
+                    ProbeResponse _ ->
+                    false;
+        };
+    }
+
+    /**
+     * Opens a session at a stage. Forwarded from stage to stage ahead of the first frame.
+     *
+     * @param ticket the route, already verified
+     * @param stage the receiver's zero-based index in the route
+     * @param sampling the tail's sampling parameters
+     * @param cachedPrefix how much a stage that already has the session may reuse; it discards the
+     *     rest
+     * @param previousTicket the previous route, already verified, if a worker that is leaving it
+     *     can supply its KV cache; otherwise null
+     */
+    record Open(
+            SealedTicket ticket,
+            int stage,
+            Sampling sampling,
+            CachedPrefix cachedPrefix,
+            @Nullable SealedTicket previousTicket)
+            implements StageMessage {
+        /** Opens a session without KV migration from a leaving worker. */
+        public Open(SealedTicket ticket, int stage, Sampling sampling, CachedPrefix cachedPrefix) {
+            this(ticket, stage, sampling, cachedPrefix, null);
+        }
+
+        /** Opens a session for which no stage has cached state. */
+        public Open(SealedTicket ticket, int stage, Sampling sampling) {
+            this(ticket, stage, sampling, CachedPrefix.NONE);
+        }
+
+        /** Returns this message addressed to the next stage. */
+        public Open forNextStage() {
+            return new Open(ticket, stage + 1, sampling, cachedPrefix, previousTicket);
+        }
+    }
+
+    /**
+     * All frames that one batch produced for one receiver, so that it can batch them too.
+     *
+     * @param frames at least one
+     */
+    record Frames(List<Frame> frames) implements StageMessage {
+        public Frames {
+            frames = List.copyOf(frames);
+        }
+    }
+
+    /**
+     * The hidden states of consecutive positions of one session.
+     *
+     * @param session the session
+     * @param epoch the route epoch
+     * @param firstPosition the position of the first hidden state
+     * @param tokens the token at each position; must not be modified
+     * @param wantToken whether the tail samples a token after the last non-draft position, and
+     *     after each draft token that it accepts
+     * @param codec the encoding of {@code hidden}
+     * @param hidden {@code tokens.length × width} little-endian values between the buffer's
+     *     position and limit; immutable
+     * @param computedMicros the compute time of the last position, summed over the stages up to the
+     *     sender; 0 if unknown
+     * @param drafts the number of trailing draft tokens; less than the frame's length, and 0
+     *     without {@code wantToken}
+     * @param acceptedDrafts the accepted draft tokens directly before the first position; must not
+     *     be modified
+     */
+    @SuppressWarnings("ArrayRecordComponent")
+    record Frame(
+            SessionId session,
+            int epoch,
+            int firstPosition,
+            int[] tokens,
+            boolean wantToken,
+            HiddenCodec codec,
+            ByteBuffer hidden,
+            int computedMicros,
+            int drafts,
+            int[] acceptedDrafts) {
+        private static final int[] NONE = {};
+
+        /** Creates a frame without draft tokens and with an unknown compute time. */
+        public Frame(
+                SessionId session,
+                int epoch,
+                int firstPosition,
+                int[] tokens,
+                boolean wantToken,
+                HiddenCodec codec,
+                ByteBuffer hidden) {
+            this(session, epoch, firstPosition, tokens, wantToken, codec, hidden, 0, 0, NONE);
+        }
+
+        /** One past the last position. */
+        public int endPosition() {
+            return firstPosition + tokens.length;
+        }
+
+        /** One past the last non-draft position. */
+        public int confirmedEnd() {
+            return endPosition() - drafts;
+        }
+
+        /**
+         * This frame as a link with the given codec carries it. Values that F16 cannot represent
+         * keep the whole frame in F32.
+         */
+        public Frame encodedFor(HiddenCodec linkCodec) {
+            if (linkCodec == codec
+                    || (linkCodec == HiddenCodec.F16
+                            && !HiddenStates.fitF16(hidden, tokens.length))) {
+                return this;
+            }
+            return new Frame(
+                    session,
+                    epoch,
+                    firstPosition,
+                    tokens,
+                    wantToken,
+                    linkCodec,
+                    HiddenStates.encode(hiddenAsF32(), linkCodec),
+                    computedMicros,
+                    drafts,
+                    acceptedDrafts);
+        }
+
+        private ByteBuffer hiddenAsF32() {
+            if (codec == HiddenCodec.F32) {
+                return hidden;
+            }
+            int values = hidden.remaining() / codec.bytesPerValue();
+            ByteBuffer f32 = ByteBuffer.allocate(values * Float.BYTES);
+            HiddenStates.decode(hidden, codec, f32);
+            return f32;
+        }
+    }
+
+    /**
+     * The tokens that one batch of the tail sampled for one head.
+     *
+     * @param tokens at least one
+     */
+    record Tokens(List<Token> tokens) implements StageMessage {
+        public Tokens {
+            tokens = List.copyOf(tokens);
+        }
+    }
+
+    /**
+     * One sampled token.
+     *
+     * @param position the token's position, one past the frame's last position
+     * @param logprobs if requested, the logprob of this token followed by the top logprobs;
+     *     otherwise empty
+     * @param embedding if requested, the hidden state that the token was sampled from; otherwise
+     *     empty
+     * @param computedMicros the compute time of the previous position, summed over all stages; 0 if
+     *     unknown
+     */
+    record Token(
+            SessionId session,
+            int epoch,
+            int position,
+            int token,
+            List<TokenLogprob> logprobs,
+            List<Float> embedding,
+            int computedMicros) {
+        public Token {
+            logprobs = List.copyOf(logprobs);
+            embedding = List.copyOf(embedding);
+        }
+
+        /** Creates a token without logprobs, embedding or compute time. */
+        public Token(SessionId session, int epoch, int position, int token) {
+            this(session, epoch, position, token, List.of(), List.of(), 0);
+        }
+    }
+
+    /**
+     * Tells the head that the tail has computed a prefill chunk that requested no token.
+     *
+     * @param position the number of positions that the tail holds
+     */
+    record Progress(SessionId session, int epoch, int position)
+            implements StageMessage, SessionMessage {}
+
+    /**
+     * Asks the previous stage to resend from {@code position} on.
+     *
+     * @param position the first missing position
+     */
+    record ResendRequest(SessionId session, int epoch, int position)
+            implements StageMessage, SessionMessage {}
+
+    /**
+     * Tells a stage that the session's generation has ended.
+     *
+     * @param cacheMillis how long the KV cache may be kept for the next chat turn or, with {@code
+     *     thisStageOnly}, for the replacement worker; 0 frees it immediately
+     * @param thisStageOnly true if the downstream stages continue on another route
+     */
+    record Close(SessionId session, int epoch, int cacheMillis, boolean thisStageOnly)
+            implements StageMessage {
+        /** Frees the session's KV cache at the receiver and all downstream stages. */
+        public Close(SessionId session, int epoch) {
+            this(session, epoch, 0, false);
+        }
+
+        /** Keeps the session cached at the receiver and all downstream stages. */
+        public Close(SessionId session, int epoch, int cacheMillis) {
+            this(session, epoch, cacheMillis, false);
+        }
+    }
+
+    /** Tells the head that a stage is draining. It keeps working until the session has migrated. */
+    record Leaving(SessionId session, int epoch, String workerId)
+            implements StageMessage, SessionMessage {}
+
+    /**
+     * Requests a session's KV cache from the worker that the sender replaces in a route.
+     *
+     * @param leavingWorkerId the worker being replaced
+     * @param ticket the sender's route, already verified
+     * @param stage the sender's index in that route
+     * @param turn the current turn; KV state from another turn is unusable
+     * @param positions the maximum prefix length requested
+     * @param format the sender's {@link Stage#kvFormat}
+     * @param offset the first byte of the requested portion
+     */
+    record KvRequest(
+            String leavingWorkerId,
+            SealedTicket ticket,
+            int stage,
+            int turn,
+            int positions,
+            String format,
+            long offset)
+            implements StageMessage {}
+
+    /**
+     * A chunk of a session's serialized KV cache.
+     *
+     * @param epoch the epoch of the requesting route
+     * @param workerId the sender
+     * @param positions the prefix length that all chunks together hold; 0 if nothing is available
+     * @param bytes the total size of all chunks
+     * @param offset the first byte of this chunk
+     * @param tokens in a tail's first chunk, the token at each position; otherwise empty. Must not
+     *     be modified
+     * @param data the chunk, read-only
+     */
+    @SuppressWarnings("ArrayRecordComponent")
+    record KvChunk(
+            SessionId session,
+            int epoch,
+            String workerId,
+            int positions,
+            long bytes,
+            long offset,
+            int[] tokens,
+            ByteBuffer data)
+            implements StageMessage, SessionMessage {
+
+        /** Returns the response for a session without available KV state. */
+        public static KvChunk none(SessionId session, int epoch, String workerId) {
+            return new KvChunk(
+                    session, epoch, workerId, 0, 0, 0, new int[0], ByteBuffer.allocate(0));
+        }
+    }
+
+    /**
+     * Tells the head that a stage cannot continue a session.
+     *
+     * @param workerId the worker at fault
+     */
+    record Failed(SessionId session, int epoch, Problem problem, String workerId)
+            implements StageMessage, SessionMessage {}
+
+    /**
+     * A liveness and progress check that the head sends to the stages of a stalled route.
+     *
+     * @param ticket the route, already verified
+     * @param stage the receiver's index in the route
+     * @param round the probe's sequence number within the epoch
+     */
+    record Probe(SealedTicket ticket, int stage, int round) implements StageMessage {}
+
+    /**
+     * A stage's progress, sent by the engine thread. If that thread is busy, another thread first
+     * sends a response with {@code computing} set.
+     *
+     * @param stage the responding stage's index
+     * @param round the round of the probe
+     * @param open whether the session is open at the stage in this epoch; if not, the remaining
+     *     fields are undefined
+     * @param cachedPositions positions in the KV cache, or received so far during a KV migration
+     * @param receivedPositions the cached positions plus those waiting to be computed
+     * @param downstreamSynced whether the next stage has reported which positions it holds; true at
+     *     the tail
+     * @param sentEnd one past the last position forwarded or, at the tail, computed
+     * @param batchMicros the duration of the last decode batch; 0 if there was none
+     * @param typicalBatchMicros the typical duration of a decode batch; 0 if unknown
+     * @param computing true if the stage is in the middle of a batch and only reports liveness
+     */
+    record ProbeResponse(
+            SessionId session,
+            int epoch,
+            int stage,
+            int round,
+            boolean open,
+            int cachedPositions,
+            int receivedPositions,
+            boolean downstreamSynced,
+            int sentEnd,
+            int batchMicros,
+            int typicalBatchMicros,
+            boolean computing)
+            implements StageMessage, SessionMessage {
+
+        /** Creates the response of a stage that is between batches. */
+        public ProbeResponse(
+                SessionId session,
+                int epoch,
+                int stage,
+                int round,
+                boolean open,
+                int cachedPositions,
+                int receivedPositions,
+                boolean downstreamSynced,
+                int sentEnd,
+                int batchMicros,
+                int typicalBatchMicros) {
+            this(
+                    session,
+                    epoch,
+                    stage,
+                    round,
+                    open,
+                    cachedPositions,
+                    receivedPositions,
+                    downstreamSynced,
+                    sentEnd,
+                    batchMicros,
+                    typicalBatchMicros,
+                    false);
+        }
+
+        /**
+         * Returns the response of a busy stage. Its values look healthy to an older head that
+         * ignores {@code computing}.
+         */
+        public static ProbeResponse computing(Probe probe) {
+            Ticket ticket = probe.ticket().ticket();
+            int maxPositions = ticket.maxPositions();
+            return new ProbeResponse(
+                    ticket.session(),
+                    ticket.epoch(),
+                    probe.stage(),
+                    probe.round(),
+                    true,
+                    0,
+                    maxPositions,
+                    true,
+                    0,
+                    0,
+                    0,
+                    true);
+        }
+    }
+}

@@ -1,0 +1,30 @@
+package coop.sahkar.worker.stage;
+
+/** The model's tokenizer, as used by the head. Thread-safe. */
+public interface Vocabulary {
+    int size();
+
+    /**
+     * Tokenizes text.
+     *
+     * @param addSpecial whether to prepend the BOS token if the model expects one
+     * @param parseSpecial whether to parse the text form of control tokens, as chat templates write
+     *     it
+     */
+    int[] tokenize(String text, boolean addSpecial, boolean parseSpecial);
+
+    /** Returns a token's bytes, which may be a partial UTF-8 sequence; empty for control tokens. */
+    byte[] piece(int token);
+
+    /** Like {@link #piece}, but renders control tokens in the text form that chat templates use. */
+    default byte[] pieceWithSpecial(int token) {
+        return piece(token);
+    }
+
+    /** The special tokens that give a chat its structure, of any token type. */
+    default Markers markers() {
+        return Markers.NONE;
+    }
+
+    boolean isEndOfGeneration(int token);
+}

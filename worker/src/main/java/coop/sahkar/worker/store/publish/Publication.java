@@ -1,0 +1,92 @@
+package coop.sahkar.worker.store.publish;
+
+import coop.sahkar.worker.store.piece.RunOnce;
+import io.grpc.Server;
+import java.io.IOException;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** A published model. If this process serves the model, it does so until this object is closed. */
+public final class Publication implements AutoCloseable {
+    private static final Logger LOG = LoggerFactory.getLogger(Publication.class);
+    private static final long CLOSE_MILLIS = 2000;
+
+    private final String modelId;
+    private final List<String> sources;
+    private final boolean alreadyPublished;
+    private final String chatProblem;
+    private final Optional<String> warning;
+    private final Runnable onClose;
+
+    Publication(
+            String modelId,
+            List<String> sources,
+            boolean alreadyPublished,
+            String chatProblem,
+            Optional<String> warning,
+            @Nullable Server server,
+            ModelOrigin.ServedCatalog served,
+            ModelOrigin origin) {
+        this.modelId = modelId;
+        this.sources = List.copyOf(sources);
+        this.alreadyPublished = alreadyPublished;
+        this.chatProblem = chatProblem;
+        this.warning = warning;
+        this.onClose = RunOnce.of(() -> shutDown(server, served, origin));
+    }
+
+    /** The model's id, {@code name@digest}. */
+    public String modelId() {
+        return modelId;
+    }
+
+    /** The download addresses that were registered with the pool. */
+    public List<String> sources() {
+        return sources;
+    }
+
+    /** True if the pool already had the model, in which case its sources were updated. */
+    public boolean alreadyPublished() {
+        return alreadyPublished;
+    }
+
+    /** A message that explains why the model cannot be used for chat; empty if it can. */
+    public String chatProblem() {
+        return chatProblem;
+    }
+
+    /** A warning about tensors that appear to be damaged. */
+    public Optional<String> warning() {
+        return warning;
+    }
+
+    /** Stops serving the model, which remains published. Idempotent. */
+    @Override
+    public void close() {
+        onClose.run();
+    }
+
+    private static void shutDown(
+            @Nullable Server server, ModelOrigin.ServedCatalog served, ModelOrigin origin) {
+        try (origin) {
+            close(server, served);
+        }
+    }
+
+    static void close(@Nullable Server server, ModelOrigin.ServedCatalog served) {
+        try (served) {
+            if (server != null
+                    && !server.shutdown().awaitTermination(CLOSE_MILLIS, TimeUnit.MILLISECONDS)) {
+                server.shutdownNow();
+            }
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        } catch (IOException e) {
+            LOG.debug("closing a published model failed", e);
+        }
+    }
+}

@@ -1,0 +1,210 @@
+package coop.sahkar.worker.store.publish;
+
+import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.tls.PeerRule;
+import coop.sahkar.proto.v1.Manifest;
+import coop.sahkar.proto.v1.PublishReply;
+import coop.sahkar.proto.v1.PublishRequest;
+import coop.sahkar.worker.gguf.GgufModel;
+import coop.sahkar.worker.gguf.ManifestBuilder;
+import coop.sahkar.worker.gguf.ModelManifest;
+import coop.sahkar.worker.gguf.ProgressListener;
+import coop.sahkar.worker.gguf.TensorSummary;
+import coop.sahkar.worker.gguf.ZeroCheck;
+import coop.sahkar.worker.store.ModelsClient;
+import coop.sahkar.worker.store.ShardStore;
+import coop.sahkar.worker.store.TensorService;
+import coop.sahkar.worker.store.fetch.Sources;
+import coop.sahkar.worker.store.fetch.WorkerSource;
+import coop.sahkar.worker.store.piece.ManifestCodec;
+import coop.sahkar.worker.store.piece.Piece;
+import coop.sahkar.worker.store.piece.StoreException;
+import coop.sahkar.worker.store.piece.TensorCatalog;
+import io.grpc.Server;
+import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import org.jspecify.annotations.Nullable;
+
+/** Publishes a GGUF model: builds its manifest, serves it and registers it with a coordinator. */
+public final class Publisher {
+    private Publisher() {}
+
+    /**
+     * Publishes a local model. Reads the whole model once.
+     *
+     * @param path a GGUF file or any part of a split model
+     * @param progress receives hashing progress
+     * @throws StoreException if the model is unsupported or no coordinator accepts it
+     */
+    public static Publication publish(Path path, PublishOptions options, ProgressListener progress)
+            throws StoreException, InterruptedException {
+        try {
+            return publish(LocalModel.open(path), options, progress);
+        } catch (IOException e) {
+            throw new StoreException(String.valueOf(e.getMessage()), e);
+        }
+    }
+
+    /**
+     * Publishes a local or remote model. Reads the whole model once.
+     *
+     * @param origin closed together with the publication, or on failure
+     * @param progress receives hashing progress
+     * @throws StoreException if the model is unsupported or no coordinator accepts it
+     */
+    public static Publication publish(
+            ModelOrigin origin, PublishOptions options, ProgressListener progress)
+            throws StoreException, InterruptedException {
+        boolean succeeded = false;
+        try {
+            List<String> externalSources = new ArrayList<>(options.sources());
+            externalSources.addAll(origin.addresses());
+            for (String source : externalSources) {
+                throwIfPresent(Sources.validate(source));
+                throwIfPresent(Sources.validateSplit(source, origin.model().partBytes().size()));
+            }
+            String name = options.name().isEmpty() ? origin.defaultName() : options.name();
+            new ManifestBuilder(origin.model(), name, options.chatTemplate()).check();
+            List<TensorSummary> summaries = origin.scan(options.threads(), progress);
+            Optional<String> warning = ZeroCheck.check(origin.model(), summaries);
+            ModelManifest manifest =
+                    buildManifest(origin.model(), name, TensorSummary.digests(summaries), options);
+            PublishOptions resolved = options.withChatTemplate(manifest.chatTemplate());
+            Publication published =
+                    serveAndRegister(origin, manifest, warning, externalSources, resolved);
+            succeeded = true;
+            return published;
+        } catch (IOException e) {
+            throw new StoreException(String.valueOf(e.getMessage()), e);
+        } finally {
+            if (!succeeded) {
+                origin.close();
+            }
+        }
+    }
+
+    private static ModelManifest buildManifest(
+            GgufModel model, String name, List<String> digests, PublishOptions options)
+            throws IOException, StoreException, InterruptedException {
+        ModelManifest manifest =
+                new ManifestBuilder(model, name, options.chatTemplate()).build(digests);
+        String previous =
+                options.chatTemplate().isEmpty() ? previousTemplate(manifest, options) : "";
+        return previous.isEmpty()
+                ? manifest
+                : new ManifestBuilder(model, name, previous).build(digests);
+    }
+
+    /**
+     * Returns the chat template override from an earlier publication of the same model; empty if it
+     * had none or was never published.
+     */
+    private static String previousTemplate(ModelManifest manifest, PublishOptions options)
+            throws StoreException, InterruptedException {
+        ModelsClient client =
+                new ModelsClient(options.coordinators(), options.transport(), options.time());
+        List<String> ids = client.findIdsByName(manifest.name());
+        if (ids.contains(manifest.id())) {
+            return "";
+        }
+        for (String id : ids) {
+            ModelManifest other = client.manifest(id);
+            if (other.tensors().equals(manifest.tensors())
+                    && other.keyValues().equals(manifest.keyValues())) {
+                return other.chatTemplate();
+            }
+        }
+        return "";
+    }
+
+    private static void throwIfPresent(Optional<String> problem) throws StoreException {
+        if (problem.isPresent()) {
+            throw new StoreException(problem.get());
+        }
+    }
+
+    private static Publication serveAndRegister(
+            ModelOrigin origin,
+            ModelManifest manifest,
+            Optional<String> warning,
+            List<String> externalSources,
+            PublishOptions options)
+            throws IOException, StoreException, InterruptedException {
+        List<Piece> pieces = new ArrayList<>();
+        pieces.add(ShardStore.keyValues(manifest));
+        manifest.tensors().forEach(tensor -> pieces.add(ShardStore.piece(tensor)));
+        ModelOrigin.ServedCatalog served = origin.serve(manifest.id(), pieces);
+        Server server = null;
+        boolean succeeded = false;
+        try {
+            server = options.serve() ? startServer(served, options) : null;
+            List<String> sources = sources(server, externalSources, options);
+            PublishReply reply = register(manifest, sources, options);
+            succeeded = true;
+            return new Publication(
+                    reply.getModelId(),
+                    sources,
+                    reply.getAlreadyPublished(),
+                    ChatTemplates.of(origin.model().metadata(), options.chatTemplate())
+                            .check()
+                            .map(Problem::message)
+                            .orElse(""),
+                    warning,
+                    server,
+                    served,
+                    origin);
+        } finally {
+            if (!succeeded) {
+                Publication.close(server, served);
+            }
+        }
+    }
+
+    private static Server startServer(TensorCatalog catalog, PublishOptions options)
+            throws IOException {
+        try {
+            NettyServerBuilder builder = NettyServerBuilder.forAddress(options.bind());
+            options.transport()
+                    .tls()
+                    .ifPresent(tls -> builder.sslContext(tls.serving(PeerRule.WORKER)));
+            return builder.addService(new TensorService(catalog)).build().start();
+        } catch (IOException e) {
+            throw new IOException(
+                    "cannot listen on %s (%s); choose another address or port"
+                            .formatted(options.bind(), e.getMessage()),
+                    e);
+        }
+    }
+
+    private static List<String> sources(
+            @Nullable Server server, List<String> externalSources, PublishOptions options)
+            throws StoreException {
+        List<String> sources = new ArrayList<>();
+        if (server != null) {
+            sources.add(WorkerSource.SCHEME + options.advertisedHost() + ":" + server.getPort());
+        }
+        sources.addAll(externalSources);
+        if (sources.isEmpty()) {
+            throw new StoreException(
+                    "the model has no download source; serve the file from this machine or specify a source");
+        }
+        return sources;
+    }
+
+    private static PublishReply register(
+            ModelManifest manifest, List<String> sources, PublishOptions options)
+            throws IOException, StoreException, InterruptedException {
+        Manifest wire = ManifestCodec.encode(manifest);
+        PublishRequest.Builder request =
+                PublishRequest.newBuilder().setManifest(wire).addAllSources(sources);
+        if (options.minStages() != PublishOptions.KEEP_MIN_STAGES) {
+            request.setMinStages(options.minStages());
+        }
+        return new ModelsClient(options.coordinators(), options.transport(), options.time())
+                .publish(request.build());
+    }
+}

@@ -1,0 +1,346 @@
+package coop.sahkar.worker.agent.host;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import com.sun.net.httpserver.HttpServer;
+import coop.sahkar.proto.PoolClock;
+import coop.sahkar.proto.Span;
+import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.testing.ManualTime;
+import coop.sahkar.testing.TestDefaults;
+import coop.sahkar.worker.agent.config.Backoff;
+import coop.sahkar.worker.agent.reconcile.DesiredDraft;
+import coop.sahkar.worker.agent.reconcile.DesiredShard;
+import coop.sahkar.worker.agent.reconcile.DesiredState;
+import coop.sahkar.worker.agent.reconcile.ShardPhase;
+import coop.sahkar.worker.agent.reconcile.ShardStatus;
+import coop.sahkar.worker.boundarylog.LogStorage;
+import coop.sahkar.worker.gguf.Architecture;
+import coop.sahkar.worker.gguf.GgufFile;
+import coop.sahkar.worker.gguf.ManifestBuilder;
+import coop.sahkar.worker.gguf.ModelManifest;
+import coop.sahkar.worker.gguf.ModelSizes;
+import coop.sahkar.worker.gguf.ProgressListener;
+import coop.sahkar.worker.gguf.TensorType;
+import coop.sahkar.worker.gguf.synthetic.RandomModel;
+import coop.sahkar.worker.head.RouteProvider;
+import coop.sahkar.worker.headservice.HeadHost;
+import coop.sahkar.worker.relay.TunneledSources;
+import coop.sahkar.worker.ring.RingOptions;
+import coop.sahkar.worker.ring.SessionDirectory;
+import coop.sahkar.worker.store.ShardStore;
+import coop.sahkar.worker.store.disk.TensorStore;
+import coop.sahkar.worker.store.piece.FetchPolicy;
+import coop.sahkar.worker.store.piece.ShardKey;
+import coop.sahkar.worker.store.piece.StoreException;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Optional;
+import java.util.Random;
+import java.util.concurrent.atomic.AtomicInteger;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+class ShardHostTest {
+    private static final int CELLS = 512;
+
+    private static HttpServer web;
+    private static ModelManifest manifest;
+
+    @TempDir Path directory;
+
+    private final ManualTime time = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR);
+    private final AtomicInteger changes = new AtomicInteger();
+    private final HostedHeads heads = new HostedHeads();
+    private final StubStageLoader loader = new StubStageLoader();
+    private final SessionDirectory sessionDirectory =
+            new SessionDirectory(RingOptions.defaults("w"), _ -> null, PoolClock.from(time));
+    private volatile boolean noManifest;
+
+    private ShardHost host;
+
+    @BeforeAll
+    static void serveModel(@TempDir Path shared) throws Exception {
+        Path path = shared.resolve("model.gguf");
+        RandomModel.small(Architecture.LLAMA, TensorType.Q8_0, 4)
+                .write(path, ProgressListener.NONE);
+        try (GgufFile file = GgufFile.open(path)) {
+            manifest = ManifestBuilder.build(file, "random", 2, ProgressListener.NONE);
+        }
+        web = serve(Files.readAllBytes(path));
+    }
+
+    @AfterAll
+    static void stopServing() {
+        web.stop(0);
+    }
+
+    @BeforeEach
+    void start() throws IOException {
+        host = host(1L << 30);
+    }
+
+    @AfterEach
+    void stop() {
+        host.close();
+        time.close();
+    }
+
+    private static HttpServer serve(byte[] file) throws IOException {
+        HttpServer server =
+                HttpServer.create(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), 0);
+        server.createContext(
+                "/model.gguf",
+                exchange -> {
+                    String[] range =
+                            exchange.getRequestHeaders()
+                                    .getFirst("Range")
+                                    .substring(6)
+                                    .split("-", 2);
+                    int from = Integer.parseInt(range[0]);
+                    int to = Integer.parseInt(range[1]) + 1;
+                    exchange.getResponseHeaders()
+                            .set("Content-Range", "bytes %d-%d/*".formatted(from, to - 1));
+                    // On a reused connection, Nagle's algorithm delays each response by 40 ms.
+                    exchange.getResponseHeaders().set("Connection", "close");
+                    try (exchange) {
+                        exchange.sendResponseHeaders(206, to - from);
+                        exchange.getResponseBody().write(file, from, to - from);
+                    }
+                });
+        server.start();
+        return server;
+    }
+
+    private ShardHost host(long lentBytes) throws IOException {
+        HostOptions options = new HostOptions(lentBytes, 1, 4, 1000, new Backoff(1000, 1000));
+        ShardStore store =
+                new ShardStore(
+                        TensorStore.open(directory.resolve("store"), 1L << 30, time),
+                        FetchPolicy.DEFAULT,
+                        Transport.OPEN,
+                        time);
+        ShardHost created =
+                new ShardHost(
+                        options,
+                        new HostPorts(
+                                loader,
+                                (_, _) -> {},
+                                LogStorage.inMemory(LogStorage.MEMORY_BYTES),
+                                sessionDirectory,
+                                heads,
+                                RouteProvider.NONE,
+                                changes::incrementAndGet),
+                        new ShardFetcher(
+                                options,
+                                this::manifest,
+                                store,
+                                sources -> new TunneledSources(sources, List.of())),
+                        time,
+                        new Random(1));
+        created.start();
+        return created;
+    }
+
+    private ModelManifest manifest(String modelId) throws StoreException {
+        if (noManifest) {
+            throw new StoreException("nobody has the manifest");
+        }
+        return manifest;
+    }
+
+    private Optional<HeadHost.HeadModel> head(int end) {
+        return heads.find(manifest.id(), new Span(0, end));
+    }
+
+    private ShardKey key(int first, int end) {
+        return new ShardKey(manifest.id(), new Span(first, end));
+    }
+
+    private List<String> sources() {
+        return List.of("http://127.0.0.1:" + web.getAddress().getPort() + "/model.gguf");
+    }
+
+    private DesiredState want(long generation, ShardKey... keys) {
+        return new DesiredState(
+                generation,
+                Arrays.stream(keys).map(key -> new DesiredShard(key, CELLS, sources())).toList());
+    }
+
+    /** Assigns the model itself as the draft model of each shard. */
+    private DesiredState withDraftModel(DesiredState desired) {
+        DesiredDraft draft = new DesiredDraft(manifest.id(), sources());
+        return new DesiredState(
+                desired.generation(),
+                desired.shards().stream()
+                        .map(shard -> new DesiredShard(shard.key(), CELLS, shard.sources(), draft))
+                        .toList());
+    }
+
+    private void awaitPhases(ShardPhase... phases) {
+        await().untilAsserted(() ->
+                assertThat(host.shards()).extracting(ShardStatus::phase).containsExactly(phases));
+    }
+
+    @Test
+    void fetchesLoadsAndServesWhatIsAssigned() {
+        host.assign(want(3, key(0, 2), key(2, 4)));
+        awaitPhases(ShardPhase.SERVING, ShardPhase.SERVING);
+        assertThat(head(2)).isPresent();
+        assertThat(head(4)).isEmpty();
+        assertThat(host.generation()).isEqualTo(3);
+        assertThat(host.shards())
+                .allSatisfy(shard -> {
+                    assertThat(shard.bytesDone()).isEqualTo(shard.bytesTotal()).isPositive();
+                    assertThat(shard.toReport().getKvCells()).isEqualTo(CELLS);
+                });
+        assertThat(changes.get()).isGreaterThan(3);
+    }
+
+    @Test
+    void drainsAndDropsWhatIsNoLongerAssigned() {
+        host.assign(want(1, key(0, 2)));
+        awaitPhases(ShardPhase.SERVING);
+        host.assign(want(2, key(2, 4)));
+        awaitPhases(ShardPhase.SERVING);
+        await().untilAsserted(
+                        () -> assertThat(host.shards().getFirst().key()).isEqualTo(key(2, 4)));
+        await().untilAsserted(() -> assertThat(loader.open).hasValue(1));
+        assertThat(head(2)).isEmpty();
+    }
+
+    @Test
+    void distinguishesTwoHeadsOfOneModel() {
+        host.assign(want(1, key(0, 2), key(0, 3)));
+        awaitPhases(ShardPhase.SERVING, ShardPhase.SERVING);
+        assertThat(head(2)).isPresent().isNotEqualTo(head(3));
+        assertThat(head(3)).isPresent();
+        host.assign(want(2, key(0, 2)));
+        await().until(() -> head(3).isEmpty());
+        assertThat(head(2)).isPresent();
+    }
+
+    @Test
+    void ignoresAnAssignmentOfAnOlderGeneration() {
+        host.assign(want(5, key(0, 2)));
+        awaitPhases(ShardPhase.SERVING);
+        host.assign(want(4));
+        host.assign(want(5, key(0, 2), key(2, 3)));
+        awaitPhases(ShardPhase.SERVING, ShardPhase.SERVING);
+        assertThat(host.generation()).isEqualTo(5);
+        assertThat(loader.loaded).hasSize(2);
+    }
+
+    @Test
+    void reportsWhyAShardFailedAndRetriesAfterABackoff() {
+        loader.refusal = "llama.cpp has a headache";
+        host.assign(want(1, key(2, 3)));
+        awaitPhases(ShardPhase.FAILED);
+        assertThat(host.shards().getFirst().failure()).isEqualTo("llama.cpp has a headache");
+        loader.refusal = "";
+        time.advance(Duration.ofMillis(499)); // the backoff is 500 to 1000 ms
+        assertThat(host.shards().getFirst().phase()).isEqualTo(ShardPhase.FAILED);
+        assertThat(loader.loaded).hasSize(1);
+        time.advance(Duration.ofMillis(501));
+        awaitPhases(ShardPhase.SERVING);
+        assertThat(host.shards().getFirst().failure()).isEmpty();
+    }
+
+    @Test
+    void failsWhenTheManifestIsUnavailable() {
+        noManifest = true;
+        host.assign(want(1, key(2, 3)));
+        awaitPhases(ShardPhase.FAILED);
+        assertThat(host.shards().getFirst().failure()).contains("nobody has the manifest");
+        noManifest = false;
+        time.advance(Duration.ofSeconds(1));
+        awaitPhases(ShardPhase.SERVING);
+    }
+
+    @Test
+    void neverTakesMoreMemoryThanIsLent() throws Exception {
+        host.close();
+        host = host(10_000_000);
+        host.assign(want(1, key(2, 3)));
+        awaitPhases(ShardPhase.FAILED);
+        assertThat(host.shards().getFirst().failure()).contains("10 MB lent");
+        assertThat(loader.loaded).isEmpty();
+    }
+
+    @Test
+    void unloadsAllShardsWhenLeaving() {
+        host.assign(want(1, key(0, 2), key(2, 4)));
+        awaitPhases(ShardPhase.SERVING, ShardPhase.SERVING);
+        host.leave();
+        host.unassignAll();
+        await().until(() -> host.awaitEmpty(0));
+        assertThat(host.shards()).isEmpty();
+        assertThat(loader.open).hasValue(0);
+    }
+
+    @Test
+    void closingTheHostClosesItsShards() {
+        host.assign(want(1, key(0, 2)));
+        awaitPhases(ShardPhase.SERVING);
+        host.close();
+        assertThat(loader.open).hasValue(0);
+        assertThat(head(2)).isEmpty();
+    }
+
+    @Test
+    void runsADraftModelWithAHeadWhileItIsAssigned() {
+        host.assign(withDraftModel(want(1, key(0, 2))));
+        await().untilAsserted(() ->
+                assertThat(host.shards().getFirst().draftModel()).isEqualTo(manifest.id()));
+        assertThat(host.shards().getFirst().draftProblem()).isEmpty();
+        assertThat(loader.open).hasValue(2);
+        host.assign(want(2, key(0, 2)));
+        await().until(() -> loader.open.get() == 1);
+        assertThat(host.shards().getFirst().draftModel()).isEmpty();
+    }
+
+    @Test
+    void aDraftModelIsEvictedForAShard() throws Exception {
+        host.close();
+        ModelSizes sizes = ModelSizes.of(manifest);
+        long head = sizes.memoryBytes(new Span(0, 2), CELLS);
+        long whole = sizes.memoryBytes(new Span(0, manifest.blockCount()), CELLS);
+        host = host(head + whole);
+        host.assign(withDraftModel(want(1, key(0, 2))));
+        await().until(() -> loader.open.get() == 2);
+        host.assign(withDraftModel(want(2, key(0, 2), key(2, 4))));
+        awaitPhases(ShardPhase.SERVING, ShardPhase.SERVING);
+        await().untilAsserted(() ->
+                assertThat(host.shards().getFirst().draftProblem()).contains("lend more"));
+        await().until(() -> loader.open.get() == 2);
+        host.assign(withDraftModel(want(3, key(0, 2))));
+        await().until(() -> !host.shards().getFirst().draftModel().isEmpty());
+    }
+
+    @Test
+    void aDraftModelThatFailsToLoadIsRetried() {
+        host.assign(want(1, key(0, 2)));
+        awaitPhases(ShardPhase.SERVING);
+        loader.refusal = "no such thing";
+        host.assign(withDraftModel(want(2, key(0, 2))));
+        await().untilAsserted(() ->
+                assertThat(host.shards().getFirst().draftProblem()).contains("no such thing"));
+        assertThat(host.shards().getFirst().phase()).isEqualTo(ShardPhase.SERVING);
+        loader.refusal = "";
+        time.advance(Duration.ofMillis(59_999));
+        assertThat(host.shards().getFirst().draftProblem()).contains("no such thing");
+        time.advance(Duration.ofMillis(1));
+        await().until(() -> !host.shards().getFirst().draftModel().isEmpty());
+    }
+}

@@ -1,0 +1,133 @@
+package coop.sahkar.worker.agent.host;
+
+import coop.sahkar.proto.Span;
+import coop.sahkar.worker.llama.StageOptions;
+import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.LoadedStage;
+import coop.sahkar.worker.stage.OffloadedKv;
+import coop.sahkar.worker.stage.Sampling;
+import coop.sahkar.worker.stage.Stage;
+import coop.sahkar.worker.stage.StageException;
+import coop.sahkar.worker.stage.StageShape;
+import coop.sahkar.worker.stage.TokenSampler;
+import coop.sahkar.worker.stage.Vocabulary;
+import java.lang.foreign.MemorySegment;
+import java.nio.ByteBuffer;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicInteger;
+import org.jspecify.annotations.Nullable;
+
+/** Records load requests and returns stages that compute nothing. */
+final class StubStageLoader implements StageLoader {
+    final List<Path> loaded = new CopyOnWriteArrayList<>();
+    final AtomicInteger open = new AtomicInteger();
+    volatile String refusal = "";
+
+    @Override
+    public Loaded load(Path file, Span span, int blockCount, StageOptions options)
+            throws StageException {
+        loaded.add(file);
+        if (!refusal.isEmpty()) {
+            throw new StageException(refusal);
+        }
+        open.incrementAndGet();
+        StageShape shape =
+                new StageShape(
+                        span,
+                        blockCount,
+                        8,
+                        3,
+                        options.kvCells(),
+                        options.maxSequences(),
+                        options.maxRows());
+        LoadedStage stage = new LoadedStage(new StubStage(shape), new ThreeTokens());
+        return new Loaded() {
+            @Override
+            public LoadedStage stage() {
+                return stage;
+            }
+
+            @Override
+            public void close() {
+                open.decrementAndGet();
+            }
+        };
+    }
+
+    private record StubStage(StageShape shape) implements Stage {
+        @Override
+        public void compute(BatchInput rows) {}
+
+        @Override
+        public MemorySegment hiddenStates() {
+            return MemorySegment.NULL;
+        }
+
+        @Override
+        public MemorySegment logits(int row) {
+            return MemorySegment.NULL;
+        }
+
+        @Override
+        public int truncate(int sequence, int position) {
+            return 0;
+        }
+
+        @Override
+        public boolean copyPrefix(int from, int to, int end) {
+            return false;
+        }
+
+        @Override
+        public @Nullable OffloadedKv offload(int sequence, long maxBytes) {
+            return null;
+        }
+
+        @Override
+        public boolean restore(OffloadedKv offloaded, int sequence) {
+            return false;
+        }
+
+        @Override
+        public String kvFormat() {
+            return "idle";
+        }
+
+        @Override
+        public @Nullable OffloadedKv importKv(int positions, List<ByteBuffer> pieces) {
+            return null;
+        }
+
+        @Override
+        public TokenSampler newSampler(Sampling sampling) {
+            throw new UnsupportedOperationException("a stub stage does not sample");
+        }
+
+        @Override
+        public void close() {}
+    }
+
+    private record ThreeTokens() implements Vocabulary {
+        @Override
+        public int size() {
+            return 3;
+        }
+
+        @Override
+        public int[] tokenize(String text, boolean addSpecial, boolean parseSpecial) {
+            return new int[] {1};
+        }
+
+        @Override
+        public byte[] piece(int token) {
+            return new byte[0];
+        }
+
+        @Override
+        public boolean isEndOfGeneration(int token) {
+            return token == 0;
+        }
+    }
+}

@@ -1,0 +1,223 @@
+package coop.sahkar.worker.boundarylog;
+
+import static coop.sahkar.worker.boundarylog.BoundaryLogTest.ROW_BYTES;
+import static coop.sahkar.worker.boundarylog.BoundaryLogTest.assertFramesIntact;
+import static coop.sahkar.worker.boundarylog.BoundaryLogTest.frame;
+import static coop.sahkar.worker.boundarylog.BoundaryLogTest.spans;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import coop.sahkar.worker.stage.StageMessage.Frame;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Random;
+import org.junit.jupiter.api.Test;
+
+class LogOnDiskTest {
+    private static final int PAGE_ROWS = 3;
+    private static final long ALL = Long.MAX_VALUE;
+
+    private final FakeDisk disk = new FakeDisk(4, PAGE_ROWS * ROW_BYTES);
+    private final LogStorage storage = LogStorage.withDisk(5 * ROW_BYTES, disk.disk);
+    private final LogBudget budget = new LogBudget(storage);
+    private final BoundaryLog log = new BoundaryLog(budget);
+
+    private static void append(BoundaryLog log, int from, int to) {
+        for (int position = from; position < to; position++) {
+            log.append(frame(position, position + 1, true));
+        }
+    }
+
+    private void assertRetained(int start, int end) {
+        assertThat(log.start()).isEqualTo(start);
+        assertThat(log.end()).isEqualTo(end);
+        List<Frame> replayed = log.replayFrom(start, 7, 4, ALL);
+        assertFramesIntact(replayed);
+        assertThat(replayed.getFirst().firstPosition()).isEqualTo(start);
+        assertThat(replayed.getLast().endPosition()).isEqualTo(end);
+        assertThat(replayed).extracting(Frame::epoch).containsOnly(7);
+        assertThat(replayed.getLast().wantToken()).isTrue();
+    }
+
+    @Test
+    void theOldestPositionsSpillToDiskAndAreReadBack() {
+        append(log, 0, 12);
+        disk.settle();
+        assertThat(log.bytes()).isLessThanOrEqualTo(5L * ROW_BYTES);
+        assertRetained(0, 12);
+        assertThat(disk.reads).isEqualTo(3);
+        assertThat(spans(log.replayFrom(5, 1, 4, ALL))).containsExactly("5-9", "9-12");
+    }
+
+    @Test
+    void unwrittenPagesAreReplayedFromMemory() {
+        append(log, 0, 12);
+        assertRetained(0, 12);
+        assertThat(disk.reads).isZero();
+    }
+
+    @Test
+    void theOldestPageIsEvictedWhenTheDiskIsFull() {
+        for (int position = 0; position < 60; position++) {
+            append(log, position, position + 1);
+            disk.settle();
+            assertThat(disk.size()).isLessThanOrEqualTo(4 * PAGE_ROWS * ROW_BYTES);
+            assertThat(log.end() - log.start()).isGreaterThan(Math.min(position, 4 * PAGE_ROWS));
+        }
+        assertRetained(log.start(), 60);
+        assertThat(disk.disk.freePages()).isZero();
+    }
+
+    @Test
+    void aFrameIsSplitAtPageBoundaries() {
+        log.append(frame(0, 10, true));
+        disk.settle();
+        assertRetained(0, 10);
+        assertThat(log.bytes()).isEqualTo(4L * ROW_BYTES);
+    }
+
+    @Test
+    void aRewindReachesTheDisk() {
+        append(log, 0, 12);
+        disk.settle();
+        log.truncate(4);
+        assertRetained(0, 4);
+        append(log, 4, 12);
+        disk.settle();
+        assertRetained(0, 12);
+        log.truncate(0);
+        assertThat(log.start()).isZero();
+        assertThat(log.end()).isZero();
+        assertThat(disk.disk.freePages()).isEqualTo(4);
+    }
+
+    @Test
+    void aCorruptPageLosesOlderPositionsAndKeepsNewerOnes() {
+        append(log, 0, 14);
+        disk.settle();
+        FakeDisk.FakeFile file = disk.files.getFirst();
+        file.bytes[4 * ROW_BYTES] ^= 1;
+        assertThat(spans(log.replayFrom(0, 1, 16, ALL)))
+                .as("up to the damage")
+                .containsExactly("0-3");
+        assertThat(log.replayFrom(0, 1, 16, ALL)).isEmpty();
+        assertRetained(6, 14);
+        file.bytes = Arrays.copyOf(file.bytes, file.bytes.length - 1);
+        assertThat(log.replayFrom(6, 1, 16, ALL)).isEmpty();
+        assertRetained(log.start(), 14);
+        assertThat(log.start()).isGreaterThan(6);
+    }
+
+    @Test
+    void aFailingDiskIsNoLongerUsed() {
+        append(log, 0, 9);
+        disk.settle();
+        disk.full = true;
+        append(log, 9, 15);
+        disk.settle();
+        int start = log.start();
+        assertThat(start)
+                .as("the failed write and all earlier positions are dropped")
+                .isGreaterThanOrEqualTo(9);
+        assertRetained(start, 15);
+        disk.full = false;
+        append(log, 15, 40);
+        assertThat(disk.tasks).isEmpty();
+        assertThat(log.bytes()).isLessThanOrEqualTo(5L * ROW_BYTES);
+        assertRetained(log.start(), 40);
+        log.close();
+        disk.settle();
+        assertThat(disk.files).isEmpty();
+        assertThat(disk.disk.freePages()).isEqualTo(4);
+    }
+
+    @Test
+    void pendingWritesToASlowDiskAreBounded() {
+        FakeDisk slow = new FakeDisk(1000, ROW_BYTES);
+        BoundaryLog many = new BoundaryLog(new LogBudget(LogStorage.withDisk(0, slow.disk)));
+        append(many, 0, LogDisk.MAX_PENDING_WRITES);
+        assertThat(many.start()).isZero();
+        append(many, LogDisk.MAX_PENDING_WRITES, LogDisk.MAX_PENDING_WRITES + 1);
+        assertThat(slow.tasks).hasSize(LogDisk.MAX_PENDING_WRITES);
+        assertThat(many.start()).as("all positions are dropped").isEqualTo(many.end());
+        slow.settle();
+        append(many, many.end(), many.end() + 3);
+        slow.settle();
+        assertThat(many.end() - many.start()).isEqualTo(3);
+    }
+
+    @Test
+    void aSessionUsesOnlyMemoryWhileOthersHoldAllPages() {
+        append(log, 0, 30);
+        disk.settle();
+        BoundaryLog other = new BoundaryLog(budget);
+        append(other, 0, 30);
+        disk.settle();
+        assertThat(other.start()).isEqualTo(other.end() - (int) (other.bytes() / ROW_BYTES));
+        log.close();
+        disk.settle();
+        append(other, 30, 60);
+        disk.settle();
+        assertThat(other.end() - other.start()).isGreaterThan(4 * PAGE_ROWS);
+        other.close();
+        disk.settle();
+        assertThat(disk.files).isEmpty();
+        assertThat(disk.disk.freePages()).isEqualTo(4);
+        assertThat(storage.usedBytes()).isZero();
+    }
+
+    @Test
+    void aRowWiderThanAPageIsNotKept() {
+        FakeDisk narrow = new FakeDisk(10, ROW_BYTES - 1);
+        BoundaryLog wide =
+                new BoundaryLog(new LogBudget(LogStorage.withDisk(2 * ROW_BYTES, narrow.disk)));
+        append(wide, 0, 9);
+        assertThat(wide.start()).isEqualTo(7);
+    }
+
+    /** Replay is correct after any sequence of appends, rewinds and replays. */
+    @Test
+    void replayedFramesMatchTheAppendedOnes() {
+        for (int seed = 0; seed < 300; seed++) {
+            Random random = new Random(seed);
+            FakeDisk randomDisk =
+                    new FakeDisk(random.nextInt(8), ROW_BYTES * (1 + random.nextInt(5)));
+            LogStorage tiny =
+                    LogStorage.withDisk((long) random.nextInt(10) * ROW_BYTES, randomDisk.disk);
+            BoundaryLog fuzzed = new BoundaryLog(new LogBudget(tiny));
+            for (int i = 0; i < 200; i++) {
+                applyRandomOperation(random, randomDisk, fuzzed);
+                assertThat(tiny.usedBytes()).isLessThanOrEqualTo(9L * ROW_BYTES);
+            }
+            fuzzed.close();
+            randomDisk.settle();
+            assertThat(randomDisk.files).isEmpty();
+            assertThat(randomDisk.disk.freePages()).isEqualTo(randomDisk.pages);
+        }
+    }
+
+    private static void applyRandomOperation(Random random, FakeDisk disk, BoundaryLog log) {
+        switch (random.nextInt(8)) {
+            case 0 -> log.truncate(random.nextInt(log.end() + 1));
+            case 1 -> disk.full = random.nextInt(50) == 0;
+            case 2, 3 -> {
+                if (!disk.tasks.isEmpty()) {
+                    disk.step();
+                }
+            }
+            case 4 -> {
+                int from = random.nextInt(log.end() + 1);
+                int start = log.start();
+                List<Frame> replayed = log.replayFrom(from, 1, 1 + random.nextInt(6), ALL);
+                assertFramesIntact(replayed);
+                if (from >= start && from < log.end() && !disk.full) {
+                    assertThat(replayed.getFirst().firstPosition()).isEqualTo(from);
+                    assertThat(replayed.getLast().endPosition()).isEqualTo(log.end());
+                }
+            }
+            default -> {
+                int rows = 1 + random.nextInt(6);
+                log.append(frame(log.end(), log.end() + rows, random.nextBoolean()));
+            }
+        }
+    }
+}

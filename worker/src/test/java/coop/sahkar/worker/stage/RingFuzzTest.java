@@ -1,0 +1,189 @@
+package coop.sahkar.worker.stage;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import coop.sahkar.proto.RouteStage;
+import coop.sahkar.proto.SealedTicket;
+import coop.sahkar.worker.engine.RecordingSink;
+import coop.sahkar.worker.engine.RingSimulation;
+import coop.sahkar.worker.engine.batch.BatchPolicy;
+import coop.sahkar.worker.engine.session.GenerationRingTest;
+import coop.sahkar.worker.stage.StageMessage.Open;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Random;
+import org.junit.jupiter.api.Test;
+
+/**
+ * Simulates hundreds of rings with random splits, sessions, log sizes and event orders, in which
+ * stages lose their KV cache, sessions are cancelled and routes are renewed at random. Committed
+ * tokens must match the unsharded model, and no resources may leak.
+ */
+public class RingFuzzTest {
+    private static final int SEEDS = Boolean.getBoolean("sahkar.campaign") ? 4_000 : 100;
+    private static final int MAX_TOKENS = 40;
+
+    /** A generation, across all of its routes. */
+    private static final class Generation {
+        final long session;
+        final int[] prompt;
+        final List<Integer> committed = new ArrayList<>();
+        SealedTicket ticket;
+        RecordingSink sink = new RecordingSink();
+        boolean cancelled;
+        int startEpoch;
+
+        Generation(long session, int[] prompt, SealedTicket ticket) {
+            this.session = session;
+            this.prompt = prompt;
+            this.ticket = ticket;
+        }
+
+        boolean isRunning() {
+            return !cancelled && !sink.hasEnded();
+        }
+    }
+
+    @Test
+    void committedTokensAreAlwaysThoseOfTheWholeModel() {
+        int diskReads = 0;
+        int earlyDecodes = 0;
+        for (int seed = 0; seed < SEEDS; seed++) {
+            try {
+                RingSimulation ring = runScenario(seed);
+                diskReads += ring.workers.values().stream().mapToInt(w -> w.disk.reads).sum();
+                earlyDecodes += ring.workers.values().stream().mapToInt(w -> w.earlyDecodes).sum();
+            } catch (AssertionError | RuntimeException e) {
+                throw new AssertionError("seed " + seed, e);
+            }
+        }
+        assertThat(diskReads).as("pages resent from disk").isPositive();
+        assertThat(earlyDecodes)
+                .as("decodes started before their input arrived")
+                .isGreaterThan(SEEDS);
+    }
+
+    private static RingSimulation runScenario(int seed) {
+        Random random = new Random(seed);
+        List<RouteStage> route = Routes.even(1 + random.nextInt(6));
+        RingSimulation ring = ring(seed, random);
+        ring.recurrent = seed % 4 == 3;
+        ring.logs(oneOf(random, 0, 100, 400, 100_000), (int) oneOf(random, 0, 0, 2, 1000), 160);
+        ring.with(route, 2000, 10);
+        List<Generation> generations = new ArrayList<>();
+        int sessions = 1 + random.nextInt(8);
+        for (int i = 0; i < sessions; i++) {
+            int[] prompt = Routes.prompt(1 + random.nextInt(50), i);
+            generations.add(new Generation(i, prompt, Routes.ticket(i, 1, route, 120)));
+        }
+        for (Generation generation : generations) {
+            begin(ring, generation);
+            runSteps(ring, random.nextInt(30));
+        }
+        int faults = random.nextInt(6);
+        for (int i = 0; i < faults; i++) {
+            runSteps(ring, random.nextInt(200));
+            injectFault(ring, random, route, generations);
+        }
+        ring.settle();
+        // Queued rows that a stage lost are resent after half of the stall timeout.
+        ring.advance(EngineLimits.DEFAULT.stallMillis() * 3 / 4);
+        generations.forEach(RingFuzzTest::check);
+        // A restarted stage cannot forward a session's close, so downstream stages time it out.
+        ring.advance(EngineLimits.DEFAULT.stallMillis() * 2);
+        GenerationRingTest.assertAllFree(ring);
+        return ring;
+    }
+
+    private static RingSimulation ring(int seed, Random random) {
+        long replayBytes = oneOf(random, 200, 100_000);
+        EngineLimits limits = new EngineLimits(100, 1000, replayBytes, 30_000, 20_000, 200, 1, 1);
+        return new RingSimulation(seed, limits, policy(1 + random.nextInt(9)));
+    }
+
+    public static long oneOf(Random random, long... values) {
+        return values[random.nextInt(values.length)];
+    }
+
+    private static BatchPolicy policy(int rows) {
+        return new BatchPolicy(rows, Math.ceilDiv(rows, 2), 1, 4, rows / 2);
+    }
+
+    private static void runSteps(RingSimulation ring, int steps) {
+        for (int i = 0; i < steps && ring.step(); i++) {
+            // step() does the work
+        }
+    }
+
+    private static void injectFault(
+            RingSimulation ring,
+            Random random,
+            List<RouteStage> route,
+            List<Generation> generations) {
+        Generation generation = generations.get(random.nextInt(generations.size()));
+        switch (random.nextInt(4)) {
+            case 0 -> {
+                if (generation.isRunning()) {
+                    generation.cancelled = true;
+                    ring.worker("w0")
+                            .core
+                            .cancel(generation.ticket.ticket().session(), generation.startEpoch);
+                }
+            }
+            case 1 -> renewRoute(ring, route, generation);
+            default -> restartStage(ring, 1 + random.nextInt(6), generations);
+        }
+    }
+
+    /** Resumes the session from its committed tokens on a route with a newer epoch. */
+    private static void renewRoute(
+            RingSimulation ring, List<RouteStage> route, Generation generation) {
+        if (generation.isRunning()) {
+            generation.committed.addAll(generation.sink.tokens);
+            int epoch = generation.ticket.ticket().epoch() + 1;
+            generation.ticket = Routes.ticket(generation.session, epoch, route, 120);
+            generation.sink = new RecordingSink();
+            begin(ring, generation);
+        }
+    }
+
+    /** Restarts a stage with empty state and reopens its sessions. */
+    private static void restartStage(RingSimulation ring, int index, List<Generation> generations) {
+        RingSimulation.Worker worker = ring.workers.get("w" + index);
+        if (worker != null) {
+            worker.restart();
+            for (Generation generation : generations) {
+                if (generation.isRunning()) {
+                    Sampling sampling = Routes.sampling(generation.session);
+                    worker.core.accept(new Open(generation.ticket, index, sampling), 1);
+                }
+            }
+        }
+    }
+
+    private static void begin(RingSimulation ring, Generation generation) {
+        generation.startEpoch = generation.ticket.ticket().epoch();
+        int[] committed = generation.committed.stream().mapToInt(Integer::intValue).toArray();
+        ring.start(
+                Routes.start(
+                        generation.ticket,
+                        generation.session,
+                        generation.prompt,
+                        committed,
+                        MAX_TOKENS,
+                        generation.sink));
+    }
+
+    private static void check(Generation generation) {
+        List<Integer> expected = Routes.expected(generation.prompt, generation.session, MAX_TOKENS);
+        List<Integer> all = new ArrayList<>(generation.committed);
+        all.addAll(generation.sink.tokens);
+        if (generation.cancelled) {
+            assertThat(all).isEqualTo(expected.subList(0, all.size()));
+        } else {
+            assertThat(generation.sink.problem).isNull();
+            assertThat(generation.sink.end).isNotNull();
+            assertThat(all).isEqualTo(expected);
+        }
+    }
+}
