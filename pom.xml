@@ -20,6 +20,8 @@
         <module>coordinator</module>
         <module>worker</module>
         <module>client</module>
+        <module>deploy/cli</module>
+        <module>deploy/lab</module>
         <module>deploy</module>
     </modules>
 
@@ -148,6 +150,16 @@
             <dependency>
                 <groupId>coop.sahkar</groupId>
                 <artifactId>sahkar-client</artifactId>
+                <version>${project.version}</version>
+            </dependency>
+            <dependency>
+                <groupId>coop.sahkar</groupId>
+                <artifactId>sahkar-cli</artifactId>
+                <version>${project.version}</version>
+            </dependency>
+            <dependency>
+                <groupId>coop.sahkar</groupId>
+                <artifactId>sahkar-lab</artifactId>
                 <version>${project.version}</version>
             </dependency>
             <!-- gRPC asks for the Android flavour, whose Supplier is not java.util's; others need the JRE's. -->

@@ -9,7 +9,7 @@
     </parent>
     <artifactId>sahkar-deploy</artifactId>
     <name>Sahkar deploy</name>
-    <description>The sahkar command, its distribution, end-to-end tests and benchmarks.</description>
+    <description>The distribution, and the tests of the command, the lab and whole pools.</description>
 
     <properties>
         <!-- ./sahkar needs the folder only. -->
@@ -20,54 +20,11 @@
     <dependencies>
         <dependency>
             <groupId>coop.sahkar</groupId>
-            <artifactId>sahkar-proto</artifactId>
+            <artifactId>sahkar-cli</artifactId>
         </dependency>
         <dependency>
             <groupId>coop.sahkar</groupId>
-            <artifactId>sahkar-governance</artifactId>
-        </dependency>
-        <dependency>
-            <groupId>coop.sahkar</groupId>
-            <artifactId>sahkar-coordinator</artifactId>
-        </dependency>
-        <dependency>
-            <groupId>coop.sahkar</groupId>
-            <artifactId>sahkar-worker</artifactId>
-        </dependency>
-        <dependency>
-            <groupId>coop.sahkar</groupId>
-            <artifactId>sahkar-client</artifactId>
-        </dependency>
-        <dependency>
-            <groupId>info.picocli</groupId>
-            <artifactId>picocli</artifactId>
-        </dependency>
-        <dependency>
-            <groupId>org.jline</groupId>
-            <artifactId>jline</artifactId>
-        </dependency>
-        <dependency>
-            <groupId>me.tongfei</groupId>
-            <artifactId>progressbar</artifactId>
-            <exclusions>
-                <!-- An older JLine in other jars; ours is newer and whole. -->
-                <exclusion>
-                    <groupId>org.jline</groupId>
-                    <artifactId>*</artifactId>
-                </exclusion>
-            </exclusions>
-        </dependency>
-        <dependency>
-            <groupId>ch.qos.logback</groupId>
-            <artifactId>logback-classic</artifactId>
-        </dependency>
-        <dependency>
-            <groupId>io.grpc</groupId>
-            <artifactId>grpc-netty-shaded</artifactId>
-        </dependency>
-        <dependency>
-            <groupId>tools.jackson.core</groupId>
-            <artifactId>jackson-databind</artifactId>
+            <artifactId>sahkar-lab</artifactId>
         </dependency>
         <dependency>
             <groupId>coop.sahkar</groupId>

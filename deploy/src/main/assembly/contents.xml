@@ -8,6 +8,9 @@
         <fileSet>
             <directory>src/main/models</directory>
             <outputDirectory>models</outputDirectory>
+            <excludes>
+                <exclude>*/training/**</exclude>
+            </excludes>
         </fileSet>
         <fileSet>
             <directory>src/main/monitoring</directory>

@@ -22,7 +22,15 @@ import java.util.stream.Stream;
  */
 final class SourceIndex {
     private static final List<String> MODULES =
-            List.of("proto", "governance", "coordinator", "worker", "client", "deploy");
+            List.of(
+                    "proto",
+                    "governance",
+                    "coordinator",
+                    "worker",
+                    "client",
+                    "deploy",
+                    "deploy/cli",
+                    "deploy/lab");
 
     /** Matches quoted paths, except JSON pointers and paths of executables. */
     private static final Pattern ROUTE =

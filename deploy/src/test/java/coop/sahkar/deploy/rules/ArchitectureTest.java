@@ -4,6 +4,7 @@ import static com.tngtech.archunit.base.DescribedPredicate.describe;
 import static com.tngtech.archunit.core.domain.JavaClass.Predicates.resideInAnyPackage;
 import static com.tngtech.archunit.lang.syntax.ArchRuleDefinition.classes;
 import static com.tngtech.archunit.lang.syntax.ArchRuleDefinition.noClasses;
+import static com.tngtech.archunit.library.dependencies.SlicesRuleDefinition.slices;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.tngtech.archunit.base.DescribedPredicate;
@@ -43,6 +44,9 @@ class ArchitectureTest {
         "coop.sahkar.coordinator.routing..",
         "coop.sahkar.worker.agent..",
         "coop.sahkar.worker.head..",
+        "coop.sahkar.worker.headservice..",
+        "coop.sahkar.worker.prompt..",
+        "coop.sahkar.worker.warmup..",
         "coop.sahkar.worker.relay..",
         "coop.sahkar.worker.peers..",
         "coop.sahkar.worker.ring..",
@@ -179,6 +183,17 @@ class ArchitectureTest {
         assertDependsOnlyOn("coop.sahkar.client..", "coop.sahkar.proto..");
         assertDependsOnlyOn(
                 "coop.sahkar.coordinator..", "coop.sahkar.governance..", "coop.sahkar.proto..");
+    }
+
+    /** The packages of {@code client} are released and cannot move. */
+    @Test
+    void packagesOutsideTheClientHaveNoCycles() {
+        for (String module : List.of("proto", "governance", "coordinator", "worker", "deploy")) {
+            slices().matching("coop.sahkar.(**)")
+                    .should()
+                    .beFreeOfCycles()
+                    .check(projectClasses.that(resideInAnyPackage("coop.sahkar." + module + "..")));
+        }
     }
 
     @Test

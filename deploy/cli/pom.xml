@@ -1,0 +1,68 @@
+<?xml version="1.0" encoding="UTF-8"?>
+<project xmlns="http://maven.apache.org/POM/4.0.0" xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance"
+         xsi:schemaLocation="http://maven.apache.org/POM/4.0.0 http://maven.apache.org/xsd/maven-4.0.0.xsd">
+    <modelVersion>4.0.0</modelVersion>
+    <parent>
+        <groupId>coop.sahkar</groupId>
+        <artifactId>sahkar-parent</artifactId>
+        <version>0.1.0</version>
+        <relativePath>../../pom.xml</relativePath>
+    </parent>
+    <artifactId>sahkar-cli</artifactId>
+    <name>Sahkar cli</name>
+    <description>The sahkar command. Its tests are in the deploy module, which has the distribution.</description>
+
+    <dependencies>
+        <dependency>
+            <groupId>coop.sahkar</groupId>
+            <artifactId>sahkar-proto</artifactId>
+        </dependency>
+        <dependency>
+            <groupId>coop.sahkar</groupId>
+            <artifactId>sahkar-governance</artifactId>
+        </dependency>
+        <dependency>
+            <groupId>coop.sahkar</groupId>
+            <artifactId>sahkar-coordinator</artifactId>
+        </dependency>
+        <dependency>
+            <groupId>coop.sahkar</groupId>
+            <artifactId>sahkar-worker</artifactId>
+        </dependency>
+        <dependency>
+            <groupId>coop.sahkar</groupId>
+            <artifactId>sahkar-client</artifactId>
+        </dependency>
+        <dependency>
+            <groupId>info.picocli</groupId>
+            <artifactId>picocli</artifactId>
+        </dependency>
+        <dependency>
+            <groupId>org.jline</groupId>
+            <artifactId>jline</artifactId>
+        </dependency>
+        <dependency>
+            <groupId>me.tongfei</groupId>
+            <artifactId>progressbar</artifactId>
+            <exclusions>
+                <!-- An older JLine in other jars; ours is newer and whole. -->
+                <exclusion>
+                    <groupId>org.jline</groupId>
+                    <artifactId>*</artifactId>
+                </exclusion>
+            </exclusions>
+        </dependency>
+        <dependency>
+            <groupId>ch.qos.logback</groupId>
+            <artifactId>logback-classic</artifactId>
+        </dependency>
+        <dependency>
+            <groupId>io.grpc</groupId>
+            <artifactId>grpc-netty-shaded</artifactId>
+        </dependency>
+        <dependency>
+            <groupId>tools.jackson.core</groupId>
+            <artifactId>jackson-databind</artifactId>
+        </dependency>
+    </dependencies>
+</project>
