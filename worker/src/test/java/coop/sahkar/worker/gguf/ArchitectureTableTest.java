@@ -16,7 +16,7 @@ import org.junit.jupiter.api.Test;
 /** Checks that the architectures in docs/models.md match those that the exactness test runs. */
 class ArchitectureTableTest {
     private static final Pattern ROW =
-            Pattern.compile("\\| (.+) \\| (\\d+) blocks? \\| (any|v0.5 or newer) \\|.*");
+            Pattern.compile("\\| (.+) \\| (\\d+) layers? \\| (any|v0.5 or newer) \\|.*");
 
     private static final Pattern ID = Pattern.compile("`([^`]+)`");
 
