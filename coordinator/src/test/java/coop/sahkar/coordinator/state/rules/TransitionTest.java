@@ -218,7 +218,7 @@ class TransitionTest {
     void refusesInvalidManifests() {
         refuseManifest(m -> m.setName("no spaces"), "the name must be");
         refuseManifest(m -> m.clearDigest(), "the digest must be");
-        refuseManifest(m -> m.setBlockCount(7), "layer 6 has no tensor");
+        refuseManifest(m -> m.setBlockCount(7), "block 6 has no tensor");
         refuseManifest(m -> m.setBlockCount(5), "beyond the last");
         refuseManifest(m -> m.setBlockCount(0), "block_count is 0");
         refuseManifest(m -> m.setGrain(0), "grain is 0");
