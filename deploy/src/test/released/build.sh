@@ -2,7 +2,7 @@
 # Builds the released version that tests run beside this one, from the repository's own history, and prints where it is.
 # It takes minutes, once: the build is kept outside the repository.
 set -eu
-released=db51c745
+released=${SAHKAR_RELEASE:-d59bd1be} # the latest release; db51c745 is the one before
 top=$(cd "$(dirname "$0")/../../../.." && pwd)
 kept=${1:-${XDG_CACHE_HOME:-$HOME/.cache}/sahkar/released/$released}
 built=$kept/deploy/target/sahkar

@@ -63,6 +63,7 @@ import java.security.SecureRandom;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.IntSupplier;
 import java.util.function.LongSupplier;
@@ -169,14 +170,9 @@ public final class Coordinator implements AutoCloseable {
         this.leaderMonitor =
                 new LeaderTransferMonitor(id, log, identity.transport(), leases::attached, time);
         this.ticketKeyId = signer.publicKey().keyId();
-        this.clusterMonitor =
-                new ClusterMonitor(
-                        id,
-                        log,
-                        alone ->
-                                StartupSteps.saveMembership(
-                                        directory.path(), raftEndpoint(log), alone),
-                        time);
+        Consumer<Boolean> saveMembership =
+                alone -> StartupSteps.saveMembership(directory.path(), raftEndpoint(log), alone);
+        this.clusterMonitor = new ClusterMonitor(id, log, saveMembership, time);
         this.limits = createLimits(log, signer, identity.transport(), gateways, unixMillis, time);
         this.accessControl = limits.createAccessControl(hostKeyHash, random);
         this.ledger = LedgerComponents.of(id, log, random.nextLong(), unixMillis, time);

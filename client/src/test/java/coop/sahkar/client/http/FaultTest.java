@@ -86,7 +86,6 @@ class FaultTest {
         String limit = "{\"error\":{\"message\":\"slow down\",\"code\":\"rate_limit_exceeded\"}}";
         String spent = "{\"error\":{\"message\":\"x\",\"code\":\"insufficient_quota\"}}";
         String context = "{\"error\":{\"message\":\"x\",\"code\":\"context_length_exceeded\"}}";
-        String big = "data: " + "x".repeat(ResponseLimits.MAX_LINE_BYTES + 1);
         return Stream.of(
                 fault("refuses the key", FakeService.failingWith(401, "{}"), FailureKind.AUTH, 1),
                 fault("forbids", FakeService.failingWith(403, "no"), FailureKind.AUTH, 1),
@@ -121,7 +120,12 @@ class FaultTest {
                 timeout(
                         "sends only keep-alives",
                         x -> x.stream().stall(),
-                        stall(1, ": ping\n\n", 1)),
+                        stall(1, ": ping\n\n", 1)));
+    }
+
+    static Stream<Arguments> badBodiesBeforeText() {
+        String big = "data: " + "x".repeat(ResponseLimits.MAX_LINE_BYTES + 1);
+        return Stream.of(
                 fault(
                         "sends garbage",
                         x -> x.stream().send("data: {\"choices\":[\n\n"),
@@ -162,7 +166,7 @@ class FaultTest {
     }
 
     @ParameterizedTest(name = "{0}")
-    @MethodSource("faultsBeforeText")
+    @MethodSource({"faultsBeforeText", "badBodiesBeforeText"})
     void fallsBackToTheSecondProvider(
             String description, Script script, Wait wait, FailureKind kind, int times)
             throws Exception {
@@ -192,7 +196,7 @@ class FaultTest {
     }
 
     @ParameterizedTest(name = "{0}")
-    @MethodSource("faultsBeforeText")
+    @MethodSource({"faultsBeforeText", "badBodiesBeforeText"})
     void withoutFallbackTheFailureKeepsItsKind(
             String description, Script script, Wait wait, FailureKind kind, int times)
             throws Exception {

@@ -30,7 +30,7 @@ final class LoopbackProxy implements AutoCloseable {
     static LoopbackProxy open(String workerId, RelayManager relay) throws IOException {
         ServerSocket listener = new ServerSocket(0, BACKLOG, InetAddress.getLoopbackAddress());
         LoopbackProxy proxy = new LoopbackProxy(workerId, relay, listener);
-        Thread.ofVirtual().name("relay-door-" + workerId).start(proxy::acceptLoop);
+        Thread.ofVirtual().name("relay-proxy-" + workerId).start(proxy::acceptLoop);
         return proxy;
     }
 

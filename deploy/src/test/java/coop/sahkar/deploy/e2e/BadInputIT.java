@@ -182,7 +182,7 @@ class BadInputIT extends WithPool {
         outside.getTensorsBuilder(3).getDataBuilder().setOffset(original.getFileBytes());
         assertPublishRefused(outside, "lies outside the file");
         assertPublishRefused(original.toBuilder().setBlockCount(1_000_000), "block_count");
-        assertPublishRefused(original.toBuilder().setBlockCount(7), "layer 6 has no tensor");
+        assertPublishRefused(original.toBuilder().setBlockCount(7), "block 6 has no tensor");
         assertPublishRefused(original.toBuilder().setName("../../etc/passwd"), "name");
 
         Manifest.Builder forged = original.toBuilder().setName("forged");

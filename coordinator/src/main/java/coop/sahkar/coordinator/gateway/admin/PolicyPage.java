@@ -57,10 +57,10 @@ public final class PolicyPage {
         json.put("notice_seconds", settings.policy().withdrawalNoticeSeconds());
         json.put(
                 "words",
-                "Before a model is withdrawn its users are told at least so long: here, in"
-                        + " withdrawn_at of GET /v1/models, and in the header sunset of each of its"
-                        + " answers. From then on it takes no new requests; answers under way"
-                        + " have ten minutes.");
+                "The minimum notice before a model is withdrawn. It is announced here, in"
+                        + " withdrawn_at of GET /v1/models, and in the Sunset header of the model's"
+                        + " responses. A withdrawn model accepts no new requests; running ones"
+                        + " have ten minutes to finish.");
         ArrayNode announced = json.putArray("announced");
         for (ModelStatus model : pool.models()) {
             if (model.getGoneAtMillis() != 0) {
@@ -114,32 +114,33 @@ public final class PolicyPage {
         json.put("prompts", false);
         json.put("answers", false);
         json.put(
-                "words",
-                "Logs name workers, sessions and failures, never what was asked or answered.");
+                "words", "Logs name workers, sessions and failures, never prompts or completions.");
     }
 
     private static void putRetention(ArrayNode list, PolicySettings settings) {
         list.addObject()
-                .put("what", "what was said, with POST /v1/responses unless store is false")
+                .put("what", "conversations sent to POST /v1/responses, unless store is false")
                 .put("where", "memory of the coordinator that answered")
                 .put("seconds", GatewayLimits.STORED_RESPONSE_TTL_MILLIS / 1_000);
         list.addObject()
-                .put("what", "events of a stream asked for with x-sahkar-resumable, once complete")
+                .put("what", "events of a stream requested with x-sahkar-resumable, once complete")
                 .put("where", "memory of the coordinator that answered")
                 .put("seconds", GatewayLimits.FINISHED_STREAM_TTL_MILLIS / 1_000);
         list.addObject()
-                .put("what", "the same, when its reader is gone in the middle of it")
+                .put("what", "events of such a stream whose client has disconnected")
                 .put("where", "memory of the coordinator that answered")
                 .put("seconds", GatewayLimits.RECONNECT_TIMEOUT_MILLIS / 1_000);
         list.addObject()
-                .put("what", "the state of a finished chat, so that its next turn is quick")
+                .put("what", "the KV cache of a finished chat, to speed up its next turn")
                 .put("where", "memory of the workers that answered")
                 .put("seconds", settings.policy().prefixCacheMillis() / 1_000);
         list.addObject()
-                .put("what", "hidden states of an answer under way, from which text can be guessed")
+                .put(
+                        "what",
+                        "hidden states of a running generation, from which text can be reconstructed")
                 .put("where", "memory and private files of the workers that answer")
                 .put("seconds", 0)
-                .put("words", "gone with the answer");
+                .put("words", "deleted when the generation ends");
         list.addObject()
                 .put("what", "numbers of requests and tokens of each account")
                 .put("where", "memory of the coordinators")
@@ -147,14 +148,16 @@ public final class PolicyPage {
     }
 
     private static void putVisibility(ObjectNode json) {
-        json.put("coordinator", "prompts and answers, as they pass through the one that is asked");
+        json.put(
+                "coordinator",
+                "prompts and completions, on the coordinator that receives the request");
         json.put(
                 "workers",
-                "Every worker that helps with an answer can read it and its prompt: the first one"
+                "Every worker that serves a request can read its prompt and completion: the first one"
                         + " as text, the others as token ids.");
         json.put(
                 "address",
-                "only the coordinator that is asked; workers learn a mark of the account");
+                "only the coordinator that receives the request; workers see a pseudonym of the account");
     }
 
     /**
