@@ -4,9 +4,10 @@ import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.HiddenStates;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
-import coop.sahkar.proto.Ticket;
+import coop.sahkar.proto.Tickets;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.CloseSession;
 import coop.sahkar.proto.v1.Frame;
@@ -23,6 +24,7 @@ import coop.sahkar.proto.v1.SessionFailed;
 import coop.sahkar.proto.v1.StageLeaving;
 import coop.sahkar.proto.v1.Token;
 import coop.sahkar.proto.v1.Tokens;
+import coop.sahkar.worker.ring.SessionRouter.Action;
 import coop.sahkar.worker.stage.Links;
 import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.StageInbox;
@@ -30,11 +32,12 @@ import coop.sahkar.worker.stage.StageMessage;
 import coop.sahkar.worker.stage.TokenLogprob;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /**
  * Decodes a peer's messages, validates every number against the limits and the session's ticket,
- * and selects the target stage. Messages for a finished session or another epoch are dropped
+ * and passes them to the {@link SessionRouter}. Messages for a finished session or another epoch are dropped
  * without error, because they occur normally whenever a session ends.
  */
 public final class RingMessageDecoder {
@@ -62,102 +65,112 @@ public final class RingMessageDecoder {
         int block = wire.hasFirstBlock() ? wire.getFirstBlock() : SessionStages.ANY;
         return switch (wire.getMessageCase()) {
             case OPEN -> open(wire.getOpen(), sender);
-            case FRAMES -> frames(wire.getFrames(), block, sender, codec);
-            case TOKENS -> tokens(wire.getTokens(), block, sender);
-            case PROGRESS -> progress(wire.getProgress(), block, sender);
-            case NEED_FROM -> needFrom(wire.getNeedFrom(), block, sender);
-            case CLOSE -> close(wire.getClose(), block, sender);
-            case FAILED -> failed(wire.getFailed(), block, sender);
-            case LEAVING -> leaving(wire.getLeaving(), block, sender);
-            case PROBE -> probe(wire.getProbe(), sender);
-            case KV_WANTED -> kvWanted(wire.getKvWanted(), sender);
-            case KV_PART -> kvPart(wire.getKvPart(), block, sender);
-            case PROBE_ANSWER -> probeAnswer(wire.getProbeAnswer(), block, sender);
+            case FRAMES -> route(frames(wire.getFrames(), block, sender, codec), block, sender);
+            case TOKENS -> route(tokens(wire.getTokens(), block, sender), block, sender);
+            case PROGRESS -> route(progress(wire.getProgress(), block, sender), block, sender);
+            case NEED_FROM -> route(needFrom(wire.getNeedFrom(), block, sender), block, sender);
+            case CLOSE -> route(close(wire.getClose(), block, sender), block, sender);
+            case FAILED -> route(failed(wire.getFailed(), block, sender), block, sender);
+            case LEAVING -> route(leaving(wire.getLeaving(), block, sender), block, sender);
+            case PROBE -> route(probe(wire.getProbe()), block, sender);
+            case KV_WANTED -> route(kvWanted(wire.getKvWanted(), sender), block, sender);
+            case KV_PART -> route(kvPart(wire.getKvPart(), block, sender), block, sender);
+            case PROBE_ANSWER -> route(probeAnswer(wire.getProbeAnswer(), block, sender), block, sender);
             case HELLO -> throw new LinkViolation("Worker " + sender + " sent a second hello.");
             case MESSAGE_NOT_SET ->
                     throw new LinkViolation("Worker " + sender + " sent an unrecognized message.");
         };
     }
 
+    /** Routes a decoded message; null stands for one whose session is not open. */
+    private List<Delivery> route(@Nullable StageMessage message, int block, String sender)
+            throws LinkViolation {
+        return message == null ? List.of() : perform(directory.onMessage(message, block, sender));
+    }
+
+    /** Performs the router's actions, except for the deliveries, which it returns. */
+    private List<Delivery> perform(List<Action> actions) throws LinkViolation {
+        List<Delivery> deliveries = new ArrayList<>(actions.size());
+        for (Action action : actions) {
+            switch (action) {
+                case SessionRouter.Deliver(StageInbox inbox, StageMessage message) ->
+                        deliveries.add(new Delivery(inbox, message));
+                case SessionRouter.Evict(StageInbox inbox, StageMessage.Close close) ->
+                        inbox.offer(close);
+                case SessionRouter.Refuse(RouteStage head, StageMessage.Failed failure) ->
+                        links.send(head, failure);
+                case SessionRouter.Reply(RouteStage to, StageMessage message) ->
+                        links.send(to, message);
+                case SessionRouter.Reject(Problem problem) -> throw new LinkViolation(problem);
+            }
+        }
+        return deliveries;
+    }
+
     private List<Delivery> open(OpenSession wire, String sender) throws LinkViolation {
         Sampling sampling = SamplingAdapter.fromWire(wire.getSampling());
         int stage = wire.getStage();
-        return switch (directory.admitDownstream(wire.getTicket(), stage, sender, sampling)) {
-            case SessionDirectory.Invalid(Problem problem) -> throw new LinkViolation(problem);
-            case SessionDirectory.Denied(SealedTicket sealed, Problem problem) -> {
-                counters.refusedSessions.increment();
-                reportToHead(sealed.ticket(), problem);
-                yield List.of();
-            }
-            case SessionDirectory.Admitted(SealedTicket sealed) -> {
-                Ticket ticket = sealed.ticket();
-                int block = ticket.stages().get(stage).span().first();
-                RingSession session = find(ticket.session(), ticket.epoch(), block);
-                yield session == null
-                        ? List.of()
-                        : deliverTo(
-                                session,
-                                new StageMessage.Open(
-                                        sealed,
-                                        stage,
-                                        sampling,
-                                        CachedPrefixAdapter.read(wire, ticket),
-                                        wire.hasBefore()
-                                                ? directory.verifyIgnoringExpiry(wire.getBefore())
-                                                : null));
-            }
-        };
+        Optional<Problem> invalidStage = SessionRouter.checkDownstream(stage);
+        if (invalidStage.isPresent()) {
+            throw new LinkViolation(invalidStage.get());
+        }
+        List<Action> actions =
+                switch (directory.verify(wire.getTicket())) {
+                    case Tickets.Refused refused -> throw new LinkViolation(refused.problem());
+                    case Tickets.Expired(SealedTicket sealed, Problem expiry) ->
+                            directory.onExpiredTicket(sealed.ticket(), stage, sender, expiry);
+                    case Tickets.Valid(SealedTicket sealed) ->
+                            directory.onMessage(
+                                    openMessage(wire, sealed, sampling), SessionStages.ANY, sender);
+                };
+        if (actions.stream().anyMatch(SessionRouter.Refuse.class::isInstance)) {
+            counters.refusedSessions.increment();
+        }
+        return perform(actions);
     }
 
-    private List<Delivery> probe(Probe wire, String sender) throws LinkViolation {
-        return switch (directory.lookUpForProbe(wire.getTicket(), wire.getStage(), sender)) {
-            case SessionDirectory.Unauthorized(Problem problem) -> throw new LinkViolation(problem);
-            case SessionDirectory.StageMissing(SealedTicket sealed, Problem problem) -> {
-                reportToHead(sealed.ticket(), problem);
-                yield List.of();
-            }
-            case SessionDirectory.StageFound(SealedTicket sealed, StageInbox inbox) ->
-                    List.of(
-                            new Delivery(
-                                    inbox,
-                                    new StageMessage.Probe(
-                                            sealed, wire.getStage(), wire.getRound())));
-        };
+    private StageMessage openMessage(OpenSession wire, SealedTicket sealed, Sampling sampling) {
+        return new StageMessage.Open(
+                sealed,
+                wire.getStage(),
+                sampling,
+                CachedPrefixAdapter.read(wire, sealed.ticket()),
+                wire.hasBefore() ? directory.verifyIgnoringExpiry(wire.getBefore()) : null);
     }
 
-    private List<Delivery> kvWanted(KvWanted wire, String sender) throws LinkViolation {
+    private StageMessage probe(Probe wire) throws LinkViolation {
+        SealedTicket ticket =
+                switch (directory.verify(wire.getTicket())) {
+                    case Tickets.Refused refused -> throw new LinkViolation(refused.problem());
+                    case Tickets.Expired(SealedTicket sealed, Problem _) -> sealed;
+                    case Tickets.Valid(SealedTicket sealed) -> sealed;
+                };
+        return new StageMessage.Probe(ticket, wire.getStage(), wire.getRound());
+    }
+
+    private StageMessage kvWanted(KvWanted wire, String sender) throws LinkViolation {
         if (wire.getFormat().length() > Limits.MAX_KV_FORMAT || wire.getPositions() < 0) {
             throw new LinkViolation("Worker %s sent an invalid KV request.".formatted(sender));
         }
-        return switch (directory.lookUpForKvRequest(wire.getTicket(), wire.getStage(), sender)) {
-            case SessionDirectory.Unauthorized(Problem problem) -> throw new LinkViolation(problem);
-            case SessionDirectory.StageMissing(SealedTicket sealed, Problem _) -> {
-                Ticket ticket = sealed.ticket();
-                links.send(
-                        ticket.stages().get(wire.getStage()),
-                        StageMessage.KvChunk.none(ticket.session(), ticket.epoch(), workerId));
-                yield List.of();
-            }
-            case SessionDirectory.StageFound(SealedTicket sealed, StageInbox inbox) ->
-                    List.of(
-                            new Delivery(
-                                    inbox,
-                                    new StageMessage.KvRequest(
-                                            workerId,
-                                            sealed,
-                                            wire.getStage(),
-                                            wire.getTurn(),
-                                            wire.getPositions(),
-                                            wire.getFormat(),
-                                            wire.getOffset())));
-        };
+        SealedTicket sealed = directory.verifyIgnoringExpiry(wire.getTicket());
+        if (sealed == null) {
+            throw new LinkViolation(SessionRouter.unauthorizedKvRequest(sender));
+        }
+        return new StageMessage.KvRequest(
+                workerId,
+                sealed,
+                wire.getStage(),
+                wire.getTurn(),
+                wire.getPositions(),
+                wire.getFormat(),
+                wire.getOffset());
     }
 
-    private List<Delivery> kvPart(KvPart wire, int block, String sender) throws LinkViolation {
+    private @Nullable StageMessage kvPart(KvPart wire, int block, String sender) throws LinkViolation {
         RingSession session =
                 find(wire.getSessionHigh(), wire.getSessionLow(), wire.getEpoch(), block);
         if (session == null) {
-            return List.of();
+            return null;
         }
         boolean withinLimits =
                 wire.getBytes() >= 0
@@ -173,9 +186,7 @@ public final class RingMessageDecoder {
         for (int i = 0; i < tokens.length; i++) {
             tokens[i] = token(wire.getTokens(i), session, sender);
         }
-        return deliverTo(
-                session,
-                new StageMessage.KvChunk(
+        return new StageMessage.KvChunk(
                         session.ticket.session(),
                         wire.getEpoch(),
                         sender,
@@ -183,23 +194,21 @@ public final class RingMessageDecoder {
                         wire.getBytes(),
                         wire.getOffset(),
                         tokens,
-                        wire.getPart().asReadOnlyByteBuffer()));
+                        wire.getPart().asReadOnlyByteBuffer());
     }
 
-    private List<Delivery> probeAnswer(ProbeAnswer wire, int block, String sender)
+    private @Nullable StageMessage probeAnswer(ProbeAnswer wire, int block, String sender)
             throws LinkViolation {
         RingSession session =
                 find(wire.getSessionHigh(), wire.getSessionLow(), wire.getEpoch(), block);
         if (session == null) {
-            return List.of();
+            return null;
         }
         session.requireStage(wire.getStage(), sender, "a probe reply");
         requirePosition(wire.getHeld(), 0, session, sender);
         requirePosition(wire.getQueued(), 0, session, sender);
         requirePosition(wire.getSent(), 0, session, sender);
-        return deliverTo(
-                session,
-                new StageMessage.ProbeResponse(
+        return new StageMessage.ProbeResponse(
                         session.ticket.session(),
                         wire.getEpoch(),
                         wire.getStage(),
@@ -211,21 +220,13 @@ public final class RingMessageDecoder {
                         wire.getSent(),
                         Math.max(0, wire.getBatchMicros()),
                         Math.max(0, wire.getUsualMicros()),
-                        wire.getComputing()));
+                        wire.getComputing());
     }
 
-    private void reportToHead(Ticket ticket, Problem problem) {
-        links.send(
-                ticket.head(),
-                new StageMessage.Failed(ticket.session(), ticket.epoch(), problem, workerId));
-    }
-
-    private List<Delivery> frames(Frames wire, int block, String sender, HiddenCodec codec)
+    private @Nullable StageMessage frames(Frames wire, int block, String sender, HiddenCodec codec)
             throws LinkViolation {
         requireBatch(wire.getFramesCount(), sender);
-        List<Delivery> result = new ArrayList<>(1);
         List<StageMessage.Frame> batch = new ArrayList<>(wire.getFramesCount());
-        RingSession previous = null;
         for (Frame frame : wire.getFramesList()) {
             RingSession session =
                     find(frame.getSessionHigh(), frame.getSessionLow(), frame.getEpoch(), block);
@@ -233,17 +234,9 @@ public final class RingMessageDecoder {
                 continue;
             }
             session.requirePrevious(sender, "frames");
-            if (previous != null && !previous.inbox.equals(session.inbox)) {
-                result.add(new Delivery(previous.inbox, new StageMessage.Frames(batch)));
-                batch.clear();
-            }
             batch.add(frame(frame, session, sender, codec));
-            previous = session;
         }
-        if (previous != null) {
-            result.add(new Delivery(previous.inbox, new StageMessage.Frames(batch)));
-        }
-        return result;
+        return batch.isEmpty() ? null : new StageMessage.Frames(batch);
     }
 
     private static StageMessage.Frame frame(
@@ -300,11 +293,9 @@ public final class RingMessageDecoder {
         return wire.getDrafts();
     }
 
-    private List<Delivery> tokens(Tokens wire, int block, String sender) throws LinkViolation {
+    private @Nullable StageMessage tokens(Tokens wire, int block, String sender) throws LinkViolation {
         requireBatch(wire.getTokensCount(), sender);
-        List<Delivery> result = new ArrayList<>(1);
         List<StageMessage.Token> batch = new ArrayList<>(wire.getTokensCount());
-        RingSession previous = null;
         for (Token token : wire.getTokensList()) {
             RingSession session =
                     find(token.getSessionHigh(), token.getSessionLow(), token.getEpoch(), block);
@@ -313,10 +304,6 @@ public final class RingMessageDecoder {
             }
             session.requireTail(sender, "tokens");
             requirePosition(token.getPosition(), 1, session, sender);
-            if (previous != null && !previous.inbox.equals(session.inbox)) {
-                result.add(new Delivery(previous.inbox, new StageMessage.Tokens(batch)));
-                batch.clear();
-            }
             batch.add(
                     new StageMessage.Token(
                             session.ticket.session(),
@@ -326,12 +313,8 @@ public final class RingMessageDecoder {
                             logprobs(token, session, sender),
                             embedding(token, sender),
                             Math.max(0, token.getComputedMicros())));
-            previous = session;
         }
-        if (previous != null) {
-            result.add(new Delivery(previous.inbox, new StageMessage.Tokens(batch)));
-        }
-        return result;
+        return batch.isEmpty() ? null : new StageMessage.Tokens(batch);
     }
 
     private static List<TokenLogprob> logprobs(Token token, RingSession session, String sender)
@@ -364,82 +347,71 @@ public final class RingMessageDecoder {
         return token.getEmbeddingList();
     }
 
-    private List<Delivery> progress(Progress wire, int block, String sender) throws LinkViolation {
+    private @Nullable StageMessage progress(Progress wire, int block, String sender) throws LinkViolation {
         RingSession session =
                 find(wire.getSessionHigh(), wire.getSessionLow(), wire.getEpoch(), block);
         if (session == null) {
-            return List.of();
+            return null;
         }
         session.requireTail(sender, "progress");
         requirePosition(wire.getPosition(), 0, session, sender);
-        return deliverTo(
-                session,
-                new StageMessage.Progress(
-                        session.ticket.session(), wire.getEpoch(), wire.getPosition()));
+        return new StageMessage.Progress(
+                        session.ticket.session(), wire.getEpoch(), wire.getPosition());
     }
 
-    private List<Delivery> needFrom(NeedFrom wire, int block, String sender) throws LinkViolation {
+    private @Nullable StageMessage needFrom(NeedFrom wire, int block, String sender) throws LinkViolation {
         RingSession session =
                 find(wire.getSessionHigh(), wire.getSessionLow(), wire.getEpoch(), block);
         if (session == null) {
-            return List.of();
+            return null;
         }
         session.requireNext(sender, "a request for positions");
         requirePosition(wire.getPosition(), 0, session, sender);
-        return deliverTo(
-                session,
-                new StageMessage.ResendRequest(
-                        session.ticket.session(), wire.getEpoch(), wire.getPosition()));
+        return new StageMessage.ResendRequest(
+                        session.ticket.session(), wire.getEpoch(), wire.getPosition());
     }
 
-    private List<Delivery> close(CloseSession wire, int block, String sender) throws LinkViolation {
+    private @Nullable StageMessage close(CloseSession wire, int block, String sender) throws LinkViolation {
         RingSession session =
                 find(wire.getSessionHigh(), wire.getSessionLow(), wire.getEpoch(), block);
         if (session == null) {
-            return List.of();
+            return null;
         }
         session.requirePreviousOrHead(sender, "a session close");
-        directory.remove(session);
         int restMillis =
                 (int) Math.min(Integer.MAX_VALUE, Integer.toUnsignedLong(wire.getRestMillis()));
-        return deliverTo(
-                session,
-                new StageMessage.Close(
-                        session.ticket.session(), wire.getEpoch(), restMillis, wire.getHereOnly()));
+        return new StageMessage.Close(
+                        session.ticket.session(), wire.getEpoch(), restMillis, wire.getHereOnly());
     }
 
-    private List<Delivery> failed(SessionFailed wire, int block, String sender)
+    private @Nullable StageMessage failed(SessionFailed wire, int block, String sender)
             throws LinkViolation {
         RingSession session =
                 find(wire.getSessionHigh(), wire.getSessionLow(), wire.getEpoch(), block);
         if (session == null) {
-            return List.of();
+            return null;
         }
         session.requireOnRoute(sender, "a failure");
         if (wire.getWorkerId().length() > Limits.MAX_WORKER_ID) {
             throw new LinkViolation(
                     "Worker " + sender + " reported a failure with an overlong worker id.");
         }
-        return deliverTo(
-                session,
-                new StageMessage.Failed(
+        return new StageMessage.Failed(
                         session.ticket.session(),
                         wire.getEpoch(),
                         Wire.fromWire(wire.getProblem()),
-                        wire.getWorkerId()));
+                        wire.getWorkerId());
     }
 
-    private List<Delivery> leaving(StageLeaving wire, int block, String sender)
+    private @Nullable StageMessage leaving(StageLeaving wire, int block, String sender)
             throws LinkViolation {
         RingSession session =
                 find(wire.getSessionHigh(), wire.getSessionLow(), wire.getEpoch(), block);
         if (session == null) {
-            return List.of();
+            return null;
         }
         session.requireOnRoute(sender, "a leave notice");
-        return deliverTo(
-                session,
-                new StageMessage.Leaving(session.ticket.session(), wire.getEpoch(), sender));
+        return new StageMessage.Leaving(session.ticket.session(), wire.getEpoch(), sender);
     }
 
     private @Nullable RingSession find(long high, long low, int epoch, int block) {
@@ -452,10 +424,6 @@ public final class RingMessageDecoder {
             counters.dropped.increment();
         }
         return session;
-    }
-
-    private static List<Delivery> deliverTo(RingSession session, StageMessage message) {
-        return List.of(new Delivery(session.inbox, message));
     }
 
     private static void requireBatch(int count, String sender) throws LinkViolation {

@@ -59,7 +59,7 @@ public record RingOptions(
     static final long MAILBOX_RETRY_MILLIS = 1;
 
     /** Interval between checks for idle sessions. */
-    static final long SWEEP_INTERVAL_MILLIS = 10_000;
+    public static final long SWEEP_INTERVAL_MILLIS = 10_000;
 
     /** Maximum frames or tokens in one message. */
     static final int MAX_BATCH = 1024;

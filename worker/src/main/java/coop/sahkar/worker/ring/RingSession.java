@@ -4,6 +4,7 @@ import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.worker.stage.StageInbox;
+import coop.sahkar.worker.stage.StageMessage;
 import coop.sahkar.worker.stage.StageShape;
 import java.util.List;
 
@@ -11,15 +12,15 @@ import java.util.List;
  * A session open at one stage of this worker. Holds what is needed to authorize the sender of a
  * message and to route the message to the stage.
  */
-final class RingSession {
+public final class RingSession {
     final SealedTicket sealed;
     final Ticket ticket;
     final int stage;
     final StageShape shape;
     final StageInbox inbox;
 
-    /** Unix milliseconds of the last message. */
-    volatile long lastUsedMillis;
+    /** Monotonic time of the last message. Accessed only by the {@link SessionRouter}. */
+    long lastUsedMillis;
 
     RingSession(SealedTicket sealed, int stage, StageShape shape, StageInbox inbox, long now) {
         this.sealed = sealed;
@@ -28,6 +29,15 @@ final class RingSession {
         this.shape = shape;
         this.inbox = inbox;
         this.lastUsedMillis = now;
+    }
+
+    public StageInbox inbox() {
+        return inbox;
+    }
+
+    /** Returns the message that closes this session at its stage. */
+    public StageMessage.Close closeMessage() {
+        return new StageMessage.Close(ticket.session(), ticket.epoch());
     }
 
     /** Requires the sender to be the previous stage, as for frames and open and close messages. */

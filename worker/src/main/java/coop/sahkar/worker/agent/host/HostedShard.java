@@ -1,7 +1,6 @@
 package coop.sahkar.worker.agent.host;
 
 import coop.sahkar.worker.agent.reconcile.DesiredShard;
-import coop.sahkar.worker.agent.reconcile.ObservedShard;
 import coop.sahkar.worker.agent.reconcile.ShardPhase;
 import coop.sahkar.worker.agent.reconcile.ShardStatus;
 import coop.sahkar.worker.draft.DraftModel;
@@ -16,6 +15,7 @@ import org.jspecify.annotations.Nullable;
 
 /** A shard and its open resources. Modified only by the shard host's thread. */
 final class HostedShard {
+    final ShardStateMachine.Instance instance;
     final DesiredShard spec;
     final Cancellation cancellation = new Cancellation();
 
@@ -28,12 +28,11 @@ final class HostedShard {
     /** Why the assigned draft model is not running; empty if there is no problem. */
     volatile String draftProblem = "";
 
-    ShardPhase phase = ShardPhase.FETCHING;
-    String failure = "";
+    // Copied from the state machine after its effects were performed; see update().
+    volatile ShardPhase phase = ShardPhase.FETCHING;
+    volatile String failure = "";
     long memoryBytes;
-    long retryAtMillis;
-    long drainUntilMillis;
-    boolean closing;
+
     @Nullable ModelManifest manifest;
     @Nullable StoredFile stored;
     @Nullable StageEngine engine;
@@ -44,24 +43,29 @@ final class HostedShard {
 
     volatile long bytesTotal;
 
-    HostedShard(DesiredShard spec) {
-        this.spec = spec;
+    HostedShard(ShardStateMachine.Instance instance) {
+        this.instance = instance;
+        this.spec = instance.spec();
     }
 
     ShardKey key() {
         return spec.key();
     }
 
-    ObservedShard observed() {
-        return new ObservedShard(key(), spec.kvCells(), phase, memoryBytes, retryAtMillis);
+    /** Publishes the machine's state, the phase last, so that readers see what belongs to it. */
+    void update(ShardStateMachine.Snapshot snapshot) {
+        memoryBytes = snapshot.memoryBytes();
+        failure = snapshot.failure();
+        phase = snapshot.phase();
     }
 
     ShardStatus status() {
+        ShardPhase current = phase;
         StageEngine running = engine;
         DraftModel draftModel = draft.get();
         return new ShardStatus(
                 key(),
-                phase,
+                current,
                 bytesDone,
                 bytesTotal,
                 failure,

@@ -1,11 +1,11 @@
 package coop.sahkar.worker.agent.host;
 
 import coop.sahkar.proto.time.Time;
-import coop.sahkar.worker.agent.reconcile.Action;
-import coop.sahkar.worker.agent.reconcile.DesiredShard;
+import coop.sahkar.worker.agent.host.ShardStateMachine.Effect;
+import coop.sahkar.worker.agent.host.ShardStateMachine.Event;
+import coop.sahkar.worker.agent.host.ShardStateMachine.Instance;
+import coop.sahkar.worker.agent.host.ShardStateMachine.Output;
 import coop.sahkar.worker.agent.reconcile.DesiredState;
-import coop.sahkar.worker.agent.reconcile.ObservedShard;
-import coop.sahkar.worker.agent.reconcile.Reconciler;
 import coop.sahkar.worker.agent.reconcile.ShardPhase;
 import coop.sahkar.worker.agent.reconcile.ShardStatus;
 import coop.sahkar.worker.engine.EngineState;
@@ -26,7 +26,6 @@ import coop.sahkar.worker.store.piece.ShardKey;
 import java.time.LocalDateTime;
 import java.time.ZoneOffset;
 import java.util.ArrayList;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -34,15 +33,14 @@ import java.util.TreeMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Consumer;
 import java.util.random.RandomGenerator;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Hosts the shards assigned to this worker: applies the {@link Reconciler}'s actions and reconciles
- * again after every change. All state is confined to one thread; slow work runs elsewhere and posts
- * its result back.
+ * Hosts the shards assigned to this worker by driving the {@link ShardStateMachine}: performs its
+ * effects on real files, engines and threads, and reports their results as events. All state is
+ * confined to one thread; slow work runs elsewhere and posts its result back.
  */
 public final class ShardHost implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(ShardHost.class);
@@ -54,14 +52,13 @@ public final class ShardHost implements AutoCloseable {
     private final ShardFetcher fetcher;
     private final DraftHost drafts;
     private final Time time;
-    private final RandomGenerator random;
-    private final Map<ShardKey, HostedShard> hosted = new TreeMap<>();
-    private final Map<ShardKey, Integer> failures = new HashMap<>();
-    private final ScheduledExecutorService executor;
+    private final ShardStateMachine machine;
 
-    private DesiredState desired = DesiredState.EMPTY;
+    /** The resources of the machine's shards. */
+    private final Map<ShardKey, HostedShard> hosted = new TreeMap<>();
+
+    private final ScheduledExecutorService executor;
     private final CountDownLatch empty = new CountDownLatch(1);
-    private volatile boolean leaving;
     private volatile long generation;
     private volatile List<HostedShard> snapshot = List.of();
 
@@ -76,7 +73,7 @@ public final class ShardHost implements AutoCloseable {
         this.ports = ports;
         this.fetcher = fetcher;
         this.time = time;
-        this.random = random;
+        this.machine = new ShardStateMachine(options.drainMillis(), options.retry(), random);
         this.executor = time.newScheduler("shard-host");
         this.drafts =
                 new DraftHost(
@@ -86,7 +83,7 @@ public final class ShardHost implements AutoCloseable {
                         change ->
                                 post(() -> {
                                     change.run();
-                                    reconcile();
+                                    handle(new ShardStateMachine.Reconcile());
                                 }),
                         time);
     }
@@ -100,12 +97,10 @@ public final class ShardHost implements AutoCloseable {
     /** Sets the desired shards, unless a newer placement generation is already known. */
     public void assign(DesiredState next) {
         post(() -> {
-            if (next.generation() < desired.generation()) {
+            if (next.generation() < generation) {
                 LOG.debug("ignoring stale assignment of generation {}", next.generation());
             }
-            desired = desired.newest(next);
-            generation = desired.generation();
-            reconcile();
+            handle(new ShardStateMachine.Assigned(next));
         });
     }
 
@@ -133,44 +128,55 @@ public final class ShardHost implements AutoCloseable {
 
     private void tick() {
         try {
-            long now = time.monotonicMillis();
-            boolean needsReconcile = drafts.isRetryDue();
-            for (HostedShard shard : hosted.values()) {
-                StageEngine engine = shard.engine;
-                if (shard.phase == ShardPhase.DRAINING
-                        && engine != null
-                        && (engine.stats().sessions() == 0 || now >= shard.drainUntilMillis)) {
-                    shard.phase = ShardPhase.DRAINED;
-                    needsReconcile = true;
-                }
-                needsReconcile |= shard.phase == ShardPhase.FAILED && now >= shard.retryAtMillis;
-            }
-            if (needsReconcile) {
-                reconcile();
+            List<Instance> idle =
+                    hosted.values().stream()
+                            .filter(ShardHost::hasFinishedDraining)
+                            .map(shard -> shard.instance)
+                            .toList();
+            handle(new ShardStateMachine.Tick(idle));
+            if (drafts.isRetryDue()) {
+                handle(new ShardStateMachine.Reconcile());
             }
         } catch (RuntimeException e) {
             LOG.error("internal error in the shard host", e);
         }
     }
 
-    private void reconcile() {
-        failures.keySet()
-                .removeIf(key -> desired.shards().stream().noneMatch(s -> s.key().equals(key)));
-        List<Action> actions;
-        int rounds = 0;
-        do {
-            List<ObservedShard> observed =
-                    hosted.values().stream().map(HostedShard::observed).toList();
-            DesiredState wanted = leaving ? onlyServing(desired) : desired;
-            actions =
-                    Reconciler.next(wanted, observed, options.lentBytes(), time.monotonicMillis());
-            actions.forEach(this::apply);
-            rounds++;
-        } while (!actions.isEmpty() && rounds < 2);
-        drafts.reconcile(desired, hosted.values());
+    private static boolean hasFinishedDraining(HostedShard shard) {
+        StageEngine engine = shard.engine;
+        return shard.phase == ShardPhase.DRAINING
+                && engine != null
+                && engine.stats().sessions() == 0;
+    }
+
+    private void postEvent(Event event) {
+        post(() -> handle(event));
+    }
+
+    private void handle(Event event) {
+        Output output = machine.handle(event, options.lentBytes(), time.monotonicMillis());
+        generation = machine.desired().generation();
+        for (Effect effect : output.effects()) {
+            try {
+                perform(effect);
+            } catch (RuntimeException e) {
+                // The machine has already made the transition, so the other effects must still run.
+                LOG.error("internal error in the shard host", e);
+                String reason = "internal error: " + e + "; see the worker's log";
+                postEvent(new ShardStateMachine.Failed(effect.shard(), reason));
+            }
+        }
+        if (output.reconciled()) {
+            publish();
+        }
+    }
+
+    private void publish() {
+        machine.shards().forEach(state -> resources(state.shard()).update(state));
+        drafts.reconcile(machine.desired(), hosted.values());
         distributeSpareMemory();
         snapshot = List.copyOf(hosted.values());
-        if (leaving && hosted.isEmpty()) {
+        if (machine.hasLeft()) {
             empty.countDown();
         }
         ports.onChange().run();
@@ -188,84 +194,54 @@ public final class ShardHost implements AutoCloseable {
         engines.forEach(engine -> engine.setSpareBytes(bytes));
     }
 
-    /** Keeps only the shards that are already serving: a leaving worker starts no new ones. */
-    private DesiredState onlyServing(DesiredState all) {
-        return new DesiredState(
-                all.generation(),
-                all.shards().stream()
-                        .filter(shard -> {
-                            HostedShard local = hosted.get(shard.key());
-                            return local != null && local.phase == ShardPhase.SERVING;
-                        })
-                        .toList());
-    }
-
-    private void apply(Action action) {
-        switch (action) {
-            case Action.Fetch(DesiredShard spec) -> fetch(spec);
-            case Action.Load(ShardKey key) -> ifHosted(key, this::load);
-            case Action.Serve(ShardKey key) -> ifHosted(key, this::serve);
-            case Action.Drain(ShardKey key) -> ifHosted(key, this::drain);
-            case Action.Drop(ShardKey key) -> ifHosted(key, this::drop);
-            case Action.Fail(ShardKey key, String reason) ->
-                    ifHosted(key, shard -> fail(shard, reason));
+    private void perform(Effect effect) {
+        switch (effect) {
+            case ShardStateMachine.Fetch(Instance shard) -> fetch(shard);
+            case ShardStateMachine.Load(Instance shard) -> load(resources(shard));
+            case ShardStateMachine.Serve(Instance shard) -> serve(resources(shard));
+            case ShardStateMachine.Drain(Instance shard) -> drain(resources(shard));
+            case ShardStateMachine.MigrateSessions(Instance shard) ->
+                    Objects.requireNonNull(resources(shard).engine).leave();
+            case ShardStateMachine.Unregister(Instance shard) -> unregister(shard.key());
+            case ShardStateMachine.Release(Instance shard, String reason) -> {
+                LOG.info("{}: {}; will retry", shard.key().description(), reason);
+                Thread.ofVirtual().name("release").start(resources(shard)::release);
+            }
+            case ShardStateMachine.Unload(Instance shard) -> unload(resources(shard));
+            case ShardStateMachine.Discard(Instance shard) ->
+                    Objects.requireNonNull(hosted.remove(shard.key())).release();
         }
     }
 
-    private void ifHosted(ShardKey key, Consumer<HostedShard> action) {
-        HostedShard shard = hosted.get(key);
-        if (shard != null) {
-            action.accept(shard);
-        }
+    private HostedShard resources(Instance shard) {
+        return Objects.requireNonNull(hosted.get(shard.key()));
     }
 
-    private void fetch(DesiredShard spec) {
-        HostedShard shard = new HostedShard(spec);
-        hosted.put(spec.key(), shard);
-        LOG.info("fetching {}", spec.key().description());
+    private void fetch(Instance instance) {
+        HostedShard shard = new HostedShard(instance);
+        hosted.put(shard.key(), shard);
+        LOG.info("fetching {}", shard.key().description());
         Thread.ofVirtual()
-                .name("fetch-" + spec.key().span())
+                .name("fetch-" + shard.key().span())
                 .start(() -> fetcher.fetch(shard, this::onFetched, this::postFailure));
     }
 
     /** Called on the fetch thread when the file is on disk. */
     private void onFetched(HostedShard shard, ShardFetcher.Fetched result) {
         post(() -> {
-            StoredFile stored = result.stored();
-            shard.manifest = result.manifest();
-            shard.stored = stored;
-            shard.memoryBytes = result.memoryBytes();
-            shard.chatTemplate = result.chatTemplate();
-            if (!isCurrent(shard)) {
-                stored.close();
+            if (hosted.get(shard.key()) != shard) {
+                result.stored().close();
                 return;
             }
-            shard.phase = ShardPhase.FETCHED;
-            reconcile();
+            shard.manifest = result.manifest();
+            shard.stored = result.stored();
+            shard.chatTemplate = result.chatTemplate();
+            handle(new ShardStateMachine.Fetched(shard.instance, result.memoryBytes()));
         });
     }
 
     private void postFailure(HostedShard shard, String reason) {
-        post(() -> {
-            if (isCurrent(shard)) {
-                fail(shard, reason);
-                reconcile();
-            }
-        });
-    }
-
-    private boolean isCurrent(HostedShard shard) {
-        return hosted.get(shard.key()) == shard && !shard.closing;
-    }
-
-    private void fail(HostedShard shard, String reason) {
-        int count = failures.merge(shard.key(), 1, Integer::sum);
-        unregister(shard);
-        shard.phase = ShardPhase.FAILED;
-        shard.failure = reason;
-        shard.retryAtMillis = time.monotonicMillis() + options.retry().millis(count, random);
-        LOG.info("{}: {}; will retry", shard.key().description(), reason);
-        Thread.ofVirtual().name("release").start(shard::release);
+        postEvent(new ShardStateMachine.Failed(shard.instance, reason));
     }
 
     private void load(HostedShard shard) {
@@ -274,7 +250,6 @@ public final class ShardHost implements AutoCloseable {
         if (manifest == null || stored == null) {
             throw new IllegalStateException("cannot load a shard that was not fetched");
         }
-        shard.phase = ShardPhase.LOADING;
         StageEngine engine =
                 new StageEngine(
                         shard.key().description(),
@@ -283,7 +258,7 @@ public final class ShardHost implements AutoCloseable {
                         EngineLimits.DEFAULT,
                         ports.logs(),
                         BatchPolicy.DEFAULT,
-                        (state, reason) -> post(() -> onEngineStateChanged(shard, state, reason)),
+                        (state, reason) -> onEngineStateChanged(shard, state, reason),
                         ports.rerouting(),
                         time);
         shard.engine = engine;
@@ -310,28 +285,14 @@ public final class ShardHost implements AutoCloseable {
         }
     }
 
+    /** Called on the engine's thread. */
     private void onEngineStateChanged(HostedShard shard, EngineState state, String reason) {
-        if (!isCurrent(shard)) {
-            return;
-        }
         switch (state) {
             case LOADING -> {}
-            case DRAINING -> tick(); // an idle shard is drained at once
-
-            case SERVING -> {
-                if (shard.phase == ShardPhase.LOADING) {
-                    shard.phase = ShardPhase.LOADED;
-                    reconcile();
-                }
-            }
-            case FAILED -> {
-                fail(shard, reason);
-                reconcile();
-            }
-            case STOPPED -> {
-                fail(shard, "the stage's thread stopped unexpectedly");
-                reconcile();
-            }
+            case SERVING -> postEvent(new ShardStateMachine.Loaded(shard.instance));
+            case DRAINING -> post(this::tick); // an idle shard is drained at once
+            case FAILED -> postFailure(shard, reason);
+            case STOPPED -> postFailure(shard, "the stage's thread stopped unexpectedly");
         }
     }
 
@@ -363,8 +324,6 @@ public final class ShardHost implements AutoCloseable {
                                     context,
                                     shard.draft));
         }
-        failures.remove(shard.key());
-        shard.phase = ShardPhase.SERVING;
         LOG.info("serving {}", shard.key().description());
     }
 
@@ -376,41 +335,25 @@ public final class ShardHost implements AutoCloseable {
         if (shard.key().span().isHead()) {
             ports.heads().unregister(shard.key());
         }
-        shard.drainUntilMillis =
-                leaving ? Long.MAX_VALUE : time.monotonicMillis() + options.drainMillis();
-        shard.phase = ShardPhase.DRAINING;
         LOG.info("draining {}", shard.key().description());
     }
 
-    private void drop(HostedShard shard) {
-        if (shard.closing) {
-            return;
-        }
-        if (shard.engine == null || shard.phase == ShardPhase.FAILED) {
-            hosted.remove(shard.key());
-            shard.release();
-            return;
-        }
-        shard.closing = true;
-        unregister(shard);
+    private void unload(HostedShard shard) {
         Thread.ofVirtual()
                 .name("release")
                 .start(() -> {
                     shard.release();
                     post(() -> {
                         hosted.remove(shard.key(), shard);
-                        reconcile();
+                        handle(new ShardStateMachine.Unloaded(shard.instance));
                     });
                 });
     }
 
-    private void unregister(HostedShard shard) {
-        if (shard.engine == null) {
-            return;
-        }
-        ports.directory().unregister(shard.key().modelId(), shard.key().span());
-        if (shard.key().span().isHead()) {
-            ports.heads().unregister(shard.key());
+    private void unregister(ShardKey key) {
+        ports.directory().unregister(key.modelId(), key.span());
+        if (key.span().isHead()) {
+            ports.heads().unregister(key);
         }
     }
 
@@ -420,16 +363,7 @@ public final class ShardHost implements AutoCloseable {
      * reject new sessions and unload after their last one.
      */
     public void leave() {
-        post(() -> {
-            leaving = true;
-            for (HostedShard shard : hosted.values()) {
-                shard.drainUntilMillis = Long.MAX_VALUE;
-                if (shard.engine != null) {
-                    shard.engine.leave();
-                }
-            }
-            reconcile();
-        });
+        postEvent(new ShardStateMachine.Leave());
     }
 
     /** Unassigns all shards and ignores later assignments from the pool. */
@@ -455,7 +389,7 @@ public final class ShardHost implements AutoCloseable {
     public void close() {
         List<HostedShard> all = new ArrayList<>();
         post(() -> {
-            hosted.values().forEach(this::unregister);
+            handle(new ShardStateMachine.Stop());
             all.addAll(hosted.values());
             hosted.clear();
             snapshot = List.of();

@@ -1,7 +1,5 @@
 package coop.sahkar.deploy.lab.simulate;
 
-import coop.sahkar.worker.agent.reconcile.DesiredState;
-
 /**
  * The graceful shutdown of a simulated worker, following the rules of the real worker. It keeps
  * serving each shard while the pool assigns it, and exits with its last shard or on timeout.
@@ -54,18 +52,6 @@ final class VirtualDrain {
             worker.releaseAllShards();
         }
         worker.schedule(TICK_MILLIS, this::tick);
-    }
-
-    /** Keeps only the shards that already serve: a draining worker starts no new ones. */
-    DesiredState retainServing(DesiredState all) {
-        return new DesiredState(
-                all.generation(),
-                all.shards().stream()
-                        .filter(desired -> {
-                            VirtualShard shard = worker.shard(desired.key());
-                            return shard != null && shard.isServing();
-                        })
-                        .toList());
     }
 
     void finish() {

@@ -58,7 +58,7 @@ final class VirtualHeadCall implements GenerationSink {
     }
 
     private void startAtHead(GenerationStart start) {
-        Optional<Problem> denied = worker.directory().admitHead(ticket.ticket());
+        Optional<Problem> denied = worker.directory().admitHead(ticket);
         if (denied.isPresent()) {
             onFailed(denied.get(), "");
             return;

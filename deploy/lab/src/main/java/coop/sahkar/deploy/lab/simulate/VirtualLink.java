@@ -2,6 +2,7 @@ package coop.sahkar.deploy.lab.simulate;
 
 import coop.sahkar.worker.ring.AddressedMessage;
 import coop.sahkar.worker.ring.RecentCloses;
+import coop.sahkar.worker.ring.SessionRouter.Deliver;
 import coop.sahkar.worker.stage.StageMessage;
 import java.util.ArrayDeque;
 import java.util.Deque;
@@ -43,6 +44,10 @@ final class VirtualLink {
     private final int latencyMillis;
     private final Deque<AddressedMessage> outbox = new ArrayDeque<>();
     private final Deque<AddressedMessage> inbox = new ArrayDeque<>();
+
+    /** The routed parts of one received message that no mailbox has accepted yet. */
+    private final Deque<Deliver> undelivered = new ArrayDeque<>();
+
     private State state = State.CLOSED;
     private int connection;
     private long lastArrivalMillis;
@@ -155,14 +160,21 @@ final class VirtualLink {
 
     /** Delivers the received messages until the receiver's mailbox is full. */
     void deliver() {
-        while (!inbox.isEmpty() && to.isUp() && !to.isPaused()) {
-            AddressedMessage rejected = to.directory().receive(inbox.removeFirst());
-            if (rejected != null) {
-                inbox.addFirst(rejected);
+        while (to.isUp() && !to.isPaused() && !(undelivered.isEmpty() && inbox.isEmpty())) {
+            Deliver next = undelivered.pollFirst();
+            if (next == null) {
+                undelivered.addAll(to.directory().receive(inbox.removeFirst(), from.id));
+            } else if (!next.inbox().offer(next.message())) {
+                undelivered.addFirst(next);
                 deliverLater();
                 return;
             }
         }
+    }
+
+    private void clearReceived() {
+        inbox.clear();
+        undelivered.clear();
     }
 
     private void deliverLater() {
@@ -208,7 +220,7 @@ final class VirtualLink {
     /** Marks the link dead; the surviving end notices after the given delay. */
     void onPeerDied(long detectionMillis) {
         outbox.clear();
-        inbox.clear();
+        clearReceived();
         if (state != State.CLOSED) {
             state = State.DEAD;
             breakLater(detectionMillis, "the connection was closed");
@@ -237,7 +249,7 @@ final class VirtualLink {
         notBeforeMillis = ring.nowMillis() + backoffMillis;
         outbox.clear();
         if (random.happens(0.5)) {
-            inbox.clear(); // otherwise they are in the receiver's buffers and are still read
+            clearReceived(); // otherwise they are in the receiver's buffers and are still read
         }
         scheduleCloseResend();
         if (!unused) {

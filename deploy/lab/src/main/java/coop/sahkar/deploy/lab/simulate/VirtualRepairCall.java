@@ -68,7 +68,7 @@ final class VirtualRepairCall {
         switch (response) {
             case RouteResult.Found(var route) -> {
                 SealedTicket next = route.ticket();
-                Optional<Problem> denied = worker.directory().admitHead(next.ticket());
+                Optional<Problem> denied = worker.directory().admitHead(next);
                 if (denied.isPresent()) {
                     reportNoRoute(denied.get());
                 } else {

@@ -1,14 +1,15 @@
 package coop.sahkar.deploy.lab.simulate;
 
 import coop.sahkar.coordinator.liveness.ShardStatus;
-import coop.sahkar.worker.agent.reconcile.ObservedShard;
+import coop.sahkar.worker.agent.host.ShardStateMachine.Instance;
 import coop.sahkar.worker.agent.reconcile.ShardPhase;
 import coop.sahkar.worker.engine.session.StageStats;
 import coop.sahkar.worker.store.piece.ShardKey;
 import org.jspecify.annotations.Nullable;
 
-/** A shard on a virtual worker. */
+/** The simulated resources of a shard. */
 final class VirtualShard {
+    final Instance instance;
     final ShardKey key;
     final int kvCells;
     final long memoryBytes;
@@ -20,12 +21,14 @@ final class VirtualShard {
     /** The stage that runs the shard while it serves or drains. */
     @Nullable VirtualStage stage;
 
+    // Copied from the worker's state machine after every event.
     ShardPhase phase = ShardPhase.FETCHING;
-    long retryAtMillis;
+    String failure = "";
 
-    VirtualShard(ShardKey key, int kvCells, long memoryBytes, long weightBytes, int decodeMicros) {
-        this.key = key;
-        this.kvCells = kvCells;
+    VirtualShard(Instance instance, long memoryBytes, long weightBytes, int decodeMicros) {
+        this.instance = instance;
+        this.key = instance.key();
+        this.kvCells = instance.spec().kvCells();
         this.memoryBytes = memoryBytes;
         this.weightBytes = weightBytes;
         this.decodeMicros = decodeMicros;
@@ -46,10 +49,6 @@ final class VirtualShard {
         };
     }
 
-    ObservedShard observed() {
-        return new ObservedShard(key, kvCells, phase, memoryBytes, retryAtMillis);
-    }
-
     ShardStatus status() {
         StageStats stats = stage == null ? null : stage.engine().stats();
         return new ShardStatus(
@@ -58,7 +57,7 @@ final class VirtualShard {
                 reportedPhase(),
                 isStarting() ? 0 : weightBytes,
                 weightBytes,
-                phase == ShardPhase.FAILED ? "the fetch was interrupted" : "",
+                failure,
                 kvCells,
                 stats == null ? 0 : stats.kvReserved(),
                 stats == null ? 0 : stats.sessions(),

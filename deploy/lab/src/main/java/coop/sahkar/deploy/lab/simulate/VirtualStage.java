@@ -9,6 +9,7 @@ import coop.sahkar.worker.head.GenerationStart;
 import coop.sahkar.worker.head.RerouteResult;
 import coop.sahkar.worker.head.RouteProvider;
 import coop.sahkar.worker.stage.LoadedStage;
+import coop.sahkar.worker.stage.StageInbox;
 import coop.sahkar.worker.stage.StageMessage;
 import coop.sahkar.worker.warmup.ArithmeticStage;
 import coop.sahkar.worker.warmup.LetterVocabulary;
@@ -18,7 +19,7 @@ import java.util.concurrent.TimeUnit;
  * A serving shard: the production engine over a fake arithmetic model, with simulated compute time.
  * Messages that arrive during a batch wait in the mailbox.
  */
-final class VirtualStage {
+final class VirtualStage implements StageInbox {
     private static final int MAX_ROWS = 128;
     private static final int MAX_SEQUENCES = 64;
     private static final long NANOS_PER_MILLI = TimeUnit.MILLISECONDS.toNanos(1);
@@ -85,7 +86,11 @@ final class VirtualStage {
         return engine;
     }
 
-    boolean offer(StageMessage message) {
+    @Override
+    public boolean offer(StageMessage message) {
+        if (closed) {
+            return true; // dropped: the session ended with the stage
+        }
         boolean accepted = engine.offer(message);
         step();
         return accepted;
@@ -102,7 +107,8 @@ final class VirtualStage {
         step();
     }
 
-    void onPeerLost(String workerId, String reason) {
+    @Override
+    public void onPeerLost(String workerId, String reason) {
         engine.onPeerLost(workerId, reason);
         step();
     }
@@ -129,7 +135,6 @@ final class VirtualStage {
     void crash() {
         world.stats().addStageStats(engine.stats());
         closed = true;
-        worker.directory().onStageRemoved(this);
     }
 
     private void step() {

@@ -2,11 +2,13 @@ package coop.sahkar.deploy.lab.simulate;
 
 import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.state.ModelFootprint;
-import coop.sahkar.worker.agent.reconcile.Action;
-import coop.sahkar.worker.agent.reconcile.DesiredShard;
+import coop.sahkar.worker.agent.config.Backoff;
+import coop.sahkar.worker.agent.host.ShardStateMachine;
+import coop.sahkar.worker.agent.host.ShardStateMachine.Effect;
+import coop.sahkar.worker.agent.host.ShardStateMachine.Event;
+import coop.sahkar.worker.agent.host.ShardStateMachine.Instance;
+import coop.sahkar.worker.agent.host.ShardStateMachine.Output;
 import coop.sahkar.worker.agent.reconcile.DesiredState;
-import coop.sahkar.worker.agent.reconcile.ObservedShard;
-import coop.sahkar.worker.agent.reconcile.Reconciler;
 import coop.sahkar.worker.agent.reconcile.ShardPhase;
 import coop.sahkar.worker.boundarylog.LogStorage;
 import coop.sahkar.worker.boundarylog.SimulatedDisk;
@@ -21,11 +23,12 @@ import java.util.SortedMap;
 import java.util.SortedSet;
 import java.util.TreeMap;
 import java.util.TreeSet;
-import org.jspecify.annotations.Nullable;
+import java.util.function.Consumer;
 
 /**
- * A simulated worker: the production reconciler over a disk with simulated latency. Work that is
- * pending when it is paused continues when it resumes. Only its disk survives a crash.
+ * A simulated worker: drives the production {@link ShardStateMachine} over a disk with simulated
+ * latency. Work that is pending when it is paused continues when it resumes. Only its disk survives
+ * a crash.
  */
 final class VirtualWorker {
     private static final int LOG_PAGE_BYTES = 256;
@@ -33,7 +36,8 @@ final class VirtualWorker {
     private static final long LOAD_BYTES_PER_SECOND = 2_000_000_000;
     private static final long CACHED_FETCH_MILLIS = 100;
     private static final long DRAIN_MILLIS = 30_000;
-    private static final long RETRY_MILLIS = 2000;
+    private static final long UNLOAD_MILLIS = 1;
+    private static final Backoff RETRY = new Backoff(2000, 2000);
 
     final String id;
     final Hardware hardware;
@@ -46,11 +50,12 @@ final class VirtualWorker {
     private final VirtualControl control;
     private final SortedMap<ShardKey, VirtualShard> shards = new TreeMap<>();
     private final SortedSet<ShardKey> onDisk = new TreeSet<>();
-    private final VirtualSessionDirectory directory;
+    private VirtualSessionDirectory directory;
+    private ShardStateMachine machine;
+    private long nextTickMillis = Long.MAX_VALUE;
     private SimulatedDisk disk;
     private long diskFreeMillis;
     private final Deque<Runnable> postponed = new ArrayDeque<>();
-    private DesiredState desired = DesiredState.EMPTY;
     private boolean up;
     private boolean paused;
     private boolean slowDisk;
@@ -74,6 +79,7 @@ final class VirtualWorker {
         this.world = world;
         this.random = random;
         this.directory = new VirtualSessionDirectory(this, world.ring());
+        this.machine = new ShardStateMachine(DRAIN_MILLIS, RETRY, random.generator());
         this.disk = newDisk();
         this.drain = new VirtualDrain(this, world);
         this.control = new VirtualControl(this, world, random);
@@ -123,12 +129,6 @@ final class VirtualWorker {
         return stages;
     }
 
-    /** The stage that runs a shard, or null. */
-    @Nullable VirtualStage stage(ShardKey key) {
-        VirtualShard shard = shards.get(key);
-        return shard == null ? null : shard.stage;
-    }
-
     /** Changes on every start and crash, so that stale callbacks can be detected. */
     int boot() {
         return boot;
@@ -168,10 +168,6 @@ final class VirtualWorker {
         return Collections.unmodifiableCollection(shards.values());
     }
 
-    @Nullable VirtualShard shard(ShardKey key) {
-        return shards.get(key);
-    }
-
     /** The shards on disk, as reported to the coordinators. */
     List<HeldShard> onDisk() {
         return onDisk.stream().map(key -> new HeldShard(key.modelId(), key.span())).toList();
@@ -199,7 +195,7 @@ final class VirtualWorker {
     }
 
     DesiredState desired() {
-        return desired;
+        return machine.desired();
     }
 
     /** The newest placement generation received since the last start. */
@@ -214,11 +210,11 @@ final class VirtualWorker {
     void start() {
         up = true;
         boot++;
-        desired = DesiredState.EMPTY;
         newestGeneration = 0;
         hasAssignment = false;
         startedMillis = world.nowMillis();
         control.start();
+        directory.sweepIdleSessions();
     }
 
     /**
@@ -245,7 +241,9 @@ final class VirtualWorker {
                 shard.stage.crash();
             }
         }
-        directory.clear();
+        directory = new VirtualSessionDirectory(this, world.ring());
+        machine = new ShardStateMachine(DRAIN_MILLIS, RETRY, random.generator());
+        nextTickMillis = Long.MAX_VALUE;
         world.stats().addDiskStats(disk);
         disk = newDisk();
         diskFreeMillis = 0;
@@ -257,15 +255,13 @@ final class VirtualWorker {
     void leave() {
         drain.start();
         control.announceLeaving();
-        stages().forEach(VirtualStage::leave);
-        reconcile();
+        handle(new ShardStateMachine.Leave());
         drain.tick();
     }
 
     /** Gives up all shards, regardless of further assignments. */
     void releaseAllShards() {
-        desired = new DesiredState(Long.MAX_VALUE, List.of());
-        reconcile();
+        handle(new ShardStateMachine.Assigned(new DesiredState(Long.MAX_VALUE, List.of())));
     }
 
     /** Suspends the process, like SIGSTOP: it is alive but unresponsive. */
@@ -328,185 +324,166 @@ final class VirtualWorker {
     void assign(ControlPath path, long stream, DesiredState next) {
         if (up && path.stream == stream && path.welcomed) {
             newestGeneration = Math.max(newestGeneration, next.generation());
-            desired = desired.newest(next);
-            if (!hasAssignment && !desired.shards().isEmpty()) {
+            handle(new ShardStateMachine.Assigned(next));
+            if (!hasAssignment && !desired().shards().isEmpty()) {
                 hasAssignment = true;
                 world.stats().recordFirstAssignment(world.nowMillis() - startedMillis);
             }
-            reconcile();
         }
     }
 
-    private void reconcile() {
-        List<Action> actions;
-        int rounds = 0;
-        do {
-            List<ObservedShard> observed =
-                    shards.values().stream().map(VirtualShard::observed).toList();
-            DesiredState wanted = isLeaving() ? drain.retainServing(desired) : desired;
-            actions = Reconciler.next(wanted, observed, hardware.memoryBytes(), world.nowMillis());
-            actions.forEach(this::execute);
-            rounds++;
-        } while (!actions.isEmpty() && rounds < 2);
-        world.invariants().checkReconciled(this);
-        if (isLeaving() && shards.isEmpty()) {
-            drain.finish();
-        }
-    }
-
-    private void execute(Action action) {
-        switch (action) {
-            case Action.Fetch(DesiredShard desiredShard) -> fetch(desiredShard);
-            case Action.Load(ShardKey key) -> load(key);
-            case Action.Serve(ShardKey key) -> serve(key);
-            case Action.Drain(ShardKey key) -> drain(key);
-            case Action.Drop(ShardKey key) -> drop(key);
-            case Action.Fail(ShardKey key, String reason) -> fail(key, reason);
-        }
-    }
-
-    private void fetch(DesiredShard desiredShard) {
-        ModelFootprint footprint = world.footprint(desiredShard.key().modelId());
-        long weight = footprint.weightBytes(desiredShard.key().span());
-        long memory = footprint.memoryBytes(desiredShard.key().span(), desiredShard.kvCells());
-        double seconds =
-                (double) footprint.decodeBytes(desiredShard.key().span())
-                        / hardware.bytesPerSecond();
-        VirtualShard shard =
-                new VirtualShard(
-                        desiredShard.key(),
-                        desiredShard.kvCells(),
-                        memory,
-                        weight,
-                        1 + (int) (seconds * 1e6));
-        shards.put(desiredShard.key(), shard);
-        boolean cached = onDisk.contains(desiredShard.key());
-        long speed = hardware.fetchBytesPerSecond() / (slowDisk ? 10 : 1);
-        long millis = cached ? CACHED_FETCH_MILLIS : 100 + weight * 1000 / speed;
-        boolean fetchable =
-                cached
-                        || world.publishers()
-                                .isFetchable(
-                                        desiredShard.key().modelId(), desiredShard.key().span());
-        if (!fetchable || (!cached && random.happens(0.03))) {
-            schedule(
-                    millis / 2,
-                    () ->
-                            ifCurrent(
-                                    shard,
-                                    ShardPhase.FETCHING,
-                                    () -> {
-                                        fail(shard.key, "the fetch was interrupted");
-                                        onStateChanged();
-                                    }));
-            return;
-        }
-        schedule(
-                millis,
-                () ->
-                        ifCurrent(
-                                shard,
-                                ShardPhase.FETCHING,
-                                () -> {
-                                    if (!cached) {
-                                        world.stats().recordFetch(weight);
-                                    }
-                                    onDisk.add(shard.key);
-                                    shard.phase = ShardPhase.FETCHED;
-                                    onStateChanged();
-                                }));
-    }
-
-    private void load(ShardKey key) {
-        VirtualShard shard = setPhase(key, ShardPhase.LOADING);
-        long millis = 50 + shard.weightBytes * 1000 / LOAD_BYTES_PER_SECOND;
-        schedule(
-                millis,
-                () ->
-                        ifCurrent(
-                                shard,
-                                ShardPhase.LOADING,
-                                () -> {
-                                    shard.phase = ShardPhase.LOADED;
-                                    onStateChanged();
-                                }));
-    }
-
-    private void serve(ShardKey key) {
-        VirtualShard shard = setPhase(key, ShardPhase.SERVING);
-        shard.stage = new VirtualStage(this, shard, world);
-    }
-
-    private void drain(ShardKey key) {
-        VirtualShard shard = setPhase(key, ShardPhase.DRAINING);
-        schedule(
-                DRAIN_MILLIS,
-                () -> {
-                    if (!isLeaving()) {
-                        ifCurrent(shard, ShardPhase.DRAINING, () -> onDrained(shard));
-                    }
-                });
-        if (shard.stage == null) {
-            onShardIdle(shard);
-        } else {
-            shard.stage.drain();
-        }
-    }
-
-    /** Finishes draining a shard that has no sessions left. */
+    /** Reports a draining shard that has no sessions left. */
     void onShardIdle(VirtualShard shard) {
         if (shard.phase == ShardPhase.DRAINING) {
-            schedule(1, () -> ifCurrent(shard, ShardPhase.DRAINING, () -> onDrained(shard)));
+            handleAfter(1, new ShardStateMachine.Tick(List.of(shard.instance)));
         }
     }
 
-    private void onDrained(VirtualShard shard) {
-        shard.phase = ShardPhase.DRAINED;
-        if (shard.stage != null) {
-            shard.stage.close();
-            shard.stage = null;
+    private void handleAfter(long millis, Event event) {
+        schedule(millis, () -> handle(event));
+    }
+
+    private void handle(Event event) {
+        Output output = machine.handle(event, hardware.memoryBytes(), world.nowMillis());
+        machine.shards().forEach(this::copyState);
+        output.effects().forEach(this::perform);
+        scheduleTick();
+        if (output.reconciled()) {
+            world.invariants().checkReconciled(this);
+            if (machine.hasLeft()) {
+                drain.finish();
+            } else {
+                control.report();
+            }
         }
-        onStateChanged();
     }
 
-    private void drop(ShardKey key) {
-        VirtualShard shard = shards.remove(key);
-        if (shard != null && shard.isServing()) {
-            throw new InvariantViolation(id + " drops a serving shard: " + key.description());
+    /** Ticks only at the machine's deadlines; a periodic tick would dominate large simulations. */
+    private void scheduleTick() {
+        long dueMillis = machine.nextDeadlineMillis();
+        if (dueMillis >= nextTickMillis) {
+            return;
+        }
+        nextTickMillis = dueMillis;
+        schedule(
+                Math.max(1, dueMillis - world.nowMillis()),
+                () -> {
+                    if (nextTickMillis == dueMillis) {
+                        nextTickMillis = Long.MAX_VALUE;
+                        handle(new ShardStateMachine.Tick(List.of()));
+                    }
+                });
+    }
+
+    private void copyState(ShardStateMachine.Snapshot state) {
+        VirtualShard shard = shards.get(state.shard().key());
+        if (shard == null || !shard.instance.equals(state.shard())) {
+            return; // a new instance, which the Fetch effect creates
+        }
+        shard.failure = state.failure();
+        if (shard.phase != state.phase()) {
+            boolean wasServing = shard.isServing();
+            shard.phase = state.phase();
+            world.trace().log(id, shard.phase + " " + shard.displayName());
+            if (isAvailable() && wasServing != shard.isServing()) {
+                world.coverage().updateReplicaCount(shard.key, shard.isServing());
+            }
         }
     }
 
-    private void fail(ShardKey key, String reason) {
-        VirtualShard shard = setPhase(key, ShardPhase.FAILED);
-        shard.retryAtMillis = world.nowMillis() + RETRY_MILLIS;
-        world.trace().log(id, "fails: " + reason);
-        schedule(RETRY_MILLIS, () -> ifCurrent(shard, ShardPhase.FAILED, this::onStateChanged));
+    private void perform(Effect effect) {
+        switch (effect) {
+            case ShardStateMachine.Fetch(Instance shard) -> fetch(shard);
+            case ShardStateMachine.Load(Instance shard) -> {
+                long millis = 50 + resources(shard).weightBytes * 1000 / LOAD_BYTES_PER_SECOND;
+                handleAfter(millis, new ShardStateMachine.Loaded(shard));
+            }
+            case ShardStateMachine.Serve(Instance shard) -> serve(resources(shard));
+            case ShardStateMachine.Drain(Instance shard) -> ifRunning(shard, VirtualStage::drain);
+            case ShardStateMachine.MigrateSessions(Instance shard) ->
+                    ifRunning(shard, VirtualStage::leave);
+            case ShardStateMachine.Unregister(Instance shard) -> directory.unregister(shard.key());
+            case ShardStateMachine.Release(Instance shard, String reason) -> {
+                world.trace().log(id, "fails: " + reason);
+                closeStage(shard);
+            }
+            case ShardStateMachine.Unload(Instance shard) -> {
+                closeStage(shard);
+                schedule(
+                        UNLOAD_MILLIS,
+                        () -> {
+                            remove(shard);
+                            handle(new ShardStateMachine.Unloaded(shard));
+                        });
+            }
+            case ShardStateMachine.Discard(Instance shard) -> remove(shard);
+        }
     }
 
-    private VirtualShard setPhase(ShardKey key, ShardPhase phase) {
-        VirtualShard shard = shards.get(key);
-        if (shard == null) {
+    private void fetch(Instance instance) {
+        ShardKey key = instance.key();
+        ModelFootprint footprint = world.footprint(key.modelId());
+        long weight = footprint.weightBytes(key.span());
+        long memory = footprint.memoryBytes(key.span(), instance.spec().kvCells());
+        double seconds = (double) footprint.decodeBytes(key.span()) / hardware.bytesPerSecond();
+        VirtualShard shard = new VirtualShard(instance, memory, weight, 1 + (int) (seconds * 1e6));
+        shards.put(key, shard);
+        boolean cached = onDisk.contains(key);
+        long speed = hardware.fetchBytesPerSecond() / (slowDisk ? 10 : 1);
+        long millis = cached ? CACHED_FETCH_MILLIS : 100 + weight * 1000 / speed;
+        boolean fetchable = cached || world.publishers().isFetchable(key.modelId(), key.span());
+        if (!fetchable || (!cached && random.happens(0.03))) {
+            handleAfter(
+                    millis / 2,
+                    new ShardStateMachine.Failed(instance, "the fetch was interrupted"));
+        } else {
+            schedule(millis, () -> onDownloaded(shard, cached));
+        }
+    }
+
+    private void onDownloaded(VirtualShard shard, boolean cached) {
+        if (shards.get(shard.key) != shard) {
+            return; // cancelled by Discard
+        }
+        if (!cached) {
+            world.stats().recordFetch(shard.weightBytes);
+        }
+        onDisk.add(shard.key);
+        handle(new ShardStateMachine.Fetched(shard.instance, shard.memoryBytes));
+    }
+
+    private void serve(VirtualShard shard) {
+        VirtualStage stage = new VirtualStage(this, shard, world);
+        shard.stage = stage;
+        directory.register(stage);
+    }
+
+    private void ifRunning(Instance shard, Consumer<VirtualStage> action) {
+        VirtualStage stage = resources(shard).stage;
+        if (stage != null) {
+            action.accept(stage);
+        }
+    }
+
+    private void closeStage(Instance shard) {
+        ifRunning(shard, VirtualStage::close);
+        resources(shard).stage = null;
+    }
+
+    private void remove(Instance shard) {
+        if (resources(shard).isServing()) {
             throw new InvariantViolation(
-                    id + " acts on a shard that it does not have: " + key.description());
+                    id + " drops a serving shard: " + shard.key().description());
         }
-        boolean wasServing = shard.isServing();
-        shard.phase = phase;
-        world.trace().log(id, phase + " " + shard.displayName());
-        if (isAvailable() && wasServing != shard.isServing()) {
-            world.coverage().updateReplicaCount(key, shard.isServing());
+        shards.remove(shard.key());
+    }
+
+    private VirtualShard resources(Instance instance) {
+        VirtualShard shard = shards.get(instance.key());
+        if (shard == null || !shard.instance.equals(instance)) {
+            throw new InvariantViolation(
+                    id + " acts on a shard that it does not have: " + instance.key().description());
         }
         return shard;
-    }
-
-    private void ifCurrent(VirtualShard shard, ShardPhase phase, Runnable action) {
-        if (shards.get(shard.key) == shard && shard.phase == phase) {
-            action.run();
-        }
-    }
-
-    /** Reconciles and reports immediately after a local state change. */
-    private void onStateChanged() {
-        reconcile();
-        control.report();
     }
 }
