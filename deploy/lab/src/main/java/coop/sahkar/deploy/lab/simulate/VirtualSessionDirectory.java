@@ -64,8 +64,14 @@ final class VirtualSessionDirectory {
     /** Admits a session whose head is this worker; returns the problem if it is refused. */
     Optional<Problem> admitHead(SealedTicket ticket) {
         List<Action> actions = router.admitHead(ticket, ring.nowMillis());
-        if (!actions.isEmpty() && actions.getFirst() instanceof SessionRouter.Refuse refusal) {
-            return Optional.of(refusal.failure().problem());
+        for (Action action : actions) {
+            if (action instanceof SessionRouter.Refuse refusal) {
+                return Optional.of(refusal.failure().problem());
+            }
+            // A repair can return a route with another head; the caller handles that as a failure.
+            if (action instanceof SessionRouter.Reject(Problem problem)) {
+                return Optional.of(problem);
+            }
         }
         var _ = perform(actions);
         return Optional.empty();
