@@ -37,8 +37,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Decodes a peer's messages, validates every number against the limits and the session's ticket,
- * and passes them to the {@link SessionRouter}. Messages for a finished session or another epoch are dropped
- * without error, because they occur normally whenever a session ends.
+ * and passes them to the {@link SessionRouter}. Messages for a finished session or another epoch
+ * are dropped without error, because they occur normally whenever a session ends.
  */
 public final class RingMessageDecoder {
     private final SessionDirectory directory;
@@ -75,7 +75,8 @@ public final class RingMessageDecoder {
             case PROBE -> route(probe(wire.getProbe()), block, sender);
             case KV_WANTED -> route(kvWanted(wire.getKvWanted(), sender), block, sender);
             case KV_PART -> route(kvPart(wire.getKvPart(), block, sender), block, sender);
-            case PROBE_ANSWER -> route(probeAnswer(wire.getProbeAnswer(), block, sender), block, sender);
+            case PROBE_ANSWER ->
+                    route(probeAnswer(wire.getProbeAnswer(), block, sender), block, sender);
             case HELLO -> throw new LinkViolation("Worker " + sender + " sent a second hello.");
             case MESSAGE_NOT_SET ->
                     throw new LinkViolation("Worker " + sender + " sent an unrecognized message.");
@@ -166,7 +167,8 @@ public final class RingMessageDecoder {
                 wire.getOffset());
     }
 
-    private @Nullable StageMessage kvPart(KvPart wire, int block, String sender) throws LinkViolation {
+    private @Nullable StageMessage kvPart(KvPart wire, int block, String sender)
+            throws LinkViolation {
         RingSession session =
                 find(wire.getSessionHigh(), wire.getSessionLow(), wire.getEpoch(), block);
         if (session == null) {
@@ -187,14 +189,14 @@ public final class RingMessageDecoder {
             tokens[i] = token(wire.getTokens(i), session, sender);
         }
         return new StageMessage.KvChunk(
-                        session.ticket.session(),
-                        wire.getEpoch(),
-                        sender,
-                        wire.getPositions(),
-                        wire.getBytes(),
-                        wire.getOffset(),
-                        tokens,
-                        wire.getPart().asReadOnlyByteBuffer());
+                session.ticket.session(),
+                wire.getEpoch(),
+                sender,
+                wire.getPositions(),
+                wire.getBytes(),
+                wire.getOffset(),
+                tokens,
+                wire.getPart().asReadOnlyByteBuffer());
     }
 
     private @Nullable StageMessage probeAnswer(ProbeAnswer wire, int block, String sender)
@@ -209,18 +211,18 @@ public final class RingMessageDecoder {
         requirePosition(wire.getQueued(), 0, session, sender);
         requirePosition(wire.getSent(), 0, session, sender);
         return new StageMessage.ProbeResponse(
-                        session.ticket.session(),
-                        wire.getEpoch(),
-                        wire.getStage(),
-                        wire.getRound(),
-                        wire.getOpen(),
-                        wire.getHeld(),
-                        wire.getQueued(),
-                        wire.getFlowing(),
-                        wire.getSent(),
-                        Math.max(0, wire.getBatchMicros()),
-                        Math.max(0, wire.getUsualMicros()),
-                        wire.getComputing());
+                session.ticket.session(),
+                wire.getEpoch(),
+                wire.getStage(),
+                wire.getRound(),
+                wire.getOpen(),
+                wire.getHeld(),
+                wire.getQueued(),
+                wire.getFlowing(),
+                wire.getSent(),
+                Math.max(0, wire.getBatchMicros()),
+                Math.max(0, wire.getUsualMicros()),
+                wire.getComputing());
     }
 
     private @Nullable StageMessage frames(Frames wire, int block, String sender, HiddenCodec codec)
@@ -293,7 +295,8 @@ public final class RingMessageDecoder {
         return wire.getDrafts();
     }
 
-    private @Nullable StageMessage tokens(Tokens wire, int block, String sender) throws LinkViolation {
+    private @Nullable StageMessage tokens(Tokens wire, int block, String sender)
+            throws LinkViolation {
         requireBatch(wire.getTokensCount(), sender);
         List<StageMessage.Token> batch = new ArrayList<>(wire.getTokensCount());
         for (Token token : wire.getTokensList()) {
@@ -347,7 +350,8 @@ public final class RingMessageDecoder {
         return token.getEmbeddingList();
     }
 
-    private @Nullable StageMessage progress(Progress wire, int block, String sender) throws LinkViolation {
+    private @Nullable StageMessage progress(Progress wire, int block, String sender)
+            throws LinkViolation {
         RingSession session =
                 find(wire.getSessionHigh(), wire.getSessionLow(), wire.getEpoch(), block);
         if (session == null) {
@@ -356,10 +360,11 @@ public final class RingMessageDecoder {
         session.requireTail(sender, "progress");
         requirePosition(wire.getPosition(), 0, session, sender);
         return new StageMessage.Progress(
-                        session.ticket.session(), wire.getEpoch(), wire.getPosition());
+                session.ticket.session(), wire.getEpoch(), wire.getPosition());
     }
 
-    private @Nullable StageMessage needFrom(NeedFrom wire, int block, String sender) throws LinkViolation {
+    private @Nullable StageMessage needFrom(NeedFrom wire, int block, String sender)
+            throws LinkViolation {
         RingSession session =
                 find(wire.getSessionHigh(), wire.getSessionLow(), wire.getEpoch(), block);
         if (session == null) {
@@ -368,10 +373,11 @@ public final class RingMessageDecoder {
         session.requireNext(sender, "a request for positions");
         requirePosition(wire.getPosition(), 0, session, sender);
         return new StageMessage.ResendRequest(
-                        session.ticket.session(), wire.getEpoch(), wire.getPosition());
+                session.ticket.session(), wire.getEpoch(), wire.getPosition());
     }
 
-    private @Nullable StageMessage close(CloseSession wire, int block, String sender) throws LinkViolation {
+    private @Nullable StageMessage close(CloseSession wire, int block, String sender)
+            throws LinkViolation {
         RingSession session =
                 find(wire.getSessionHigh(), wire.getSessionLow(), wire.getEpoch(), block);
         if (session == null) {
@@ -381,7 +387,7 @@ public final class RingMessageDecoder {
         int restMillis =
                 (int) Math.min(Integer.MAX_VALUE, Integer.toUnsignedLong(wire.getRestMillis()));
         return new StageMessage.Close(
-                        session.ticket.session(), wire.getEpoch(), restMillis, wire.getHereOnly());
+                session.ticket.session(), wire.getEpoch(), restMillis, wire.getHereOnly());
     }
 
     private @Nullable StageMessage failed(SessionFailed wire, int block, String sender)
@@ -397,10 +403,10 @@ public final class RingMessageDecoder {
                     "Worker " + sender + " reported a failure with an overlong worker id.");
         }
         return new StageMessage.Failed(
-                        session.ticket.session(),
-                        wire.getEpoch(),
-                        Wire.fromWire(wire.getProblem()),
-                        wire.getWorkerId());
+                session.ticket.session(),
+                wire.getEpoch(),
+                Wire.fromWire(wire.getProblem()),
+                wire.getWorkerId());
     }
 
     private @Nullable StageMessage leaving(StageLeaving wire, int block, String sender)

@@ -309,7 +309,9 @@ public final class SessionRouter {
             return List.of(refuse(ticket, staleEpoch(before.epoch())));
         }
         List<Action> actions =
-                add(before, new RingSession(sealed, stage, shard.shape(), shard.inbox(), nowMillis));
+                add(
+                        before,
+                        new RingSession(sealed, stage, shard.shape(), shard.inbox(), nowMillis));
         if (open != null) {
             actions.add(new Deliver(shard.inbox(), open));
         }
