@@ -180,12 +180,12 @@ public final class Gateway implements AutoCloseable {
 
     /** Returns the number of running generations. */
     public int running() {
-        return runner.runningCount();
+        return runner.admission().admittedCount();
     }
 
     /** Returns the number of requests that are queued for capacity. */
     public int waiting() {
-        return runner.queuedCount();
+        return runner.admission().queuedCount();
     }
 
     /**

@@ -3,7 +3,7 @@ package coop.sahkar.coordinator.gateway;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.gateway.core.Problems;
-import coop.sahkar.coordinator.gateway.generation.ResumePlan;
+import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.ResumePlan;
 import coop.sahkar.coordinator.routing.RouteOutlook;
 import coop.sahkar.proto.ComputeFaults;
 import coop.sahkar.proto.Problem;

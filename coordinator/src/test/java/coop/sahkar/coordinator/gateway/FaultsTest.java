@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
-import coop.sahkar.coordinator.gateway.generation.ResumePlan;
+import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.ResumePlan;
 import coop.sahkar.coordinator.routing.RouteOutlook;
 import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.RunRequest;

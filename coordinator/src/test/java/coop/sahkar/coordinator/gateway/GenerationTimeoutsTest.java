@@ -9,7 +9,7 @@ import coop.sahkar.coordinator.gateway.core.RequestRules;
 import coop.sahkar.coordinator.gateway.generation.GenerationListener;
 import coop.sahkar.coordinator.gateway.generation.GenerationRun;
 import coop.sahkar.coordinator.gateway.generation.GenerationRunner;
-import coop.sahkar.coordinator.gateway.generation.HeadMonitor;
+import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.HeadMonitor;
 import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.GenerationEvent;
@@ -131,7 +131,7 @@ class GenerationTimeoutsTest {
         call().token(0, "one ");
         time.jump(Duration.ofMillis(time.stretch(TIMEOUTS.slowClientMillis())));
         assertThat(client.events).isEmpty();
-        assertThat(runner.runningCount()).isEqualTo(1);
+        assertThat(runner.admission().admittedCount()).isEqualTo(1);
         time.advance(GatewayFixture.TICK);
         assertThat(take(client.events).getFailed().getProblem().getCode())
                 .isEqualTo(ProblemCode.PROBLEM_CODE_CANCELLED);

@@ -201,7 +201,7 @@ public final class PoolMonitor implements AutoCloseable {
                 TimeUnit.MILLISECONDS.toMinutes(time.unixMillis()),
                 metrics.completed(),
                 metrics.completionTokenCount(),
-                runner.queuedCount());
+                runner.admission().queuedCount());
     }
 
     private void poll() {

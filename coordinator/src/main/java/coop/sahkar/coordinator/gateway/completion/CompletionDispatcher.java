@@ -121,7 +121,7 @@ public final class CompletionDispatcher {
                                         headers.withMutations(
                                                 h -> h.set(CompletionHeaders.MODEL, id))))
                         .orElse(response);
-        return Sunset.addHeader(withModel, runner.sunsetAtMillis(model.orElse("")));
+        return Sunset.addHeader(withModel, runner.pool().sunsetAtMillis(model.orElse("")));
     }
 
     private HttpResponse start(

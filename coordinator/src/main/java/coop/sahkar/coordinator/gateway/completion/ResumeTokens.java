@@ -2,7 +2,7 @@ package coop.sahkar.coordinator.gateway.completion;
 
 import com.google.protobuf.InvalidProtocolBufferException;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
-import coop.sahkar.coordinator.gateway.generation.GenerationRunner;
+import coop.sahkar.coordinator.gateway.core.GatewayPool;
 import coop.sahkar.coordinator.gateway.generation.ResumePoints;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Ticket;
@@ -33,7 +33,7 @@ public final class ResumeTokens {
     private static final int PROOF_BYTES = 16;
     private static final Base64.Encoder ENCODER = Base64.getUrlEncoder().withoutPadding();
 
-    private final GenerationRunner runner;
+    private final GatewayPool pool;
     private final LongSupplier unixMillis;
 
     /**
@@ -41,8 +41,8 @@ public final class ResumeTokens {
      *
      * @param unixMillis the clock that timestamps event ids
      */
-    public ResumeTokens(GenerationRunner runner, LongSupplier unixMillis) {
-        this.runner = runner;
+    public ResumeTokens(GatewayPool pool, LongSupplier unixMillis) {
+        this.pool = pool;
         this.unixMillis = unixMillis;
     }
 
@@ -78,7 +78,7 @@ public final class ResumeTokens {
      * @param point the session's resume point
      */
     public String encode(RawRequest request, StreamMark identity, ResumePoint point) {
-        Ticket ticket = runner.verifyTicket(point.getTicket());
+        Ticket ticket = pool.verifyTicket(point.getTicket());
         if (ticket == null) {
             return "";
         }
@@ -87,7 +87,7 @@ public final class ResumeTokens {
                         .setCallerMark(ticket.account())
                         .setTurn(point.getTurn())
                         .setAskedAtMillis(point.getAskedAtMillis());
-        SealedTicket proof = runner.signTicket(withAccount(ticket, hash(request, token.build())));
+        SealedTicket proof = pool.signTicket(withAccount(ticket, hash(request, token.build())));
         if (proof == null) {
             return "";
         }
@@ -113,7 +113,7 @@ public final class ResumeTokens {
             StreamMark parsedToken = StreamMark.parseFrom(Base64.getUrlDecoder().decode(token));
             StreamPlace parsedPosition =
                     StreamPlace.parseFrom(Base64.getUrlDecoder().decode(position));
-            Ticket proof = runner.verifyTicket(parsedToken.getProof());
+            Ticket proof = pool.verifyTicket(parsedToken.getProof());
             if (proof == null || !proof.account().equals(hash(request, parsedToken))) {
                 return null;
             }
@@ -127,7 +127,7 @@ public final class ResumeTokens {
     private @Nullable Resume toResume(StreamMark token, StreamPlace position, Ticket proof) {
         long eventMillis = token.getAskedAtMillis() + position.getAgeTenths() * 100L;
         long ageMillis = unixMillis.getAsLong() - eventMillis;
-        SealedTicket ticket = runner.signTicket(withAccount(proof, token.getCallerMark()));
+        SealedTicket ticket = pool.signTicket(withAccount(proof, token.getCallerMark()));
         if (ageMillis > GatewayLimits.RESUME_TOKEN_TTL_MILLIS || ticket == null) {
             return null;
         }

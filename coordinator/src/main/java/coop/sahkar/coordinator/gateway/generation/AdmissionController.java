@@ -137,11 +137,12 @@ public final class AdmissionController {
         sendReplies(replies);
     }
 
-    synchronized int admittedCount() {
+    /** The number of admitted generations, excluding queued ones. */
+    public synchronized int admittedCount() {
         return admitted.size();
     }
 
-    synchronized int queuedCount() {
+    public synchronized int queuedCount() {
         return queue.size();
     }
 

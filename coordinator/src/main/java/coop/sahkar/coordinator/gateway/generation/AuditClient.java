@@ -4,6 +4,7 @@ import coop.sahkar.coordinator.audit.ProbeRequest;
 import coop.sahkar.coordinator.audit.ProbeResult;
 import coop.sahkar.coordinator.audit.ProbeRunner;
 import coop.sahkar.coordinator.gateway.core.RequestRules;
+import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.Checkpoint;
 import coop.sahkar.coordinator.gateway.http.RequestIds;
 import coop.sahkar.coordinator.routing.PreferredStage;
 import coop.sahkar.coordinator.routing.RouteQuery;
@@ -48,7 +49,7 @@ public final class AuditClient implements ProbeRunner {
     public ProbeResult run(
             ProbeRequest question, Collection<String> avoid, Collection<String> prefer)
             throws InterruptedException {
-        if (runner.queuedCount() > 0) {
+        if (runner.admission().queuedCount() > 0) {
             return new ProbeResult.Failed("user requests are queued");
         }
         GenerateRequest request = request(question);
@@ -61,7 +62,7 @@ public final class AuditClient implements ProbeRunner {
                         null,
                         0,
                         "");
-        return switch (AdmissionController.selectRoute(runner.routes(), routeRequest)) {
+        return switch (AdmissionController.selectRoute(runner.pool().routes(), routeRequest)) {
             case RouteResult.Found(var route) -> ask(route.ticket(), request);
             case RouteResult.NoRoute(var problem, var _)
                     when problem.kind() == Problem.Kind.MODEL_INCOMPLETE ->
@@ -97,8 +98,6 @@ public final class AuditClient implements ProbeRunner {
     private ProbeResult ask(SealedTicket ticket, GenerateRequest request)
             throws InterruptedException {
         RouteStage head = ticket.ticket().head();
-        ResumePlan plan = new ResumePlan(runner.timeouts());
-        plan.onRoute(ticket.ticket());
         Collector collector = new Collector(ticket, request);
         HeadCall call =
                 new HeadCall(head.workerId(), runner.address(head), collector, runner.time());
@@ -109,9 +108,9 @@ public final class AuditClient implements ProbeRunner {
                     HeadRequests.run(
                             ticket,
                             request,
-                            plan,
+                            new Checkpoint(List.of(), 0, ticket.ticket().epoch()),
                             runner.time().unixMillis(),
-                            runner.sessionCacheMillis()),
+                            runner.pool().sessionCacheMillis()),
                     Deadline.after(timeoutSeconds, TimeUnit.SECONDS));
             call.requestNext();
             return collector.reply.get(timeoutSeconds, TimeUnit.SECONDS);
@@ -123,7 +122,7 @@ public final class AuditClient implements ProbeRunner {
             call.cancel("it took too long");
             return new ProbeResult.Failed(head.workerId() + " took too long");
         } finally {
-            runner.routes().release(ticket.ticket());
+            runner.pool().routes().release(ticket.ticket());
         }
     }
 
@@ -139,7 +138,7 @@ public final class AuditClient implements ProbeRunner {
         Collector(SealedTicket ticket, GenerateRequest request) {
             workers = ticket.ticket().stages().stream().map(RouteStage::workerId).toList();
             maxTokens = request.getMaxTokens();
-            meter = runner.newMeter("", request);
+            meter = new GenerationMeter(runner.pool().usage(), "", request);
             meter.onRoute(ticket.ticket());
         }
 

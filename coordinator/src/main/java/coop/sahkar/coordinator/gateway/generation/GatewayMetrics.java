@@ -79,10 +79,16 @@ public final class GatewayMetrics {
 
     public GatewayMetrics(GatewayPool pool, GenerationRunner runner) {
         this.time = pool.time();
-        Gauge.builder("sahkar.generations.running", runner, GenerationRunner::runningCount)
+        Gauge.builder(
+                        "sahkar.generations.running",
+                        runner.admission(),
+                        AdmissionController::admittedCount)
                 .description("Generations running through this coordinator")
                 .register(registry);
-        Gauge.builder("sahkar.generations.waiting", runner, GenerationRunner::queuedCount)
+        Gauge.builder(
+                        "sahkar.generations.waiting",
+                        runner.admission(),
+                        AdmissionController::queuedCount)
                 .description("Requests in this coordinator's admission queue")
                 .register(registry);
         registerAuditCounters(pool.auditCounts());

@@ -12,20 +12,13 @@ import coop.sahkar.coordinator.gateway.prefix.PrefixCacheIndex;
 import coop.sahkar.coordinator.gateway.prefix.PrefixHasher;
 import coop.sahkar.coordinator.gateway.prefix.PrefixReuse;
 import coop.sahkar.coordinator.gateway.prefix.SharedPrefix;
-import coop.sahkar.coordinator.routing.RepairTracker;
-import coop.sahkar.coordinator.routing.RouteRepairer;
-import coop.sahkar.coordinator.routing.RouteSelector;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RelayEndpoint;
 import coop.sahkar.proto.RouteStage;
-import coop.sahkar.proto.SealedTicket;
-import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.GenerateRequest;
-import coop.sahkar.proto.v1.SignedTicket;
 import io.grpc.Deadline;
 import java.security.SecureRandom;
-import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -102,44 +95,12 @@ public final class GenerationRunner implements AutoCloseable {
                 .orElse(original);
     }
 
-    /** The completion token limit for requests that set none. */
-    public int defaultMaxTokens() {
-        return pool.defaultMaxTokens();
+    public GatewayPool pool() {
+        return pool;
     }
 
     public ModelResolver models() {
         return models;
-    }
-
-    /** The number of admitted generations, excluding queued ones. */
-    public int runningCount() {
-        return admission.admittedCount();
-    }
-
-    public int queuedCount() {
-        return admission.queuedCount();
-    }
-
-    /**
-     * Returns the ticket of a session to resume; null unless a coordinator of the pool signed it.
-     */
-    public @Nullable Ticket verifyTicket(SignedTicket signed) {
-        return pool.verifyTicket(signed);
-    }
-
-    /** The Unix time at which a model is withdrawn; 0 if none is scheduled. */
-    public long sunsetAtMillis(String model) {
-        return pool.sunsetAtMillis(model);
-    }
-
-    /** Signs a ticket for resuming its session. */
-    public @Nullable SealedTicket signTicket(Ticket ticket) {
-        return pool.signTicket(ticket);
-    }
-
-    /** The addresses of the pool's coordinators. */
-    List<String> coordinators() {
-        return pool.coordinators();
     }
 
     /** The model's context length, capped by the caller's tier; 0 if unknown. */
@@ -155,7 +116,7 @@ public final class GenerationRunner implements AutoCloseable {
             problem =
                     ResumePoints.validate(
                             request.getResume(),
-                            verifyTicket(request.getResume().getPoint().getTicket()));
+                            pool.verifyTicket(request.getResume().getPoint().getTicket()));
         }
         if (problem != null) {
             return problem;
@@ -177,7 +138,7 @@ public final class GenerationRunner implements AutoCloseable {
 
     /** Returns the prefix cache lookup for a request; null if it cannot use the cache. */
     @Nullable PrefixReuse prefixReuse(Caller caller, GenerateRequest request) {
-        int sessionCacheMillis = sessionCacheMillis();
+        int sessionCacheMillis = pool.sessionCacheMillis();
         if (sessionCacheMillis == 0) {
             return null;
         }
@@ -187,15 +148,6 @@ public final class GenerationRunner implements AutoCloseable {
                 SharedPrefix.of(chatKey, caller, request),
                 sessionCacheMillis,
                 time.monotonicMillis());
-    }
-
-    /** How long workers may cache a finished session for its next turn; 0 disables caching. */
-    int sessionCacheMillis() {
-        return pool.sessionCacheMillis();
-    }
-
-    GenerationMeter newMeter(String account, GenerateRequest request) {
-        return new GenerationMeter(pool.usage(), account, request);
     }
 
     public Time time() {
@@ -210,32 +162,12 @@ public final class GenerationRunner implements AutoCloseable {
         return sizer;
     }
 
-    RouteSelector routes() {
-        return pool.routes();
-    }
-
     /** Returns a stage's {@code host:port}; for a relayed stage, this process's relay port. */
     String address(RouteStage stage) {
         return RelayEndpoint.read(stage.endpoint())
                 .flatMap(relayed -> pool.relayAddress(relayed.workerId()))
                 .map(local -> local.getAddress().getHostAddress() + ":" + local.getPort())
                 .orElse(stage.endpoint());
-    }
-
-    RouteRepairer repairs() {
-        return pool.repairs();
-    }
-
-    RepairTracker repairLog() {
-        return pool.repairLog();
-    }
-
-    void modelFailed(String modelId, String cause) {
-        pool.modelFailed(modelId, cause);
-    }
-
-    void modelResponded(String modelId) {
-        pool.modelResponded(modelId);
     }
 
     public GatewayTimeouts timeouts() {

@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.gateway.generation;
 
 import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
+import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.Checkpoint;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.RunRequest;
@@ -21,17 +22,17 @@ final class HeadRequests {
     static RunRequest run(
             SealedTicket ticket,
             GenerateRequest request,
-            ResumePlan plan,
+            Checkpoint checkpoint,
             long requestedAtMillis,
             int cacheMillis) {
         return RunRequest.newBuilder()
                 .setTicket(toWire(ticket))
                 .setRequest(request.toBuilder().clearResume().setModel(ticket.ticket().modelId()))
                 .setOrphanMillis(GatewayLimits.ORPHAN_MILLIS)
-                .addAllCommitted(plan.committed())
-                .setDeliveredBytes(plan.deliveredBytes())
+                .addAllCommitted(checkpoint.committed())
+                .setDeliveredBytes(checkpoint.deliveredBytes())
                 .setAskedAtMillis(requestedAtMillis)
-                .setTurn(plan.firstEpoch())
+                .setTurn(checkpoint.firstEpoch())
                 .setRestMillis(cacheMillis)
                 .build();
     }

@@ -2,7 +2,6 @@ package coop.sahkar.coordinator.gateway.generation;
 
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.proto.Problem;
-import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Tickets;
@@ -41,16 +40,21 @@ public final class ResumePoints {
     }
 
     /** Returns the event that announces a new route to a client. */
-    static GenerationEvent reroutedEvent(
-            int epoch, List<RouteStage> route, @Nullable ResumePoint point) {
-        Rerouted.Builder rerouted =
-                Rerouted.newBuilder()
-                        .setEpoch(epoch)
-                        .addAllRoute(route.stream().map(Wire::toWire).toList());
+    static GenerationEvent reroutedEvent(Ticket ticket) {
+        return GenerationEvent.newBuilder()
+                .setRerouted(
+                        Rerouted.newBuilder()
+                                .setEpoch(ticket.epoch())
+                                .addAllRoute(ticket.stages().stream().map(Wire::toWire).toList()))
+                .build();
+    }
+
+    static GenerationEvent addToRerouted(GenerationEvent event, @Nullable ResumePoint point) {
+        GenerationEvent.Builder builder = event.toBuilder();
         if (point != null) {
-            rerouted.setResume(point);
+            builder.getReroutedBuilder().setResume(point);
         }
-        return GenerationEvent.newBuilder().setRerouted(rerouted).build();
+        return builder.build();
     }
 
     /**

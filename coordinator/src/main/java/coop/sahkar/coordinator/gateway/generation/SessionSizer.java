@@ -4,8 +4,6 @@ import coop.sahkar.coordinator.gateway.core.RequestRules;
 import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.ChatMessage;
 import coop.sahkar.proto.v1.GenerateRequest;
-import coop.sahkar.proto.v1.GenerationEvent;
-import coop.sahkar.proto.v1.ProblemCode;
 import coop.sahkar.proto.v1.TokenizeRequest;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -40,14 +38,6 @@ final class SessionSizer {
     int estimate(GenerateRequest request) {
         int template = request.hasChat() ? templateTokens.getOrDefault(request.getModel(), 0) : 0;
         return RequestRules.positionsToReserve(request) + template;
-    }
-
-    /** True if a head's first event shows that the reservation cuts the prompt or completion. */
-    static boolean exceeds(GenerationEvent first, GenerateRequest request, int reserved) {
-        return first.hasStarted()
-                ? first.getStarted().getPromptTokens() > reserved - request.getMaxTokens()
-                : first.getFailed().getProblem().getCode()
-                        == ProblemCode.PROBLEM_CODE_CONTEXT_LENGTH_EXCEEDED;
     }
 
     /** Exact positions for a chat and its completion; the whole context if no head can count. */

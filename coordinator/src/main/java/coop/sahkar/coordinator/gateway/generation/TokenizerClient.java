@@ -90,14 +90,14 @@ public final class TokenizerClient {
 
     /** A route for any number of questions, or why there is none right now. */
     public RouteResult selectRoute(String model) {
-        RouteResult route = runner.routes().select(RouteQuery.newSession(modelId(model), 1));
+        RouteResult route = runner.pool().routes().select(RouteQuery.newSession(modelId(model), 1));
         release(route);
         return route;
     }
 
     private void release(RouteResult route) {
         if (route instanceof RouteResult.Found(var found)) {
-            runner.routes().release(found.ticket().ticket());
+            runner.pool().routes().release(found.ticket().ticket());
         }
     }
 

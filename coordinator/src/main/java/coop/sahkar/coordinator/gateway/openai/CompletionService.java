@@ -41,11 +41,13 @@ public final class CompletionService extends JsonService {
             CompletionDispatcher dispatcher, ResumableStreamRegistry streams, boolean chat) {
         this.streams = streams;
         this.resumeTokens =
-                new ResumeTokens(dispatcher.runner(), dispatcher.runner().time()::unixMillis);
+                new ResumeTokens(
+                        dispatcher.runner().pool(), dispatcher.runner().time()::unixMillis);
         this.dispatcher = dispatcher;
         this.chat = chat;
         GenerationRunner runner = dispatcher.runner();
-        this.echoResolver = new EchoResolver(new TokenizerClient(runner), runner::defaultMaxTokens);
+        this.echoResolver =
+                new EchoResolver(new TokenizerClient(runner), runner.pool()::defaultMaxTokens);
     }
 
     @Override

@@ -2,10 +2,8 @@ package coop.sahkar.coordinator.gateway.completion;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.coordinator.gateway.GatewayFixture;
 import coop.sahkar.coordinator.gateway.ScriptedPool;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
-import coop.sahkar.coordinator.gateway.generation.GenerationRunner;
 import coop.sahkar.coordinator.gateway.generation.ResumePoints;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.RouteStage;
@@ -40,9 +38,7 @@ class ResumeTokensTest {
 
     private final ManualTime time = new ManualTime(Instant.ofEpochMilli(START_MILLIS + 5_000), 1);
     private final ScriptedPool pool = new ScriptedPool(time);
-    private final GenerationRunner runner = new GenerationRunner(pool, GatewayFixture.TIMEOUTS);
-
-    private final ResumeTokens resumeTokens = new ResumeTokens(runner, time::unixMillis);
+    private final ResumeTokens resumeTokens = new ResumeTokens(pool, time::unixMillis);
 
     @BeforeEach
     void createSigningKey() throws GeneralSecurityException {
@@ -51,7 +47,6 @@ class ResumeTokensTest {
 
     @AfterEach
     void close() {
-        runner.close();
         time.close();
     }
 

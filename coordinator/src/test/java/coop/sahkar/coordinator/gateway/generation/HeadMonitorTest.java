@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.gateway.generation;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.HeadMonitor;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;

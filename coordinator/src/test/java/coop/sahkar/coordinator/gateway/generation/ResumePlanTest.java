@@ -4,8 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
 import coop.sahkar.coordinator.gateway.core.Problems;
-import coop.sahkar.coordinator.gateway.generation.ResumePlan.Decision;
-import coop.sahkar.coordinator.gateway.generation.ResumePlan.EventAction;
+import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.ResumePlan;
+import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.ResumePlan.Decision;
+import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.ResumePlan.EventAction;
 import coop.sahkar.proto.ComputeFaults;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;

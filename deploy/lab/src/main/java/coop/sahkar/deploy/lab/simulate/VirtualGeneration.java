@@ -2,11 +2,17 @@ package coop.sahkar.deploy.lab.simulate;
 
 import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
 import coop.sahkar.coordinator.gateway.core.Problems;
-import coop.sahkar.coordinator.gateway.generation.HeadMonitor;
-import coop.sahkar.coordinator.gateway.generation.ResumePlan;
-import coop.sahkar.coordinator.routing.RepairQuery;
-import coop.sahkar.coordinator.routing.RouteOutlook;
+import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine;
+import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.Action;
+import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.Call;
+import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.Checkpoint;
+import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.ClientAction;
+import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.Event;
+import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.HeadAction;
+import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.Report;
+import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.RoutingAction;
 import coop.sahkar.coordinator.routing.RouteResult;
+import coop.sahkar.coordinator.routing.SignedRoute;
 import coop.sahkar.coordinator.usage.UsageEvent;
 import coop.sahkar.coordinator.usage.UsageMeter;
 import coop.sahkar.proto.Problem;
@@ -15,53 +21,72 @@ import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Wire;
+import coop.sahkar.proto.v1.Finished;
+import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.worker.head.GenerationStart;
 import coop.sahkar.worker.prompt.TextAssembler;
 import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.warmup.LetterVocabulary;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Set;
+import java.util.Map;
+import java.util.Objects;
+import java.util.SequencedMap;
 import java.util.TreeMap;
-import java.util.TreeSet;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One generation as its gateway sees it, running the production failover rules in virtual time.
- * Under any fault, each token must match the unsplit model's output and arrive exactly once.
+ * Drives the gateway's {@link GenerationStateMachine} in virtual time, and acts as its client,
+ * which reads without delay. Under any fault, each token must match the unsplit model's output and
+ * arrive exactly once.
  */
 final class VirtualGeneration {
-    private static final long TICK_MILLIS = 100;
-    private static final long MIGRATION_RETRY_MILLIS = 500;
+    private static final GatewayTimeouts TIMEOUTS = GatewayTimeouts.DEFAULT;
     private static final int ACCOUNTS = 20;
 
     private final World world;
     private final VirtualCoordinator gateway;
     private final VirtualRequest request;
-    private final GatewayTimeouts timeouts = GatewayTimeouts.DEFAULT;
-    private final ResumePlan plan = new ResumePlan(timeouts);
-    private final HeadMonitor headMonitor = new HeadMonitor();
+    private final SignedRoute firstRoute;
     private final SessionId id;
+    private final GenerationStateMachine machine;
     private final UsageMeter meter;
+
+    /** At most two, the newest last: the calls to the current head and to its predecessor. */
+    private final SequencedMap<Call, VirtualHeadCall> calls = new LinkedHashMap<>();
+
+    private final List<Integer> received = new ArrayList<>();
     private long meteredPromptTokens;
     private long meteredOutputTokens;
-    private @Nullable VirtualHeadCall head;
-    private @Nullable VirtualHeadCall previousHead;
-    private boolean headDraining;
-    private long lastMigrationAttemptMillis;
-    private boolean done;
     private boolean repairPending;
     private boolean wasRepaired;
-    private long lastEventMillis;
     private long lastTokenMillis;
 
+    /** The simulator has no admission queue: a generation is created with its first route. */
     VirtualGeneration(
-            World world, VirtualCoordinator gateway, VirtualRequest request, SealedTicket first) {
+            World world,
+            VirtualCoordinator gateway,
+            VirtualRequest request,
+            SignedRoute firstRoute) {
         this.world = world;
         this.gateway = gateway;
         this.request = request;
-        this.id = first.ticket().session();
+        this.firstRoute = firstRoute;
+        this.id = firstRoute.ticket().ticket().session();
+        this.machine =
+                new GenerationStateMachine(
+                        TIMEOUTS,
+                        GenerateRequest.newBuilder()
+                                .setModel(request.modelId())
+                                .setMaxTokens(request.maxTokens())
+                                .build(),
+                        request.positions(),
+                        request.positions(),
+                        null,
+                        world.nowMillis());
         this.meter =
                 new UsageMeter(
                         "asker" + request.seed() % ACCOUNTS,
@@ -88,45 +113,129 @@ final class VirtualGeneration {
         return id;
     }
 
-    void start(SealedTicket first) {
-        connect(first);
+    void start() {
+        handle(new Event.Start());
+        handle(new Event.ClientReady());
         tick();
     }
 
-    private void connect(SealedTicket sealed) {
-        releaseRoute();
-        headDraining = false;
-        Ticket ticket = sealed.ticket();
-        boolean resuming = plan.ticket() != null;
-        repairPending |= resuming;
-        wasRepaired |= resuming;
-        plan.onRoute(ticket);
-        meter.setRoute(ticket, true);
-        trace((resuming ? "switches head: " : "starts on route ") + formatRoute(ticket));
-        lastEventMillis = world.nowMillis();
-        headMonitor.onNewHead(lastEventMillis);
-        VirtualWorker worker = world.worker(ticket.head().workerId());
-        if (worker == null) {
-            head = null;
-            cancelPreviousHead();
-            onFailure(
-                    Problems.workerLost("Worker " + ticket.head().workerId() + " is not found."),
-                    "");
+    private void tick() {
+        if (machine.state() == GenerationStateMachine.State.DONE) {
             return;
         }
-        VirtualHeadCall call = new VirtualHeadCall(this, worker, sealed, world);
-        head = call;
-        int[] committed = plan.committed().stream().mapToInt(Integer::intValue).toArray();
-        call.run(
+        meter.flushIfDue(world.nowMillis());
+        String silentHead = machine.silentHead(world.nowMillis());
+        handle(
+                new Event.Tick(
+                        false, silentHead != null && gateway.routeService().isGone(silentHead)));
+        world.scheduler().after(TIMEOUTS.tickMillis(), this::tick);
+    }
+
+    void onEvent(Call call, GenerationEvent event) {
+        handle(new Event.Received(call, event));
+    }
+
+    void onCallBroken(Call call) {
+        Problem problem = Problems.workerLost("Worker " + call.workerId() + " was lost.");
+        handle(new Event.CallClosed(call, problem, true));
+    }
+
+    /** Ends the generation because its gateway died; the head sees a cancelled call. */
+    void onGatewayDied() {
+        world.stats().recordFailure(Problem.Kind.NOT_LEADER);
+        trace("lost its gateway");
+        handle(new Event.ClientDisconnected());
+    }
+
+    /** Breaks the call if the dead worker was the head. */
+    void onWorkerDied(VirtualWorker worker, boolean closesConnections, long detectionMillis) {
+        Map.Entry<Call, VirtualHeadCall> head = calls.lastEntry();
+        if (head != null && machine.isOpen(head.getKey()) && head.getValue().targets(worker)) {
+            head.getValue().onWorkerDied(closesConnections, detectionMillis);
+        }
+    }
+
+    private void handle(Event event) {
+        for (Action action : machine.handle(event, world.nowMillis())) {
+            switch (action) {
+                case RoutingAction routing -> performRouting(routing);
+                case HeadAction head -> performOnHead(head);
+                case ClientAction client -> sendToClient(client);
+                case Report report -> record(report);
+            }
+        }
+    }
+
+    private void performRouting(RoutingAction action) {
+        switch (action) {
+            case RoutingAction.Enqueue _ ->
+                    handle(new Event.Routed(new RouteResult.Found(firstRoute)));
+            case RoutingAction.Requeue(var _, var ifRefused) -> handle(ifRefused);
+            case RoutingAction.Repair(var query, var _) ->
+                    handle(new Event.Routed(gateway.repairs().repair(query)));
+            case RoutingAction.FindSuccessor(var leaving, var query) -> {
+                if (gateway.repairs().repair(query) instanceof RouteResult.Found(var route)) {
+                    handle(new Event.SuccessorFound(leaving, route.ticket()));
+                }
+            }
+            case RoutingAction.ScheduleRetry(int delayMillis) ->
+                    world.scheduler()
+                            .after(Math.max(1, delayMillis), () -> handle(new Event.RetryDue()));
+            case RoutingAction.Release(var ticket) -> gateway.routeService().release(ticket);
+            case RoutingAction.AdmitResumed _, RoutingAction.Measure _, RoutingAction.Select _ ->
+                    world.reportViolation(
+                            "session %s is a new request of known size, but asks for %s"
+                                    .formatted(id, action.getClass().getSimpleName()));
+        }
+    }
+
+    private void performOnHead(HeadAction action) {
+        switch (action) {
+            case HeadAction.Open(var call, var ticket, var checkpoint) ->
+                    open(call, ticket, checkpoint);
+            case HeadAction.RequestEvent(var call) -> {
+                if (machine.isOpen(call)) { // false if the call could not be started
+                    headCall(call).requestNext();
+                }
+            }
+            case HeadAction.Probe(var call, long timeoutMillis) ->
+                    headCall(call)
+                            .probe(timeoutMillis, alive -> handle(new Event.Probed(call, alive)));
+            case HeadAction.Cancel(var call, var _) -> headCall(call).cancel();
+            case HeadAction.Detach(var call, var _) -> headCall(call).cancel();
+            case HeadAction.EvictConnection _ -> {} // connections are not pooled
+        }
+    }
+
+    private VirtualHeadCall headCall(Call call) {
+        return Objects.requireNonNull(calls.get(call));
+    }
+
+    private void open(Call call, SealedTicket sealed, Checkpoint checkpoint) {
+        boolean resuming = call.number() > 1;
+        repairPending |= resuming;
+        wasRepaired |= resuming;
+        meter.setRoute(sealed.ticket(), true);
+        trace((resuming ? "switches head: " : "starts on route ") + formatRoute(sealed.ticket()));
+        calls.keySet().removeIf(earlier -> !machine.isOpen(earlier));
+        VirtualWorker worker = world.worker(call.workerId());
+        if (worker == null) {
+            onCallBroken(call);
+            return;
+        }
+        VirtualHeadCall headCall = new VirtualHeadCall(this, call, worker, sealed, world);
+        calls.put(call, headCall);
+        headCall.run(
                 new GenerationStart(
                         sealed,
                         sampling(request.seed()),
                         request.prompt(),
-                        committed,
+                        checkpoint.committed().stream().mapToInt(Integer::intValue).toArray(),
                         request.maxTokens(),
-                        new TextAssembler(new LetterVocabulary(), List.of(), plan.deliveredBytes()),
-                        call,
-                        plan.firstEpoch(),
+                        new TextAssembler(
+                                new LetterVocabulary(), List.of(), checkpoint.deliveredBytes()),
+                        headCall,
+                        checkpoint.firstEpoch(),
                         VirtualWorkload.PREFIX_CACHE_MILLIS));
     }
 
@@ -158,223 +267,56 @@ final class VirtualGeneration {
         }
     }
 
-    void onEvent(VirtualHeadCall call, GenerationEvent event) {
-        if (head != call || done) {
+    private void sendToClient(ClientAction action) {
+        switch (action) {
+            case ClientAction.Deliver(var event) -> {
+                onTokensReceived(event.getDelta().getTokensList());
+                handle(new Event.ClientReady());
+            }
+            case ClientAction.DeliverRoute _ -> handle(new Event.ClientReady());
+            case ClientAction.NotifyWaiting _ -> {}
+            case ClientAction.End(var finalEvent) -> onEnded(finalEvent);
+        }
+    }
+
+    private void onTokensReceived(List<Integer> tokens) {
+        if (tokens.isEmpty()) {
             return;
         }
-        long now = world.nowMillis();
-        headMonitor.onEvent(now - lastEventMillis, now);
-        lastEventMillis = now;
-        if (!event.hasStarted()) {
-            cancelPreviousHead();
+        received.addAll(tokens);
+        world.stats().recordTokens(tokens.size());
+        if (repairPending) {
+            repairPending = false;
+            world.stats().recordRepairPause(world.nowMillis() - lastTokenMillis);
         }
-        if (event.hasFailed()) {
-            head = null;
-            onHeadFailed(call, event);
-        } else if (event.hasFinished()) {
-            head = null;
-            onFinished(event);
+        lastTokenMillis = world.nowMillis();
+    }
+
+    private void onEnded(@Nullable GenerationEvent finalEvent) {
+        world.workload().onEnded(this);
+        if (finalEvent == null) {
+            return;
+        }
+        if (finalEvent.hasFinished()) {
+            onFinished(finalEvent.getFinished());
         } else {
-            applyEvent(call, event);
+            onFailed(Wire.fromWire(finalEvent.getFailed().getProblem()));
         }
     }
 
-    private void applyEvent(VirtualHeadCall call, GenerationEvent event) {
-        if (event.hasRerouted()) {
-            repairPending = true;
-            wasRepaired = true;
-        }
-        if (plan.onEvent(event) instanceof ResumePlan.EventAction.Violation(String message)) {
-            world.reportViolation(
-                    "session %s: worker %s %s".formatted(id, call.workerId(), message));
-        }
-        Ticket ticket = plan.ticket();
-        if (event.hasRerouted() && ticket != null) {
-            meter.setRoute(ticket, true);
-        }
-        if (event.hasLeaving()) {
-            headDraining = true;
-            migrateHead(call);
-        }
-        if (event.hasDelta() && event.getDelta().getTokensCount() > 0) {
-            meter.onTokens(event.getDelta().getTokensCount(), world.nowMillis());
-            world.stats().recordTokens(event.getDelta().getTokensCount());
-            if (repairPending) {
-                repairPending = false;
-                world.stats().recordRepairPause(world.nowMillis() - lastTokenMillis);
-            }
-            lastTokenMillis = world.nowMillis();
-        }
-    }
-
-    private void onFinished(GenerationEvent event) {
-        if (!plan.committed().equals(request.expected())
-                || plan.finish(event.getFinished()).getCompletionTokens()
-                        != request.expected().size()) {
+    private void onFinished(Finished finished) {
+        if (!received.equals(request.expected())
+                || finished.getCompletionTokens() != request.expected().size()) {
             world.reportViolation(
                     "session %s ends with %d tokens where the model gives %d"
-                            .formatted(id, plan.committed().size(), request.expected().size()));
+                            .formatted(id, received.size(), request.expected().size()));
         }
-        meter.onPromptProcessed(world.nowMillis());
         world.stats().recordFinished(wasRepaired);
         trace("is finished");
-        Ticket route = plan.ticket();
-        end();
-        if (route != null) {
-            world.workload().onFinished(this, route);
-        }
+        world.workload().onFinished(this, Objects.requireNonNull(machine.ticket()));
     }
 
-    private void onHeadFailed(VirtualHeadCall call, GenerationEvent event) {
-        String blamed = event.getFailed().getWorkerId();
-        String worker = blamed.isEmpty() ? call.workerId() : blamed;
-        Problem problem = Problems.fromHead(Wire.fromWire(event.getFailed().getProblem()), worker);
-        if (event.getFailed().getNoSpare()) {
-            retryOrGiveUp(plan.onHeadFoundNoRoute(problem, worker, world.nowMillis()));
-        } else {
-            onFailure(problem, worker);
-        }
-    }
-
-    /** Moves the session from a draining head to another head, if one is available. */
-    private void migrateHead(VirtualHeadCall call) {
-        lastMigrationAttemptMillis = world.nowMillis();
-        Ticket current = plan.ticket();
-        if (current == null) {
-            return;
-        }
-        Set<String> avoid = new TreeSet<>(plan.workersToAvoid(world.nowMillis()));
-        avoid.add(call.workerId());
-        RepairQuery repairRequest =
-                new RepairQuery(
-                        current, avoid, plan.nextEpoch(), RepairQuery.HeadPolicy.MAY_REPLACE);
-        if (gateway.repairs().repair(repairRequest) instanceof RouteResult.Found(var route)) {
-            cancelPreviousHead();
-            previousHead = call;
-            connect(route.ticket());
-        }
-    }
-
-    /** Cancels the call to the draining head, once another head has taken over or none will. */
-    private void cancelPreviousHead() {
-        VirtualHeadCall call = previousHead;
-        previousHead = null;
-        if (call != null) {
-            call.cancel();
-        }
-    }
-
-    void onCallBroken(VirtualHeadCall call) {
-        if (head == call && !done) {
-            head = null;
-            cancelPreviousHead();
-            onFailure(
-                    Problems.workerLost("Worker " + call.workerId() + " was lost."),
-                    call.workerId());
-        }
-    }
-
-    private void onFailure(Problem problem, String worker) {
-        retryOrGiveUp(plan.onFailure(problem, worker, world.nowMillis()));
-    }
-
-    private void retryOrGiveUp(ResumePlan.Decision next) {
-        switch (next) {
-            case ResumePlan.Decision.Retry(int pause) ->
-                    world.scheduler().after(Math.max(1, pause), this::requestRoute);
-            case ResumePlan.Decision.GiveUp(Problem problem) -> giveUp(problem);
-        }
-    }
-
-    private void requestRoute() {
-        Ticket current = plan.ticket();
-        if (done || current == null) {
-            return;
-        }
-        Set<String> avoid = plan.workersToAvoid(world.nowMillis());
-        RepairQuery.HeadPolicy headPolicy =
-                plan.headFoundNoRoute()
-                        ? RepairQuery.HeadPolicy.PREFER_REPLACE
-                        : RepairQuery.HeadPolicy.MAY_REPLACE;
-        RepairQuery repairRequest = new RepairQuery(current, avoid, plan.nextEpoch(), headPolicy);
-        switch (gateway.repairs().repair(repairRequest)) {
-            case RouteResult.Found(var route) -> connect(route.ticket());
-            case RouteResult.NoRoute(Problem problem, RouteOutlook prospect) ->
-                    retryOrGiveUp(
-                            plan.onNoRoute(
-                                    problem, prospect == RouteOutlook.HEALING, world.nowMillis()));
-        }
-    }
-
-    /** Periodic check of the timeouts, so that no generation hangs. */
-    private void tick() {
-        if (done) {
-            return;
-        }
-        if (head != null
-                && headDraining
-                && lastMigrationAttemptMillis + MIGRATION_RETRY_MILLIS <= world.nowMillis()) {
-            migrateHead(head);
-        }
-        if (head != null) {
-            checkHead(head, world.nowMillis());
-        }
-        meter.flushIfDue(world.nowMillis());
-        world.scheduler().after(TICK_MILLIS, this::tick);
-    }
-
-    private void checkHead(VirtualHeadCall call, long now) {
-        int timeoutMillis =
-                plan.isPrefilling() ? timeouts.firstTokenMillis() : timeouts.nextTokenMillis();
-        long silentMillis = now - lastEventMillis;
-        if (silentMillis > timeouts.suspicionMillis()
-                && gateway.routeService().isGone(call.workerId())) {
-            onHeadLost(call, "lost its lease");
-        } else if (headMonitor.tryStartProbe(lastEventMillis, now)) {
-            call.probe(headMonitor.probeTimeoutMillis(), alive -> onProbeResult(call, alive));
-        } else if (silentMillis > timeoutMillis) {
-            onHeadLost(call, "timed out");
-        }
-    }
-
-    private void onProbeResult(VirtualHeadCall call, boolean alive) {
-        if (head != call || done) {
-            return;
-        }
-        if (alive) {
-            headMonitor.onProbeSucceeded(world.nowMillis());
-        } else {
-            headMonitor.onProbeFailed();
-            onHeadLost(call, "did not answer a probe");
-        }
-    }
-
-    private void onHeadLost(VirtualHeadCall call, String reason) {
-        trace("lost its head: " + call.workerId() + " " + reason);
-        head = null;
-        cancelPreviousHead();
-        call.cancel();
-        onFailure(
-                Problems.workerLost("Worker " + call.workerId() + " " + reason + "."),
-                call.workerId());
-    }
-
-    /** Ends the generation because its gateway died; the head sees a cancelled call. */
-    void onGatewayDied() {
-        world.stats().recordFailure(Problem.Kind.NOT_LEADER);
-        trace("lost its gateway");
-        end();
-    }
-
-    /** Breaks the call if the dead worker was the head. */
-    void onWorkerDied(VirtualWorker worker, boolean closesConnections, long detectionMillis) {
-        VirtualHeadCall call = head;
-        if (call != null && call.targets(worker)) {
-            call.onWorkerDied(closesConnections, detectionMillis);
-        }
-    }
-
-    private void giveUp(Problem problem) {
+    private void onFailed(Problem problem) {
         trace("gives up: " + problem.message());
         if (request.mustSucceed()) {
             world.reportViolation(
@@ -382,26 +324,35 @@ final class VirtualGeneration {
                             .formatted(id, problem.message()));
         }
         world.stats().recordFailure(problem.kind());
-        end();
     }
 
-    private void end() {
-        done = true;
-        settleUsage();
-        cancelPreviousHead();
-        VirtualHeadCall call = head;
-        head = null;
-        if (call != null) {
-            call.cancel();
+    private void record(Report report) {
+        switch (report) {
+            case Report.Accepted(var event, var ticket) -> {
+                if (event.hasRerouted()) {
+                    repairPending = true;
+                    wasRepaired = true;
+                    meter.setRoute(ticket, true);
+                } else if (event.hasDelta()) {
+                    meter.onTokens(event.getDelta().getTokensCount(), world.nowMillis());
+                }
+            }
+            case Report.WorkerFailed(var _, var problem, boolean violatedProtocol) -> {
+                trace("lost a worker: " + problem.message());
+                if (violatedProtocol) {
+                    world.reportViolation("session %s: %s".formatted(id, problem.message()));
+                }
+            }
+            case Report.Completed _ -> meter.onPromptProcessed(world.nowMillis());
+            case Report.Ending _ -> settleUsage();
+            case Report.Repaired _, Report.ModelFailed _ -> {} // only shown in the pool's status
         }
-        releaseRoute();
-        world.workload().onEnded(this);
     }
 
     /** Checks that each token was metered once, and the prompt too unless there was no output. */
     private void settleUsage() {
         meter.flush();
-        int tokens = plan.committed().size();
+        int tokens = received.size();
         boolean correct =
                 meteredOutputTokens == tokens
                         && (meteredPromptTokens == request.prompt().length
@@ -410,13 +361,6 @@ final class VirtualGeneration {
             world.reportViolation(
                     "session %s has %d tokens, but %d output and %d prompt tokens were metered"
                             .formatted(id, tokens, meteredOutputTokens, meteredPromptTokens));
-        }
-    }
-
-    private void releaseRoute() {
-        Ticket ticket = plan.ticket();
-        if (ticket != null) {
-            gateway.routeService().release(ticket);
         }
     }
 
@@ -433,7 +377,7 @@ final class VirtualGeneration {
 
     /** The workers of the newest route known to the gateway. */
     List<String> workers() {
-        Ticket ticket = plan.ticket();
+        Ticket ticket = machine.ticket();
         return ticket == null
                 ? List.of()
                 : ticket.stages().stream().map(RouteStage::workerId).toList();

@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.lab.simulate;
 
+import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.Call;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Ticket;
@@ -16,13 +17,14 @@ import java.util.Optional;
 import java.util.function.Consumer;
 
 /**
- * A gateway's streaming call to a head. Events arrive in order, are delayed while the network is
- * cut, and stop when either side dies.
+ * A gateway's streaming call to a head. Events arrive in order and on request, are delayed while
+ * the network is cut, and stop when either side dies.
  */
 final class VirtualHeadCall implements GenerationSink {
     private static final long RETRY_MILLIS = 20;
 
     private final VirtualGeneration generation;
+    private final Call call;
     private final VirtualWorker worker;
     private final ControlPath path;
     private final SealedTicket ticket;
@@ -30,22 +32,25 @@ final class VirtualHeadCall implements GenerationSink {
     private final int boot;
     private final Deque<GenerationEvent> events = new ArrayDeque<>();
     private int epoch;
+    private int requested;
+    private boolean awaitingRequest;
     private boolean flushScheduled;
     private boolean closed;
 
     VirtualHeadCall(
-            VirtualGeneration generation, VirtualWorker worker, SealedTicket ticket, World world) {
+            VirtualGeneration generation,
+            Call call,
+            VirtualWorker worker,
+            SealedTicket ticket,
+            World world) {
         this.generation = generation;
+        this.call = call;
         this.worker = worker;
         this.path = worker.control().pathTo(generation.gateway());
         this.ticket = ticket;
         this.world = world;
         this.boot = worker.boot();
         this.epoch = ticket.ticket().epoch();
-    }
-
-    String workerId() {
-        return worker.id;
     }
 
     boolean targets(VirtualWorker other) {
@@ -113,7 +118,7 @@ final class VirtualHeadCall implements GenerationSink {
     private void onBroken() {
         if (!closed) {
             closed = true;
-            generation.onCallBroken(this);
+            generation.onCallBroken(call);
         }
     }
 
@@ -152,15 +157,29 @@ final class VirtualHeadCall implements GenerationSink {
         }
     }
 
+    /** Allows one more event to be delivered, as gRPC's flow control does. */
+    void requestNext() {
+        requested++;
+        if (awaitingRequest) {
+            awaitingRequest = false;
+            scheduleFlush(0);
+        }
+    }
+
     private void flush() {
         if (!path.isConnected()) {
             scheduleFlush(RETRY_MILLIS);
             return;
         }
         while (!closed && !events.isEmpty()) {
+            if (requested == 0) {
+                awaitingRequest = true;
+                return;
+            }
+            requested--;
             GenerationEvent event = events.removeFirst();
             closed = event.hasFailed() || event.hasFinished();
-            generation.onEvent(this, event);
+            generation.onEvent(call, event);
         }
     }
 

@@ -3,6 +3,7 @@ package coop.sahkar.deploy.lab.simulate;
 import coop.sahkar.coordinator.routing.PreferredStage;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
+import coop.sahkar.coordinator.routing.SignedRoute;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
@@ -94,16 +95,17 @@ final class VirtualWorkload {
         }
         switch (gateway.routeService().select(routeRequest)) {
             case RouteResult.NoRoute(Problem problem, var _) -> onRejected(request, problem);
-            case RouteResult.Found(var route) -> start(gateway, request, route.ticket());
+            case RouteResult.Found(var route) -> start(gateway, request, route);
         }
     }
 
-    private void start(VirtualCoordinator gateway, VirtualRequest request, SealedTicket ticket) {
-        VirtualGeneration generation = new VirtualGeneration(world, gateway, request, ticket);
+    private void start(VirtualCoordinator gateway, VirtualRequest request, SignedRoute route) {
+        SealedTicket ticket = route.ticket();
+        VirtualGeneration generation = new VirtualGeneration(world, gateway, request, route);
         if (running.put(generation.id(), generation) != null) {
             throw new InvariantViolation("two generations have the session id " + generation.id());
         }
-        generation.start(ticket);
+        generation.start();
         lastRouteByPrefix.put(ticket.ticket().account(), PreferredStage.fromRoute(ticket.ticket()));
     }
 

@@ -1,0 +1,187 @@
+package coop.sahkar.coordinator.gateway.generation;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatIllegalStateException;
+
+import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
+import coop.sahkar.coordinator.gateway.core.Problems;
+import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.Action;
+import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.Call;
+import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.Checkpoint;
+import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.ClientAction;
+import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.Event;
+import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.HeadAction;
+import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.Report;
+import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.RoutingAction;
+import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.State;
+import coop.sahkar.coordinator.routing.RouteResult;
+import coop.sahkar.coordinator.routing.SignedRoute;
+import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.RouteStage;
+import coop.sahkar.proto.SealedTicket;
+import coop.sahkar.proto.SessionId;
+import coop.sahkar.proto.Span;
+import coop.sahkar.proto.Ticket;
+import coop.sahkar.proto.v1.Delta;
+import coop.sahkar.proto.v1.GenerateRequest;
+import coop.sahkar.proto.v1.GenerationEvent;
+import coop.sahkar.proto.v1.HeadLeaving;
+import coop.sahkar.proto.v1.Started;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+/** Scripts of events, including orders that are hard to produce through a server. */
+class GenerationStateMachineTest {
+    private static final GatewayTimeouts TIMEOUTS = GatewayTimeouts.DEFAULT;
+    private static final int PROMPT_TOKENS = 7;
+    private static final int POSITIONS = 20;
+    private static final SessionId SESSION = new SessionId(1, 2);
+    private static final Call CALL_A = new Call(1, "a");
+    private static final Call CALL_B = new Call(2, "b");
+    private static final SealedTicket ROUTE_A = route("a", 1);
+    private static final SealedTicket ROUTE_B = route("b", 17);
+    private static final Event TICK = new Event.Tick(false, false);
+    private static final GenerationEvent STARTED =
+            GenerationEvent.newBuilder()
+                    .setStarted(Started.newBuilder().setPromptTokens(PROMPT_TOKENS))
+                    .build();
+    private static final GenerationEvent LEAVING =
+            GenerationEvent.newBuilder().setLeaving(HeadLeaving.getDefaultInstance()).build();
+
+    private final GenerationStateMachine machine =
+            new GenerationStateMachine(
+                    TIMEOUTS,
+                    GenerateRequest.newBuilder().setModel("m@d").setPrompt("x").build(),
+                    POSITIONS,
+                    POSITIONS,
+                    null,
+                    0);
+    private long nowMillis;
+
+    @Test
+    void aNewHeadResumesAfterTheDeliveredTokensAndTheOldOneIsIgnored() {
+        streamFirstToken();
+        handle(new Event.ClientReady());
+        assertThat(handle(new Event.CallClosed(CALL_A, Problems.workerLost("lost"), true)))
+                .contains(new HeadAction.EvictConnection(CALL_A))
+                .endsWith(new RoutingAction.ScheduleRetry(0));
+        assertThat(machine.state()).isEqualTo(State.BACKOFF);
+        assertThat(handle(new Event.RetryDue()))
+                .singleElement()
+                .isInstanceOfSatisfying(
+                        RoutingAction.Repair.class,
+                        repair -> assertThat(repair.query().lost()).containsExactly("a"));
+        assertThat(handle(routed(ROUTE_B)))
+                .containsExactly(
+                        new RoutingAction.Release(ROUTE_A.ticket()),
+                        new HeadAction.Open(CALL_B, ROUTE_B, new Checkpoint(List.of(100), 1, 1)),
+                        new HeadAction.RequestEvent(CALL_B));
+        assertThat(handle(new Event.Received(CALL_A, token(1)))).isEmpty();
+        assertThat(handle(new Event.Probed(CALL_A, false))).isEmpty();
+        assertThat(machine.state()).isEqualTo(State.STREAMING);
+    }
+
+    @Test
+    void aLeavingHeadStaysOpenUntilItsSuccessorMakesProgress() {
+        streamFirstToken();
+        assertThat(receive(CALL_A, LEAVING)).last().isInstanceOf(RoutingAction.FindSuccessor.class);
+        assertThat(receive(CALL_A, token(1))).contains(new ClientAction.Deliver(token(1)));
+        nowMillis += GenerationStateMachine.SUCCESSOR_RETRY_MILLIS - 1;
+        assertThat(handle(TICK)).isEmpty();
+        nowMillis++;
+        assertThat(handle(TICK)).singleElement().isInstanceOf(RoutingAction.FindSuccessor.class);
+
+        handle(new Event.SuccessorFound(CALL_A, ROUTE_B));
+        assertThat(receive(CALL_B, STARTED)).contains(new Report.Repaired(SESSION, 17));
+        assertThat(machine.isOpen(CALL_A)).isTrue();
+        assertThat(receive(CALL_B, token(2)))
+                .startsWith(new HeadAction.Cancel(CALL_A, "another head has taken over"));
+        assertThat(machine.isOpen(CALL_A)).isFalse();
+    }
+
+    @Test
+    void aSuccessorThatIsFoundTooLateIsReleased() {
+        streamFirstToken();
+        receive(CALL_A, LEAVING);
+        handle(new Event.CallClosed(CALL_A, Problems.workerLost("lost"), false));
+        assertThat(handle(new Event.SuccessorFound(CALL_A, ROUTE_B)))
+                .containsExactly(new RoutingAction.Release(ROUTE_B.ticket()));
+        assertThat(machine.state()).isEqualTo(State.BACKOFF);
+    }
+
+    @Test
+    void aRouteThatArrivesAfterTheClientHasLeftIsReleased() {
+        handle(new Event.Start());
+        assertThat(handle(new Event.ClientDisconnected())).endsWith(new ClientAction.End(null));
+        assertThat(handle(routed(ROUTE_A)))
+                .containsExactly(new RoutingAction.Release(ROUTE_A.ticket()));
+    }
+
+    @Test
+    void aHeadIsNotBlamedForTheTimeThatTheClientTookToRead() {
+        streamFirstToken();
+        nowMillis += TIMEOUTS.nextTokenMillis() + 1;
+        assertThat(handle(TICK)).isEmpty();
+        handle(new Event.ClientReady());
+        assertThat(handle(new Event.Tick(false, true)))
+                .containsExactly(new ClientAction.NotifyWaiting(0, SESSION));
+    }
+
+    @Test
+    void shutdownLeavesTheHeadRunningAndEndsTheGenerationOnce() {
+        streamFirstToken();
+        Problem stopping = Problems.coordinatorStopping();
+        assertThat(handle(new Event.Shutdown(stopping)))
+                .containsExactly(
+                        new HeadAction.Detach(CALL_A, stopping.message()),
+                        new Report.Ending(SESSION, true),
+                        new RoutingAction.Release(ROUTE_A.ticket()),
+                        new ClientAction.End(Problems.failedEvent(stopping, "")));
+        assertThat(handle(new Event.ClientDisconnected())).isEmpty();
+    }
+
+    @Test
+    void anIllegalTransitionThrows() {
+        streamFirstToken();
+        assertThatIllegalStateException()
+                .isThrownBy(() -> handle(routed(ROUTE_B)))
+                .withMessage("illegal transition from STREAMING to STREAMING");
+    }
+
+    private void streamFirstToken() {
+        handle(new Event.Start());
+        handle(routed(ROUTE_A));
+        receive(CALL_A, STARTED);
+        assertThat(receive(CALL_A, token(0))).contains(new ClientAction.Deliver(token(0)));
+    }
+
+    private List<Action> receive(Call call, GenerationEvent event) {
+        handle(new Event.ClientReady());
+        return handle(new Event.Received(call, event));
+    }
+
+    private List<Action> handle(Event event) {
+        return machine.handle(event, nowMillis);
+    }
+
+    private static GenerationEvent token(int index) {
+        return GenerationEvent.newBuilder()
+                .setDelta(
+                        Delta.newBuilder()
+                                .setPosition(PROMPT_TOKENS + index)
+                                .addTokens(100 + index)
+                                .setText("t"))
+                .build();
+    }
+
+    private static Event routed(SealedTicket ticket) {
+        return new Event.Routed(new RouteResult.Found(new SignedRoute(ticket)));
+    }
+
+    private static SealedTicket route(String worker, int epoch) {
+        List<RouteStage> stages = List.of(new RouteStage(worker, "127.0.0.1:1", new Span(0, 6)));
+        Ticket ticket =
+                new Ticket(SESSION, epoch, "m@d", 6, stages, "", POSITIONS, Long.MAX_VALUE, 1);
+        return new SealedTicket(ticket, new byte[1], new byte[1], "key");
+    }
+}
