@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator;
 
 import coop.sahkar.coordinator.accounts.AccessControl;
+import coop.sahkar.coordinator.audit.AuditCounts;
 import coop.sahkar.coordinator.audit.AuditLoop;
 import coop.sahkar.coordinator.audit.ModelFaults;
 import coop.sahkar.coordinator.cluster.ClusterMonitor;
@@ -20,6 +21,7 @@ import coop.sahkar.coordinator.control.TicketVerifier;
 import coop.sahkar.coordinator.control.VoteLoop;
 import coop.sahkar.coordinator.control.WithdrawalLoop;
 import coop.sahkar.coordinator.control.WorkerControlService;
+import coop.sahkar.coordinator.gateway.core.GatewayPool;
 import coop.sahkar.coordinator.identity.CoordinatorIdentity;
 import coop.sahkar.coordinator.identity.MembershipService;
 import coop.sahkar.coordinator.liveness.LatencyTable;
@@ -43,6 +45,7 @@ import coop.sahkar.coordinator.routing.TicketSealer;
 import coop.sahkar.coordinator.state.CommandId;
 import coop.sahkar.coordinator.state.CoordinatorRecord;
 import coop.sahkar.coordinator.state.FeatureLevel;
+import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolView;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.coordinator.usage.UsageService;
@@ -62,6 +65,7 @@ import java.nio.file.Path;
 import java.security.SecureRandom;
 import java.util.List;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 import java.util.function.IntSupplier;
@@ -74,7 +78,7 @@ import org.jspecify.annotations.Nullable;
  * routing, and the gRPC services that the gateway mounts on its port. Clocks and randomness are
  * injected from here.
  */
-public final class Coordinator implements AutoCloseable {
+public final class Coordinator implements GatewayPool, AutoCloseable {
     private final String id;
     private final Time time;
     private final DataDirectory directory;
@@ -367,16 +371,19 @@ public final class Coordinator implements AutoCloseable {
     }
 
     /** Returns the service that selects routes. */
+    @Override
     public RouteSelector routes() {
         return routes;
     }
 
     /** Returns the sink for repairs of running generations, which the status displays. */
+    @Override
     public RepairTracker repairLog() {
         return repairLog;
     }
 
     /** Returns the service that selects replacement routes for running sessions. */
+    @Override
     public RouteRepairer repairs() {
         return repairs;
     }
@@ -387,11 +394,13 @@ public final class Coordinator implements AutoCloseable {
     }
 
     /** Returns the transport (plaintext or TLS) for connections to other nodes. */
+    @Override
     public Transport transport() {
         return identity.transport();
     }
 
     /** Returns the service that maps callers to paying accounts and records their usage. */
+    @Override
     public UsageService usage() {
         return ledger.recorder();
     }
@@ -400,6 +409,7 @@ public final class Coordinator implements AutoCloseable {
      * WorkerControl, Models, Pool, Relay, Routes, Limits, Ledger, Cluster and Identity, to be
      * mounted on the gateway's port.
      */
+    @Override
     public List<BindableService> services() {
         return List.of(
                 workerControl,
@@ -414,11 +424,15 @@ public final class Coordinator implements AutoCloseable {
     }
 
     /** Creates a single-line token with which one worker can join the co-operative. */
+    @Override
     public String createJoinToken(int minutes) {
-        return members.createJoinToken(minutes);
+        return transport().tls().isPresent()
+                ? members.createJoinToken(minutes)
+                : GatewayPool.super.createJoinToken(minutes);
     }
 
     /** Returns the authentication and rate limiting for API requests. */
+    @Override
     public AccessControl accessControl() {
         return accessControl;
     }
@@ -427,11 +441,13 @@ public final class Coordinator implements AutoCloseable {
      * Returns the local address of a worker that is relayed through this coordinator; empty for any
      * other worker.
      */
+    @Override
     public Optional<InetSocketAddress> relayAddress(String workerId) {
         return relay.proxyAddress(workerId);
     }
 
     /** Returns the ticket of a running session; null if no coordinator has signed it. */
+    @Override
     public @Nullable Ticket verifyTicket(SignedTicket signed) {
         return tickets.verify(signed) instanceof Tickets.Valid(SealedTicket sealed)
                 ? sealed.ticket()
@@ -442,31 +458,37 @@ public final class Coordinator implements AutoCloseable {
      * Returns whether workers assigned to a model are expected to reconnect to this coordinator
      * shortly.
      */
-    public boolean awaitsWorkers(String model) {
+    @Override
+    public boolean isAwaitingWorkers(String model) {
         return statusView.awaitsWorkers(model);
     }
 
     /** Signs a ticket. */
-    public SealedTicket seal(Ticket ticket) {
+    @Override
+    public SealedTicket signTicket(Ticket ticket) {
         return sealer.seal(ticket);
     }
 
     /** Returns the {@code host:port} of every coordinator in the pool, this one first. */
-    public List<String> gateways() {
+    @Override
+    public List<String> coordinators() {
         return gateways.get();
     }
 
     /** Returns a snapshot of the pool's status. */
+    @Override
     public PoolStatus status() {
         return statusView.status();
     }
 
     /** Lists the models, sorted by name, with their readiness. */
+    @Override
     public List<ModelStatus> models() {
         return statusView.models();
     }
 
     /** Returns the maximum number of tokens in a session with a model; 0 if unknown. */
+    @Override
     public int contextLength(String idOrName) {
         return statusView.contextLength(idOrName);
     }
@@ -475,6 +497,7 @@ public final class Coordinator implements AutoCloseable {
      * Returns whether the log has a leader. Its state was applied locally before {@link #start}
      * returned.
      */
+    @Override
     public boolean isReady() {
         return !log.leaderId().isEmpty();
     }
@@ -489,8 +512,9 @@ public final class Coordinator implements AutoCloseable {
     }
 
     /** Returns the free space on the data directory's disk; 0 if unknown. */
-    public long freeDiskBytes() {
-        return directory.path().toFile().getUsableSpace();
+    @Override
+    public OptionalLong freeDiskBytes() {
+        return OptionalLong.of(directory.path().toFile().getUsableSpace());
     }
 
     /** Stops all further placement changes, for a pool that is about to shut down. */
@@ -499,6 +523,7 @@ public final class Coordinator implements AutoCloseable {
     }
 
     /** The clock of this coordinator and its gateway. */
+    @Override
     public Time time() {
         return time;
     }
@@ -521,6 +546,52 @@ public final class Coordinator implements AutoCloseable {
      */
     public AuditLoop audits() {
         return audits;
+    }
+
+    @Override
+    public AuditCounts auditCounts() {
+        return audits.counts();
+    }
+
+    @Override
+    public void modelFailed(String modelId, String cause) {
+        modelFaults.record(modelId, cause);
+    }
+
+    @Override
+    public void modelResponded(String modelId) {
+        modelFaults.clear(modelId);
+    }
+
+    @Override
+    public long sunsetAtMillis(String model) {
+        List<ModelRecord> found = log.state().modelsNamed(model);
+        return found.size() == 1 ? found.getFirst().withdrawnAtMillis() : 0;
+    }
+
+    @Override
+    public int maxConcurrentGenerations() {
+        return log.state().policy().maxConcurrentGenerations();
+    }
+
+    @Override
+    public int maxWaitingGenerations() {
+        return log.state().policy().maxWaitingGenerations();
+    }
+
+    @Override
+    public int maxWaitMillis() {
+        return log.state().policy().maxWaitMillis();
+    }
+
+    @Override
+    public int defaultMaxTokens() {
+        return log.state().policy().defaultMaxTokens();
+    }
+
+    @Override
+    public int sessionCacheMillis() {
+        return log.state().policy().prefixCacheMillis();
     }
 
     /** The models that fail on every route. */

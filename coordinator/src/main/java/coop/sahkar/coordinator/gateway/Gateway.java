@@ -121,7 +121,7 @@ public final class Gateway implements AutoCloseable {
      */
     public static Gateway start(
             Coordinator coordinator, GatewayOptions options, OperatorTools tools) {
-        Gateway gateway = start(new CoordinatorPool(coordinator, tools), options);
+        Gateway gateway = startServer(coordinator, options, tools);
         coordinator.setLoadGauges(gateway::running, gateway::waiting);
         AuditClient probes = new AuditClient(gateway.runner, new SecureRandom());
         coordinator.audits().start(probes);
@@ -135,6 +135,11 @@ public final class Gateway implements AutoCloseable {
      * @throws GatewayException if the address cannot be bound
      */
     public static Gateway start(GatewayPool pool, GatewayOptions options) {
+        return startServer(pool, options, OperatorTools.NONE);
+    }
+
+    private static Gateway startServer(
+            GatewayPool pool, GatewayOptions options, OperatorTools tools) {
         GenerationRunner runner =
                 new GenerationRunner(
                         pool, options.timeouts(), new ModelResolver(pool, options.aliases()));
@@ -146,7 +151,15 @@ public final class Gateway implements AutoCloseable {
                         pool.accessControl().authenticator(), options.visitorVisibility(), names);
         InFlightRequests openRequests = new InFlightRequests();
         Server server =
-                buildServer(pool, options, runner, metrics, poolMonitor, visibility, openRequests);
+                buildServer(
+                        pool,
+                        options,
+                        tools,
+                        runner,
+                        metrics,
+                        poolMonitor,
+                        visibility,
+                        openRequests);
         try {
             server.start().join();
         } catch (CompletionException bindFailure) {
@@ -212,6 +225,7 @@ public final class Gateway implements AutoCloseable {
     private static Server buildServer(
             GatewayPool pool,
             GatewayOptions options,
+            OperatorTools tools,
             GenerationRunner runner,
             GatewayMetrics metrics,
             PoolMonitor poolMonitor,
@@ -243,7 +257,7 @@ public final class Gateway implements AutoCloseable {
         AccountService accounts = pool.accessControl().accounts();
         new AssemblyRoutes(accounts, pool::createJoinToken).services().forEach(builder::service);
         new OperatorRoutes(accounts, pool::status).services().forEach(builder::service);
-        MachineRoutes machine = new MachineRoutes(pool);
+        MachineRoutes machine = new MachineRoutes(pool, tools);
         machine.services().forEach(builder::service);
         builder.serverListener(ServerListener.builder().whenStopping(_ -> machine.close()).build());
         builder.service(LedgerRoute.PATH, new LedgerRoute(accounts, visibility).service());

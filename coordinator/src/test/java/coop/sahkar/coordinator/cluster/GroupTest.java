@@ -198,7 +198,7 @@ class GroupTest {
             var cluster = node.coordinator().pool().state().cluster();
             assertThat(cluster.coordinators()).containsOnlyKeys("a", "b", "c");
             assertThat(cluster.level()).isEqualTo(FeatureLevel.SUPPORTED);
-            assertThat(node.coordinator().gateways())
+            assertThat(node.coordinator().coordinators())
                     .containsExactlyInAnyOrderElementsOf(
                             nodes.values().stream().map(Node::address).toList());
         }

@@ -79,7 +79,7 @@ final class InProcessPool extends Pool {
         members.add(Member.start(options(scratch(), id).withJoinAddress(address()), time));
         for (Member member : members) {
             await("all gateways to be known")
-                    .until(() -> member.coordinator().gateways().containsAll(gateways()));
+                    .until(() -> member.coordinator().coordinators().containsAll(gateways()));
         }
     }
 

@@ -31,9 +31,9 @@ public final class MachineRoutes implements AutoCloseable {
     private final OperatorTools tools;
     private final PublicationManager publications;
 
-    public MachineRoutes(GatewayPool pool) {
+    public MachineRoutes(GatewayPool pool, OperatorTools tools) {
         this.time = pool.time();
-        this.tools = pool.operatorTools();
+        this.tools = tools;
         this.publications = new PublicationManager(tools, id -> readiness(pool, id), time);
     }
 

@@ -2,7 +2,6 @@ package coop.sahkar.coordinator.gateway.core;
 
 import coop.sahkar.coordinator.accounts.AccessControl;
 import coop.sahkar.coordinator.audit.AuditCounts;
-import coop.sahkar.coordinator.operator.OperatorTools;
 import coop.sahkar.coordinator.routing.RepairTracker;
 import coop.sahkar.coordinator.routing.RouteRepairer;
 import coop.sahkar.coordinator.routing.RouteSelector;
@@ -96,11 +95,6 @@ public interface GatewayPool {
     default String createJoinToken(int minutes) {
         throw new IllegalArgumentException(
                 "This pool has no certificates: a machine joins it without a token.");
-    }
-
-    /** The actions that operators can run on the coordinator's machine. */
-    default OperatorTools operatorTools() {
-        return OperatorTools.NONE;
     }
 
     /** The coordinator's own gRPC services, served beside the gateway's. */
