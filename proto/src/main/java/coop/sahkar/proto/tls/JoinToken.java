@@ -60,8 +60,7 @@ public record JoinToken(List<String> coordinators, byte[] fingerprint, byte[] se
         }
         try {
             JoinTokenContent content =
-                    JoinTokenContent.parseFrom(
-                            Base64.getUrlDecoder().decode(line.substring(PREFIX.length())));
+                    JoinTokenContent.parseFrom(decode(line.substring(PREFIX.length())));
             List<String> coordinators = content.getCoordinatorsList();
             if (content.getFingerprint().size() != HASH_BYTES
                     || content.getSecret().size() != SECRET_BYTES
@@ -76,8 +75,20 @@ public record JoinToken(List<String> coordinators, byte[] fingerprint, byte[] se
                     content.getSecret().toByteArray(),
                     Role.fromWire(content.getRole()));
         } catch (InvalidProtocolBufferException e) {
-            throw new IllegalArgumentException("the join token is malformed", e);
+            throw malformed(e);
         }
+    }
+
+    private static byte[] decode(String base64) {
+        try {
+            return Base64.getUrlDecoder().decode(base64);
+        } catch (IllegalArgumentException e) {
+            throw malformed(e);
+        }
+    }
+
+    private static IllegalArgumentException malformed(Exception cause) {
+        return new IllegalArgumentException("the join token is malformed", cause);
     }
 
     /** Whether the token's fingerprint matches this CA certificate. */

@@ -68,7 +68,7 @@ public final class NodeFolder {
         Path file = folder.resolve("node-key");
         try {
             PrivateFiles.folder(folder);
-            return NodeKey.encodedPublicKey(file);
+            return NodeKey.load(file);
         } catch (IOException | GeneralSecurityException e) {
             throw unusable(file, e);
         }

@@ -31,7 +31,7 @@ public final class NodeKey {
     }
 
     /** Reads the key from a file, generating it first if the file does not exist. */
-    static NodeKey encodedPublicKey(Path file) throws IOException, GeneralSecurityException {
+    static NodeKey load(Path file) throws IOException, GeneralSecurityException {
         if (!Files.exists(file)) {
             KeyPair pair = KeyPairGenerator.getInstance(ALGORITHM).generateKeyPair();
             String text =
@@ -42,9 +42,11 @@ public final class NodeKey {
         }
         byte[] text = PrivateFiles.read(file);
         List<String> lines = new String(text, StandardCharsets.US_ASCII).lines().toList();
+        if (lines.isEmpty()) {
+            throw new GeneralSecurityException("the key file is empty");
+        }
         try {
-            byte[] open = Base64.getDecoder().decode(lines.get(lines.size() - 1));
-            PublicKey checked = publicKey(open);
+            PublicKey checked = publicKey(Base64.getDecoder().decode(lines.get(lines.size() - 1)));
             return new NodeKey(Pem.key(text, ALGORITHM), checked.getEncoded());
         } catch (IllegalArgumentException e) {
             throw new GeneralSecurityException(file + " is not a key file", e);

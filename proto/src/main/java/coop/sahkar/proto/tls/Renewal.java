@@ -10,14 +10,15 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Renews a node's certificate after two thirds of its lifetime, and retries until a coordinator
- * responds. A node that was offline past the expiry renews on its return, because its permanent key
+ * Renews a node's certificate after two thirds of its lifetime, and retries with exponential
+ * backoff until a coordinator responds. A node that was offline past the expiry renews on its return, because its permanent key
  * identifies it.
  */
 public final class Renewal implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(Renewal.class);
     private static final long MAX_PAUSE_MILLIS = TimeUnit.MINUTES.toMillis(5);
     private static final long MIN_PAUSE_MILLIS = 1_000;
+    private static final long MAX_BACKOFF_MILLIS = TimeUnit.MINUTES.toMillis(1);
 
     /** Obtains renewed certificates. */
     @FunctionalInterface
@@ -30,6 +31,9 @@ public final class Renewal implements AutoCloseable {
     private final Source source;
     private final LongSupplier unixMillis;
     private final ScheduledExecutorService scheduler;
+
+    /** The delay before the next retry; only the scheduler's thread uses it. */
+    private long backoffMillis = MIN_PAUSE_MILLIS;
 
     private Renewal(NodeTls tls, Source source, LongSupplier unixMillis, Time time) {
         this.tls = tls;
@@ -70,10 +74,20 @@ public final class Renewal implements AutoCloseable {
                         e.getMessage());
             }
         }
-        long remainingMillis = tls.credentials().renewAtMillis() - unixMillis.getAsLong();
         if (!scheduler.isShutdown()) {
-            scheduleCheck(Math.max(MIN_PAUSE_MILLIS, Math.min(remainingMillis, MAX_PAUSE_MILLIS)));
+            scheduleCheck(nextDelayMillis());
         }
+    }
+
+    private long nextDelayMillis() {
+        long remainingMillis = tls.credentials().renewAtMillis() - unixMillis.getAsLong();
+        if (remainingMillis > 0) {
+            backoffMillis = MIN_PAUSE_MILLIS;
+            return Math.max(MIN_PAUSE_MILLIS, Math.min(remainingMillis, MAX_PAUSE_MILLIS));
+        }
+        long delayMillis = backoffMillis;
+        backoffMillis = Math.min(2 * backoffMillis, MAX_BACKOFF_MILLIS);
+        return delayMillis;
     }
 
     /** The standard source: the first of these coordinators that responds. */

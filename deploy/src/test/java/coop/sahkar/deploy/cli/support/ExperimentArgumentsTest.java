@@ -14,6 +14,14 @@ import org.junit.jupiter.params.provider.ValueSource;
  */
 class ExperimentArgumentsTest {
     @ParameterizedTest
+    @ValueSource(strings = {"-1", "1", "2", "4", "7"})
+    void faultsRunsThreeOrFiveCoordinators(String count) {
+        InProcessCli.Run run = InProcessCli.run(Map.of(), "faults", "--coordinators", count);
+        assertThat(run.err()).startsWith("sahkar: --coordinators takes 3 or 5");
+        assertThat(run.exitCode()).isEqualTo(ExitCode.USAGE);
+    }
+
+    @ParameterizedTest
     @ValueSource(strings = {"demo", "faults", "bench"})
     void aMissingModelIsReportedImmediately(String command) {
         InProcessCli.Run run = InProcessCli.run(Map.of(), command, "--model", "no-such.gguf");

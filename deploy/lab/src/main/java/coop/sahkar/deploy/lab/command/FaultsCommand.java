@@ -256,7 +256,7 @@ final class FaultsCommand extends Subcommand {
         if (faultOptions != null
                 || modelOptions != null
                 || readers < 1
-                || coordinators % 2 == 0
+                || (coordinators != 3 && coordinators != 5)
                 || (changeMembers && coordinators != 3)) {
             throw new CommandFailure(
                     ExitCode.USAGE,
