@@ -4,6 +4,7 @@ import coop.sahkar.governance.ledger.LedgerPolicy;
 import coop.sahkar.governance.vote.VotingRules;
 import java.util.LinkedHashMap;
 import java.util.Map;
+import java.util.Objects;
 import java.util.OptionalLong;
 import java.util.Set;
 import java.util.SortedMap;
@@ -150,8 +151,11 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
         } else {
             throw unknownSetting(name);
         }
-        int[] n = numbers.values().stream().mapToInt(Integer::intValue).toArray();
-        return new VotingRules(membersDecide, n[0], n[1], n[2]);
+        return new VotingRules(
+                membersDecide,
+                get(numbers, "open_minutes"),
+                get(numbers, "quorum_percent"),
+                get(numbers, "approval_percent"));
     }
 
     private static Map<String, Integer> toMap(VotingRules v) {
@@ -232,14 +236,18 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
                 name,
                 clampedInt(numbers, "requests_per_minute"),
                 clampedInt(numbers, "tokens_per_minute"),
-                numbers.getOrDefault("tokens_per_day", 0L),
+                get(numbers, "tokens_per_day"),
                 clampedInt(numbers, "concurrent_sessions"),
                 clampedInt(numbers, "context_tokens"));
     }
 
+    private static <T> T get(Map<String, T> numbers, String name) {
+        return Objects.requireNonNull(numbers.get(name), name);
+    }
+
     /** Clamps to the int range; the consumer's own range check then rejects the value. */
     private static int clampedInt(Map<String, Long> numbers, String name) {
-        return (int) Math.min(Integer.MAX_VALUE, numbers.getOrDefault(name, 0L));
+        return (int) Math.min(Integer.MAX_VALUE, get(numbers, name));
     }
 
     private static Map<String, Integer> toMap(Policy p) {
@@ -263,10 +271,23 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
     }
 
     private static Policy policy(Map<String, Integer> numbers, LedgerPolicy ledger) {
-        int[] n = numbers.values().stream().mapToInt(Integer::intValue).toArray();
         return new Policy(
-                n[0], n[1], n[2], n[3], n[4], n[5], n[6], n[7], n[8], n[9], n[10], n[11], n[12],
-                n[13], n[14], ledger);
+                get(numbers, "max_session_positions"),
+                get(numbers, "max_concurrent_generations"),
+                get(numbers, "default_answer_tokens"),
+                get(numbers, "ticket_lifetime_millis"),
+                get(numbers, "lease_millis"),
+                get(numbers, "report_interval_millis"),
+                get(numbers, "detach_grace_millis"),
+                get(numbers, "kv_positions"),
+                get(numbers, "min_kv_positions"),
+                get(numbers, "relay_bytes_per_second"),
+                get(numbers, "max_waiting_generations"),
+                get(numbers, "max_wait_millis"),
+                get(numbers, "resting_session_millis"),
+                get(numbers, "withdrawal_notice_seconds"),
+                get(numbers, "audit_interval_millis"),
+                ledger);
     }
 
     private static Map<String, Long> toMap(LedgerPolicy p) {
@@ -286,9 +307,9 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
                 clampedInt(numbers, "prompt_price_micros"),
                 clampedInt(numbers, "answer_price_micros"),
                 clampedInt(numbers, "usage_interval_millis"),
-                numbers.getOrDefault("half_life_millis", 0L),
+                get(numbers, "half_life_millis"),
                 clampedInt(numbers, "floor_weight"),
                 clampedInt(numbers, "most_weight"),
-                numbers.getOrDefault("steady_micros", 0L));
+                get(numbers, "steady_micros"));
     }
 }

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException
 import coop.sahkar.governance.ledger.LedgerPolicy;
 import coop.sahkar.governance.vote.VotingRules;
 import java.util.Map;
+import java.util.Objects;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -27,6 +28,37 @@ class PolicySettingsTest {
                     .with("ledger.steady_micros", "5000000000")
                     .with("tiers.gold.tokens_per_day", "77")
                     .with("anonymous", "off");
+
+    /** These names are in the replicated log, so each must keep setting the same component. */
+    @ParameterizedTest
+    @CsvSource({
+        "pool.max_session_positions, maxSessionPositions",
+        "pool.max_concurrent_generations, maxConcurrentGenerations",
+        "pool.default_answer_tokens, defaultMaxTokens",
+        "pool.ticket_lifetime_millis, ticketLifetimeMillis",
+        "pool.lease_millis, leaseMillis",
+        "pool.report_interval_millis, reportIntervalMillis",
+        "pool.detach_grace_millis, detachGraceMillis",
+        "pool.kv_positions, kvPositions",
+        "pool.min_kv_positions, minKvPositions",
+        "pool.relay_bytes_per_second, relayBytesPerSecond",
+        "pool.max_waiting_generations, maxWaitingGenerations",
+        "pool.max_wait_millis, maxWaitMillis",
+        "pool.resting_session_millis, prefixCacheMillis",
+        "pool.withdrawal_notice_seconds, withdrawalNoticeSeconds",
+        "pool.audit_interval_millis, auditIntervalMillis",
+        "votes.open_minutes, openMinutes",
+        "votes.quorum_percent, quorumPercent",
+        "votes.approval_percent, approvalPercent"
+    })
+    void aSettingChangesOnlyItsOwnComponent(String name, String component) throws Exception {
+        int value = Integer.parseInt(Objects.requireNonNull(NEW_POOL.all().get(name))) + 1;
+        PolicySettings changed = NEW_POOL.with(name, Integer.toString(value));
+        Record before = name.startsWith("pool.") ? NEW_POOL.policy() : NEW_POOL.votes();
+        Record after = name.startsWith("pool.") ? changed.policy() : changed.votes();
+        assertThat(after.getClass().getMethod(component).invoke(after)).isEqualTo(value);
+        assertThat(after).usingRecursiveComparison().ignoringFields(component).isEqualTo(before);
+    }
 
     @Test
     void theLedgerPolicyIsSetByName() {
