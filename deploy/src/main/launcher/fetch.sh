@@ -27,7 +27,7 @@ die() {
 
 have() { command -v "$1" >/dev/null 2>&1; }
 
-megabytes() { echo "$((($1 + 500000) / 1000000)) MB"; }
+mebibytes() { echo "$((($1 + 524288) / 1048576)) MiB"; }
 
 bytes() { if [ -f "$1" ]; then wc -c <"$1" | tr -d ' '; else echo 0; fi; }
 
@@ -138,7 +138,7 @@ fetch_jdk() {
         http*://*,?*,[A-Za-z0-9]*) ;;
         *) die "there is no JDK 25 here, and ${from%/} offers none for $os on $processor." ;;
     esac
-    say "there is no JDK 25 here: fetching Eclipse Temurin's $release (${size:+$(megabytes "$size"), }once) into $cache/jdk"
+    say "there is no JDK 25 here: fetching Eclipse Temurin's $release (${size:+$(mebibytes "$size"), }once) into $cache/jdk"
     bring "$link" "$parts/$sum.part" 256 "$sum" || die "the JDK could not be fetched from $link"
     mkdir -p "$cache/jdk"
     unpack "$parts/$sum.part" "$cache/jdk/$release"
@@ -150,7 +150,7 @@ fetch_maven() { # version $1
     if ! [ -x "$maven_home/bin/mvn" ]; then
         from=${SAHKAR_FETCH_MAVEN:-https://archive.apache.org/dist}
         link=${from%/}/maven/maven-3/$1/binaries/apache-maven-$1-bin.tar.gz
-        say "there is no Maven here: fetching Apache Maven $1 (9 MB, once) into $cache"
+        say "there is no Maven here: fetching Apache Maven $1 (9 MiB, once) into $cache"
         download "$link.sha512" "$scratch/sum" || die "Maven could not be fetched from $link"
         sum=$(tr A-F a-f <"$scratch/sum" | sed -n '1s/^\([0-9a-f]\{128\}\).*/\1/p')
         [ -n "$sum" ] || die "$link.sha512 holds no checksum."
@@ -172,7 +172,7 @@ fetch_node() { # version $1
         from=${SAHKAR_FETCH_NODE:-https://nodejs.org/dist}
         archive=node-v$1-$os-$processor.tar.gz
         link=${from%/}/v$1/$archive
-        say "there is no npm here: fetching Node.js $1 (about 55 MB, once) into $cache"
+        say "there is no npm here: fetching Node.js $1 (about 52 MiB, once) into $cache"
         download "${from%/}/v$1/SHASUMS256.txt" "$scratch/sums" || die "Node.js could not be fetched from ${from%/}"
         sum=$(tr -d '\r' <"$scratch/sums" | sed -n 's/^\([0-9a-f]\{64\}\) [ *]'"$archive"'$/\1/p')
         [ -n "$sum" ] || die "${from%/}/v$1/SHASUMS256.txt holds no checksum for $archive."

@@ -1,20 +1,16 @@
 package coop.sahkar.coordinator.placement;
 
 import coop.sahkar.coordinator.routing.Coverage;
+import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Span;
 import java.util.List;
-import java.util.Locale;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
 
 /** Explains why a model cannot be placed, in messages that name a remedy. */
 final class ShortfallMessages {
-    private static final long KILO = 1000;
-    private static final long MEGA = 1_000_000;
-    private static final long GIGA = 1_000_000_000;
-
     private static final int MAX_LISTED_WORKERS = 3;
 
     private static final String WITHDRAW_HINT =
@@ -104,8 +100,8 @@ final class ShortfallMessages {
             return "%s needs %s more memory: it takes %s, and %s. Lend more, or start another worker.%s"
                     .formatted(
                             model.name(),
-                            formatBytes(needed - free),
-                            formatBytes(needed),
+                            ByteSizes.formatRoundedUp(needed - free),
+                            ByteSizes.formatRoundedUp(needed),
                             describeMemory(workers, free),
                             holdsOtherModels ? WITHDRAW_HINT : "");
         }
@@ -116,14 +112,14 @@ final class ShortfallMessages {
             return "%s needs %s of disk space: %s. Make room there, or lend more with --disk."
                     .formatted(
                             model.name(),
-                            formatBytes(weights),
+                            ByteSizes.formatRoundedUp(weights),
                             lowOnDisk.stream()
                                     .limit(MAX_LISTED_WORKERS)
                                     .map(worker ->
                                             "%s can take %s"
                                                     .formatted(
                                                             worker.id(),
-                                                            formatBytes(worker.freeDiskBytes())))
+                                                            ByteSizes.format(worker.freeDiskBytes())))
                                     .collect(Collectors.joining(", ")));
         }
         long largest = workers.stream().mapToLong(WorkerAllocation::freeBytes).max().orElse(0);
@@ -131,27 +127,16 @@ final class ShortfallMessages {
                         + "small for its %d-layer split points (the largest is %s). Lend more memory on one worker.")
                 .formatted(
                         model.name(),
-                        formatBytes(needed),
-                        formatBytes(free),
+                        ByteSizes.formatRoundedUp(needed),
+                        ByteSizes.format(free),
                         model.cuts().grain(),
-                        formatBytes(largest));
+                        ByteSizes.format(largest));
     }
 
     private static String describeMemory(List<WorkerAllocation> workers, long free) {
         long total = workers.stream().mapToLong(WorkerAllocation::memoryBytes).sum();
         String subject = workers.size() == 1 ? "1 worker lends" : workers.size() + " workers lend";
-        String rest = total == free ? "" : " of which other models leave " + formatBytes(free);
-        return subject + " " + formatBytes(total) + rest;
-    }
-
-    /** Formats a byte count for display, rounding up. */
-    static String formatBytes(long bytes) {
-        if (bytes >= GIGA) {
-            return String.format(Locale.ROOT, "%.1f GB", (double) bytes / GIGA);
-        }
-        if (bytes >= MEGA) {
-            return Math.ceilDiv(bytes, MEGA) + " MB";
-        }
-        return Math.ceilDiv(bytes, KILO) + " kB";
+        String rest = total == free ? "" : " of which other models leave " + ByteSizes.format(free);
+        return subject + " " + ByteSizes.format(total) + rest;
     }
 }

@@ -3,7 +3,7 @@
 import { useAction } from "./deeds.js";
 import { h, useState } from "./lib.js";
 import { sendJson } from "./server.js";
-import { copyToClipboard, formatDuration, t } from "./texts.js";
+import { copyToClipboard, formatBytes, formatDuration, t } from "./texts.js";
 
 /** @typedef {"linux" | "macos" | "windows"} System */
 
@@ -116,7 +116,7 @@ export function JoinPage({ account, pool }) {
     h(
       "label",
       { class: "slider" },
-      t("memory", { size: `${gigabytes} GB` }),
+      t("memory", { size: formatBytes(gigabytes * 2 ** 30) }),
       h("input", {
         type: "range",
         min: 1,

@@ -82,14 +82,14 @@ export function formatPercent(part, whole) {
 
 /** @param {number} bytes */
 export function formatBytes(bytes) {
-  const units = ["B", "KB", "MB", "GB", "TB", "PB"];
+  const units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
   let unit = 0;
   let value = bytes;
-  while (value >= 1000 && unit < units.length - 1) {
-    value /= 1000;
+  while (value >= 1024 && unit < units.length - 1) {
+    value /= 1024;
     unit++;
   }
-  return `${formatNumber(value, { maximumSignificantDigits: value < 100 ? 2 : 3 })} ${units[unit]}`;
+  return `${formatNumber(value, { maximumFractionDigits: 1 })} ${units[unit]}`;
 }
 
 /** @param {number} unixSeconds */

@@ -383,7 +383,7 @@ class PlannerTest {
         Plan small = plan(Placement.EMPTY, List.of(SIX), List.of(worker("a", 500_000, MB)));
         assertThat(small.shortfalls().get(SIX.id()))
                 .startsWith(
-                        "six needs 17 MB more memory: it takes 18 MB, and 1 worker lends 500 kB");
+                        "six needs 17 MB more memory: it takes 18 MB, and 1 worker lends 488.3 KiB");
     }
 
     @Test
@@ -409,7 +409,7 @@ class PlannerTest {
         assertThat(spans(plan(adopted(none), List.of(recent), mixed))).containsExactly("c [0, 6)");
         mixed.set(2, new PlanWorker("c", 500_000, MB, LlamaRelease.V0_5));
         assertThat(plan(adopted(none), List.of(recent), mixed).shortfalls().get(SIX.id()))
-                .contains("1 worker lends 500 kB")
+                .contains("1 worker lends 488.3 KiB")
                 .endsWith("Of 3 workers, 2 have a llama.cpp older than v0.5 and cannot load it.");
     }
 

@@ -76,7 +76,7 @@ class GpuIT {
                                             "CARD_LOST_FILE=" + lost),
                             "lent-card");
             pool.awaitPresent(1);
-            Assumptions.assumeTrue(gpuWorker.output().contains("MB of GPU memory"), "no GPU");
+            Assumptions.assumeTrue(gpuWorker.output().contains("iB of GPU memory"), "no GPU");
             pool.publish(Distribution.bundledModel(), 1);
             pool.awaitOneShardEach(1);
             awaitOutput(gpuWorker, "layers of span");

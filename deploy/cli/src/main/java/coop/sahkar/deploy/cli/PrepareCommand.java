@@ -7,7 +7,7 @@ import coop.sahkar.deploy.cli.support.SahkarHome;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.demo.AotCacheRecorder;
 import coop.sahkar.deploy.demo.DemoException;
-import coop.sahkar.deploy.terminal.HumanFormat;
+import coop.sahkar.proto.ByteSizes;
 import java.nio.file.Path;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
@@ -19,7 +19,7 @@ import picocli.CommandLine.Option;
         description = {
             "Build JVM startup caches so that commands start faster.",
             "",
-            "Runs a small demo and the short-lived commands once while their JVMs record which classes they load and which methods they compile first. This takes about a minute and 250 MB of disk. Model output and worker memory use do not change.",
+            "Runs a small demo and the short-lived commands once while their JVMs record which classes they load and which methods they compile first. This takes about a minute and 240 MiB of disk. Model output and worker memory use do not change.",
             "",
             "The caches are stored in the distribution's 'aot' folder, or in ~/.cache/sahkar if that is not writable. They are valid only for this JDK and this build: after either changes, processes start at normal speed until you run 'sahkar prepare' again.",
             ""
@@ -61,7 +61,7 @@ final class PrepareCommand extends Subcommand {
                     "Recorded startup caches in %.0f s: %s in %s"
                             .formatted(
                                     (System.nanoTime() - startNanos) / 1e9,
-                                    HumanFormat.bytes(recorder.bytes()),
+                                    ByteSizes.format(recorder.bytes()),
                                     aotCache));
             return ExitCode.OK;
         } catch (DemoException e) {

@@ -10,8 +10,8 @@ import coop.sahkar.coordinator.gateway.core.GatewayException;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.deploy.network.LatencyProxy;
 import coop.sahkar.deploy.network.NamespaceNetwork;
-import coop.sahkar.deploy.terminal.HumanFormat;
 import coop.sahkar.governance.Policy;
+import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.RepairStatus;
@@ -254,7 +254,7 @@ public final class DemoPool implements AutoCloseable {
             throws InterruptedException {
         try {
             long bytes = model.model().fileBytes();
-            step.accept("publishing %s, %s".formatted(model.fileName(), HumanFormat.bytes(bytes)));
+            step.accept("publishing %s, %s".formatted(model.fileName(), ByteSizes.format(bytes)));
             PublishOptions options =
                     PublishOptions.local(List.of(address()), coordinator.time())
                             .withMinStages(stages)

@@ -1,7 +1,7 @@
 package coop.sahkar.deploy.demo;
 
 import coop.sahkar.coordinator.Coordinator;
-import coop.sahkar.deploy.terminal.HumanFormat;
+import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.ReachState;
 import coop.sahkar.proto.v1.ShardReport;
@@ -115,8 +115,8 @@ final class DemoPoolMonitor {
         }
         return "%s of %s fetched, %d of %d shards loaded"
                 .formatted(
-                        HumanFormat.bytes(doneBytes),
-                        HumanFormat.bytes(totalBytes),
+                        ByteSizes.format(doneBytes),
+                        ByteSizes.format(totalBytes),
                         serving,
                         shards);
     }

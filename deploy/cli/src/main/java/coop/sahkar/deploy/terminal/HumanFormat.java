@@ -4,25 +4,11 @@ import coop.sahkar.proto.Span;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
 import java.util.List;
-import java.util.Locale;
 import java.util.stream.Collectors;
 
-/** Formats sizes, layer ranges and times for the terminal. */
+/** Formats layer ranges and times for the terminal. */
 public final class HumanFormat {
-    private static final String[] UNITS = {"B", "KiB", "MiB", "GiB", "TiB"};
-
     private HumanFormat() {}
-
-    /** For example {@code 4.0 MiB}. */
-    public static String bytes(long bytes) {
-        double value = bytes;
-        int unit = 0;
-        while (value >= 1024 && unit < UNITS.length - 1) {
-            value /= 1024;
-            unit++;
-        }
-        return String.format(Locale.ROOT, unit == 0 ? "%.0f %s" : "%.1f %s", value, UNITS[unit]);
-    }
 
     /** Inclusive layer ranges, for example {@code 0-3, 6}; "none" for an empty list. */
     public static String blocks(List<Span> spans) {

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.agent.host;
 
+import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.agent.reconcile.DesiredDraft;
@@ -41,7 +42,6 @@ final class DraftHost {
     /** A smaller KV cache is useless, because typical texts are longer. */
     private static final int MIN_KV_CELLS = 1024;
 
-    private static final long MEGABYTE = 1_000_000;
 
     private final HostOptions options;
     private final ShardFetcher fetcher;
@@ -150,11 +150,11 @@ final class DraftHost {
     }
 
     private String outOfMemoryMessage(HostedDraft draft) {
-        return "%s needs %d MB of memory in addition to this worker's shards; lend more than %d MB"
+        return "%s needs %s of memory in addition to this worker's shards; lend more than %s"
                 .formatted(
                         draft.spec.name(),
-                        Math.ceilDiv(draft.neededBytes(), MEGABYTE),
-                        options.lentBytes() / MEGABYTE);
+                        ByteSizes.formatRoundedUp(draft.neededBytes()),
+                        ByteSizes.format(options.lentBytes()));
     }
 
     private void fetch(HostedDraft draft) {

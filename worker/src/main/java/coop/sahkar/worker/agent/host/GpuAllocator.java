@@ -1,5 +1,6 @@
 package coop.sahkar.worker.agent.host;
 
+import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.Span;
 import coop.sahkar.worker.agent.config.GpuOffload;
 import coop.sahkar.worker.agent.config.Machine;
@@ -29,7 +30,6 @@ import org.slf4j.LoggerFactory;
  */
 public final class GpuAllocator {
     private static final Logger LOG = LoggerFactory.getLogger(GpuAllocator.class);
-    private static final double MEGABYTE = 1e6;
 
     /**
      * Fraction of free GPU memory to lend. Below the fill limit, because only whole layers are
@@ -107,7 +107,7 @@ public final class GpuAllocator {
         List<Gpu> dedicated = dedicated(library.gpus());
         long bytes = (long) (LEND_FRACTION * freeBytes(dedicated));
         notices.accept(
-                "%s: lending %.0f MB of GPU memory".formatted(names(dedicated), bytes / MEGABYTE));
+                "%s: lending %s of GPU memory".formatted(names(dedicated), ByteSizes.format(bytes)));
         return bytes;
     }
 
@@ -171,8 +171,8 @@ public final class GpuAllocator {
             int layers = estimate.layersThatFit(free);
             if (!gpus.isEmpty()) {
                 notices.accept(
-                        "%s: %.0f MB free, offloading %d layers of span %s"
-                                .formatted(names(dedicated(gpus)), free / MEGABYTE, layers, span));
+                        "%s: %s free, offloading %d layers of span %s"
+                                .formatted(names(dedicated(gpus)), ByteSizes.format(free), layers, span));
             }
             return reserve(span, new Allocation(layers, estimate.hostBytes(layers)));
         } catch (IOException e) {
@@ -185,11 +185,11 @@ public final class GpuAllocator {
         if (reserved > hostBytes + hostBytes / TOLERANCE_DIVISOR) {
             release(allocation);
             throw new StageException(
-                    "layers %s do not fit on the GPU and need %.0f MB of host memory, but only %.0f MB of the lent host memory is free"
+                    "layers %s do not fit on the GPU and need %s of host memory, but only %s of the lent host memory is free"
                             .formatted(
                                     span,
-                                    allocation.hostBytes / MEGABYTE,
-                                    (hostBytes - reserved + allocation.hostBytes) / MEGABYTE));
+                                    ByteSizes.formatRoundedUp(allocation.hostBytes),
+                                    ByteSizes.format(hostBytes - reserved + allocation.hostBytes)));
         }
         return allocation;
     }

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.agent.host;
 
+import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.gguf.ProgressListener;
@@ -99,8 +100,8 @@ public final class SpeedProbe {
                     LlamaStage stage = model.openUnsplit(options)) {
                 long speed = decode(stage, Files.size(file));
                 LOG.debug(
-                        "decodes {} MB/s, measured in {} ms",
-                        speed / 1_000_000,
+                        "decodes {}/s, measured in {} ms",
+                        ByteSizes.format(speed),
                         TimeUnit.NANOSECONDS.toMillis(Time.system().nanoTime() - startNanos));
                 return speed;
             }

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.agent.reconcile;
 
+import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.worker.store.piece.ShardKey;
 import java.util.ArrayList;
 import java.util.List;
@@ -15,7 +16,6 @@ import java.util.TreeMap;
  * because applying an action changes the observed state.
  */
 public final class Reconciler {
-    private static final long MEGABYTE = 1_000_000;
 
     private final Map<ShardKey, DesiredShard> desired = new TreeMap<>();
     private final Map<ShardKey, ObservedShard> observed = new TreeMap<>();
@@ -126,12 +126,12 @@ public final class Reconciler {
     }
 
     public static String outOfMemoryMessage(ShardKey key, long needed, long free, long lent) {
-        return "%s: needs %d MB of memory, %d MB lent, %d MB of them free; lend more or wait for"
+        return "%s: needs %s of memory, %s lent, %s of it free; lend more or wait for"
                         .formatted(
                                 key.description(),
-                                Math.ceilDiv(needed, MEGABYTE),
-                                lent / MEGABYTE,
-                                Math.max(0, free) / MEGABYTE)
+                                ByteSizes.formatRoundedUp(needed),
+                                ByteSizes.format(lent),
+                                ByteSizes.format(Math.max(0, free)))
                 + " another placement";
     }
 }

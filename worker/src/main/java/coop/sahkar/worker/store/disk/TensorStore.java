@@ -1,5 +1,6 @@
 package coop.sahkar.worker.store.disk;
 
+import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.store.fetch.ParallelFetch;
 import coop.sahkar.worker.store.fetch.PieceFetcher;
@@ -205,18 +206,18 @@ public final class TensorStore implements TensorCatalog {
         }
         if (!reservation.fits()) {
             throw new StoreException(
-                    ("%s of %s needs %d MB of disk, which is more than the %d MB that may be used%s."
+                    ("%s of %s needs %s of disk, which is more than the %s that may be used%s."
                                     + " Allow more with --disk.")
                             .formatted(
                                     key.fileName(),
                                     key.modelId(),
-                                    megabytes(bytes),
-                                    index.maxBytes() / 1_000_000,
+                                    ByteSizes.formatRoundedUp(bytes),
+                                    ByteSizes.format(index.maxBytes()),
                                     reservation.pinnedBytes() == 0
                                             ? ""
-                                            : " in addition to the %d MB of shards that are in use or have no other copy"
+                                            : " in addition to the %s of shards that are in use or have no other copy"
                                                     .formatted(
-                                                            megabytes(reservation.pinnedBytes()))));
+                                                            ByteSizes.format(reservation.pinnedBytes()))));
         }
     }
 
@@ -282,11 +283,11 @@ public final class TensorStore implements TensorCatalog {
             LOG.warn("{} could not be deleted: {}", paths.partial(), e.toString());
         }
         return new StoreException(
-                ("the disk under %s is full (%d MB were left), so %s of %s could not be stored."
+                ("the disk under %s is full (%s left), so %s of %s could not be stored."
                                 + " Free some space or lower --disk.")
                         .formatted(
                                 paths.file().getParent(),
-                                megabytes(free),
+                                ByteSizes.format(free),
                                 key.fileName(),
                                 key.modelId()),
                 failure);
@@ -334,9 +335,5 @@ public final class TensorStore implements TensorCatalog {
 
     private StoredPaths paths(StoredKey key) {
         return StoredPaths.of(directory.resolve(key.modelId()), key.fileName());
-    }
-
-    private static long megabytes(long bytes) {
-        return (bytes + 999_999) / 1_000_000;
     }
 }

@@ -274,7 +274,7 @@ class ShardHostTest {
         host = host(10_000_000);
         host.assign(want(1, key(2, 3)));
         awaitPhases(ShardPhase.FAILED);
-        assertThat(host.shards().getFirst().failure()).contains("10 MB lent");
+        assertThat(host.shards().getFirst().failure()).contains("9.5 MiB lent");
         assertThat(loader.loaded).isEmpty();
     }
 

@@ -132,9 +132,9 @@ class ReconcilerTest {
         assertThat(actions).singleElement().isInstanceOf(Action.Fail.class);
         assertThat(((Action.Fail) actions.getFirst()).reason())
                 .contains("layers 2 to 3 of m")
-                .contains("needs 50 MB")
-                .contains("100 MB lent")
-                .contains("20 MB of them free");
+                .contains("needs 47.7 MiB")
+                .contains("95.4 MiB lent")
+                .contains("19.1 MiB of it free");
     }
 
     @Test

@@ -3,6 +3,7 @@ package coop.sahkar.worker.store.disk;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.Span;
 import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.store.fetch.LocalSource;
@@ -276,7 +277,7 @@ class TensorStoreTest {
             StoredKey second = StoredKey.shard(Pieces.MODEL, new Span(2, 4));
             assertThatThrownBy(() -> obtain(store, second, file.layout(), source))
                     .isInstanceOf(StoreException.class)
-                    .hasMessageContaining("needs 1 MB of disk");
+                    .hasMessageContaining("needs %s of disk", ByteSizes.formatRoundedUp(one));
             assertThat(held.path()).exists();
             assertThat(store.usedBytes()).isEqualTo(one);
         }

@@ -4,6 +4,7 @@ import coop.sahkar.coordinator.gateway.admin.StatusFields;
 import coop.sahkar.coordinator.page.WorkerListing;
 import coop.sahkar.deploy.terminal.HumanFormat;
 import coop.sahkar.deploy.terminal.Table;
+import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.v1.AssignedShard;
 import coop.sahkar.proto.v1.AuditsStatus;
@@ -131,7 +132,7 @@ public final class StatusReport {
         table.row(
                 hello.getWorkerId(),
                 hello.getEndpoint(),
-                HumanFormat.bytes(WorkerListing.contributedBytes(worker)),
+                ByteSizes.format(WorkerListing.contributedBytes(worker)),
                 hello.getThreads(),
                 worker.getPresent() || worker.getLeaving() ? "now" : lastSeen(worker),
                 reachability(worker),
@@ -151,7 +152,7 @@ public final class StatusReport {
         return switch (worker.getReach()) {
             case REACH_STATE_DIRECT -> "directly";
             case REACH_STATE_TESTING -> "probing";
-            case REACH_STATE_RELAYED -> "relay, " + HumanFormat.bytes(worker.getRelayedBytes());
+            case REACH_STATE_RELAYED -> "relay, " + ByteSizes.format(worker.getRelayedBytes());
             case REACH_STATE_UNREACHABLE -> "not";
             case REACH_STATE_UNSPECIFIED, UNRECOGNIZED -> "-";
         };

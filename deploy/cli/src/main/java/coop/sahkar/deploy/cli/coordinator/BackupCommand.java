@@ -8,6 +8,7 @@ import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.FileErrors;
 import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.v1.BackupPart;
 import coop.sahkar.proto.v1.BackupRequest;
 import java.io.ByteArrayOutputStream;
@@ -61,7 +62,7 @@ final class BackupCommand extends Subcommand {
                             .formatted(file, FileErrors.reason(e)),
                     e);
         }
-        out().println("%d bytes in %s".formatted(content.length, file));
+        out().println("%s in %s".formatted(ByteSizes.format(content.length), file));
         out().flush();
         return ExitCode.OK;
     }

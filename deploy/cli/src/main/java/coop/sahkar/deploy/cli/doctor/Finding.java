@@ -1,6 +1,6 @@
 package coop.sahkar.deploy.cli.doctor;
 
-import coop.sahkar.deploy.terminal.HumanFormat;
+import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.SpokenTime;
 import java.util.LinkedHashMap;
 import java.util.Locale;
@@ -87,7 +87,7 @@ public record Finding(
         if (value instanceof Number number) {
             long amount = number.longValue();
             if (name.endsWith("_bytes")) {
-                return HumanFormat.bytes(amount);
+                return ByteSizes.format(amount);
             }
             if (name.endsWith("_millis")) {
                 return SpokenTime.of(amount);

@@ -3,7 +3,7 @@ package coop.sahkar.deploy.cli.model;
 import coop.sahkar.coordinator.page.WorkerListing;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.ExitCode;
-import coop.sahkar.deploy.terminal.HumanFormat;
+import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.PoolStatus;
@@ -58,7 +58,7 @@ public final class MemoryEstimate {
                 model.memoryBytes(new Span(0, model.splitPoints().blockCount()), KV_POSITIONS)
                         + (stages - 1) * model.buffers().bytes(false, KV_POSITIONS);
         String neededText =
-                "It takes about %s of memory in the pool".formatted(HumanFormat.bytes(needed));
+                "It takes about %s of memory in the pool".formatted(ByteSizes.format(needed));
         if (workers.isEmpty()) {
             return neededText
                     + ". No worker is connected: the model is ready once workers lend that much.";
@@ -71,20 +71,20 @@ public final class MemoryEstimate {
                                 workers.size() == 1
                                         ? "1 worker lends"
                                         : workers.size() + " workers lend",
-                                HumanFormat.bytes(lent),
+                                ByteSizes.format(lent),
                                 used == 0
                                         ? ""
-                                        : ", of which other models use " + HumanFormat.bytes(used));
+                                        : ", of which other models use " + ByteSizes.format(used));
         long missing = needed - Math.max(0, lent - used);
         if (missing > 0) {
             return "%s; %s. The model is ready once workers lend %s more."
-                    .formatted(neededText, lentText, HumanFormat.bytes(missing));
+                    .formatted(neededText, lentText, ByteSizes.format(missing));
         }
         long largest = workers.stream().mapToLong(WorkerListing::contributedBytes).max().orElse(0);
         long unitBytes = largestUnitBytes(model);
         return unitBytes > largest
                 ? "%s; %s. The model is ready once a single worker lends %s, which its largest indivisible part needs."
-                        .formatted(neededText, lentText, HumanFormat.bytes(unitBytes))
+                        .formatted(neededText, lentText, ByteSizes.format(unitBytes))
                 : "%s; %s.".formatted(neededText, lentText);
     }
 

@@ -3,7 +3,7 @@ package coop.sahkar.deploy.cli.model;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.UsageErrors;
-import coop.sahkar.deploy.terminal.HumanFormat;
+import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.worker.folder.ModelFolder;
 import coop.sahkar.worker.folder.OllamaStore;
 import coop.sahkar.worker.gguf.GgufFileName;
@@ -79,7 +79,7 @@ public final class ModelLocator {
                         "%s, %s, architecture %s, licence %s"
                                 .formatted(
                                         file.get(),
-                                        HumanFormat.bytes(model.fileBytes()),
+                                        ByteSizes.format(model.fileBytes()),
                                         architecture(model),
                                         model.metadata()
                                                 .text("general.license")
@@ -244,7 +244,7 @@ public final class ModelLocator {
                                     found.repository(),
                                     found.fileName(),
                                     files == 1 ? "" : " and %d more".formatted(files - 1),
-                                    HumanFormat.bytes(found.bytes()),
+                                    ByteSizes.format(found.bytes()),
                                     found.licence().isEmpty() ? "unspecified" : found.licence()));
             RemoteModel model = RemoteModel.open(found, web);
             ownedByModel = true;

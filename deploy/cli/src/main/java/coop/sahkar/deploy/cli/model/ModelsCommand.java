@@ -12,6 +12,7 @@ import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.cli.support.TimeSpan;
 import coop.sahkar.deploy.terminal.HumanFormat;
 import coop.sahkar.deploy.terminal.Table;
+import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.v1.GiveNoticeReply;
 import coop.sahkar.proto.v1.GiveNoticeRequest;
 import coop.sahkar.proto.v1.SetDraftModelReply;
@@ -185,7 +186,7 @@ public final class ModelsCommand extends Subcommand {
                     model.name(),
                     model.architecture(),
                     model.quantization(),
-                    HumanFormat.bytes(model.fileBytes()),
+                    ByteSizes.format(model.fileBytes()),
                     model.blockCount(),
                     model.contextLength(),
                     state(model));

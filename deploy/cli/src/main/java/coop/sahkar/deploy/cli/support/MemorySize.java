@@ -46,7 +46,7 @@ public record MemorySize(long bytes) {
             }
             if (bytes.getAsLong() > MAX_BYTES) {
                 throw new TypeConversionException(
-                        "'" + text + "' is not between one byte and a million gigabytes");
+                        "'" + text + "' is not between 1 B and 1 PiB");
             }
             return new MemorySize(bytes.getAsLong());
         }

@@ -1,6 +1,6 @@
 package coop.sahkar.deploy.cli.worker;
 
-import coop.sahkar.deploy.terminal.HumanFormat;
+import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.worker.agent.config.Machine;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
@@ -29,9 +29,9 @@ record ResourceOffer(@Nullable Long memoryBytes, @Nullable Integer threads) {
             note.accept(
                     "--memory: this machine has %s, not %s; it lends the %s that it can spare."
                             .formatted(
-                                    HumanFormat.bytes(machine.memoryBytes()),
-                                    HumanFormat.bytes(memory),
-                                    HumanFormat.bytes(spare)));
+                                    ByteSizes.format(machine.memoryBytes()),
+                                    ByteSizes.format(memory),
+                                    ByteSizes.format(spare)));
             memory = spare;
         }
         Integer threadCount = threads;

@@ -95,7 +95,7 @@ public final class WorkerCommand extends Subcommand {
             names = "--disk",
             paramLabel = "SIZE",
             converter = MemorySize.Converter.class,
-            description = "Disk space to lend for downloaded layers. Default: 50 GB.")
+            description = "Disk space to lend for downloaded layers. Default: 46.6 GiB.")
     private @Nullable MemorySize disk;
 
     @Option(

@@ -6,6 +6,7 @@ import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.deploy.cli.support.MessageThrottle;
 import coop.sahkar.deploy.terminal.HumanFormat;
 import coop.sahkar.deploy.terminal.Progress;
+import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.worker.agent.WorkerNode;
 import coop.sahkar.worker.agent.config.DetachCause;
 import coop.sahkar.worker.agent.config.WorkerDescriptor;
@@ -66,7 +67,7 @@ final class WorkerConsole implements WorkerListener {
                         .formatted(
                                 self.workerId(),
                                 self.endpoint(),
-                                HumanFormat.bytes(self.memoryBytes()),
+                                ByteSizes.format(self.memoryBytes()),
                                 self.threads(),
                                 self.threads() == 1 ? "" : "s",
                                 self.library()));

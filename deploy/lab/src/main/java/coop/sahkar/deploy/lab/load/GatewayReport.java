@@ -1,6 +1,7 @@
 package coop.sahkar.deploy.lab.load;
 
 import coop.sahkar.deploy.terminal.Table;
+import coop.sahkar.proto.ByteSizes;
 import java.util.List;
 import java.util.Locale;
 
@@ -89,13 +90,13 @@ public record GatewayReport(
         text.append(
                 "Token latency from head to client, at %d tokens per second per stream:%n%n%s%n"
                         .formatted(perSecond, latencies));
-        appendLine(text, "live heap per open stream", heapPerStreamBytes / 1024.0, "kB");
-        appendLine(text, "live heap per stalled stream", heapPerSlowBytes / 1024.0, "kB");
-        appendLine(text, "max text buffered per stalled stream", heldBackBytes / 1024.0, "kB");
-        appendLine(text, "resident memory", residentBytes / 1e6, "MB");
-        appendLine(text, "peak resident memory", peakResidentBytes / 1e6, "MB");
-        appendLine(text, "heads wrongly considered lost", suspicions, "");
-        appendLine(text, "faults", faults.size(), "");
+        appendLine(text, "live heap per open stream", ByteSizes.format(heapPerStreamBytes));
+        appendLine(text, "live heap per stalled stream", ByteSizes.format(heapPerSlowBytes));
+        appendLine(text, "max text buffered per stalled stream", ByteSizes.format(heldBackBytes));
+        appendLine(text, "resident memory", ByteSizes.format(residentBytes));
+        appendLine(text, "peak resident memory", ByteSizes.format(peakResidentBytes));
+        appendLine(text, "heads wrongly considered lost", suspicions);
+        appendLine(text, "faults", faults.size());
         faults.forEach(error -> text.append("  ").append(error).append('\n'));
         return text.toString();
     }
@@ -114,7 +115,7 @@ public record GatewayReport(
         return String.format(Locale.ROOT, "%.2f", micros / 1e3);
     }
 
-    private static void appendLine(StringBuilder text, String label, double amount, String unit) {
-        text.append(String.format(Locale.ROOT, "%-38s %10.0f %s%n", label, amount, unit));
+    private static void appendLine(StringBuilder text, String label, Object value) {
+        text.append(String.format(Locale.ROOT, "%-38s %12s%n", label, value));
     }
 }

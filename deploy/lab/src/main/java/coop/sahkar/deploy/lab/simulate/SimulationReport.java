@@ -1,7 +1,7 @@
 package coop.sahkar.deploy.lab.simulate;
 
-import coop.sahkar.deploy.terminal.HumanFormat;
 import coop.sahkar.deploy.terminal.Table;
+import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.Problem;
 import java.util.Comparator;
 import java.util.List;
@@ -165,7 +165,7 @@ public record SimulationReport(
         plans.stream()
                 .max(Comparator.comparingLong(PlanTime::wallNanos))
                 .ifPresent(slowest -> table.row("slowest plan", slowest.text()));
-        table.row("fetched", fetches + " shards, " + HumanFormat.bytes(fetchedBytes));
+        table.row("fetched", fetches + " shards, " + ByteSizes.format(fetchedBytes));
         table.row(
                 "generations",
                 format(

@@ -11,6 +11,7 @@ import coop.sahkar.coordinator.state.command.Command.RaiseLevel;
 import coop.sahkar.coordinator.state.command.Command.SetPolicy;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.governance.Policy;
+import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.Span;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -302,7 +303,7 @@ final class World {
                     byId.put(worker.id, worker);
                     workers.add(worker);
                     trace.log(
-                            worker.id, "joins with " + hardware.memoryBytes() / 1_000_000 + " MB");
+                            worker.id, "joins with " + ByteSizes.format(hardware.memoryBytes()));
                     worker.start();
                 });
     }

@@ -2,9 +2,9 @@ package coop.sahkar.deploy.lab.speed;
 
 import coop.sahkar.deploy.lab.common.PairedSpeeds;
 import coop.sahkar.deploy.terminal.Table;
+import coop.sahkar.proto.ByteSizes;
 import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Locale;
 import java.util.Map;
 
 /**
@@ -110,15 +110,15 @@ public record BenchReport(
                         "middle half",
                         "pairs");
         concurrency.row(sessions.cells("chain, tok/s"));
-        Table memory = new Table("worker", "shard MB", "KV MB", "resident MB", "overhead MB");
+        Table memory = new Table("worker", "shard", "KV cache", "resident", "overhead");
         for (WorkerMemory worker : workers) {
             long overhead = worker.residentBytes() - worker.shardBytes() - worker.kvBytes();
             memory.row(
                     worker.id(),
-                    mb(worker.shardBytes()),
-                    mb(worker.kvBytes()),
-                    mb(worker.residentBytes()),
-                    mb(overhead));
+                    ByteSizes.format(worker.shardBytes()),
+                    ByteSizes.format(worker.kvBytes()),
+                    ByteSizes.format(worker.residentBytes()),
+                    ByteSizes.format(overhead));
         }
         return """
         %s, %d workers x %d thread(s) on loopback, beside one process x %d thread(s); llama.cpp %s
@@ -169,9 +169,5 @@ public record BenchReport(
         values.put("stages", stages);
         values.put("workers", workers);
         return values;
-    }
-
-    private static String mb(long bytes) {
-        return String.format(Locale.ROOT, "%.0f", bytes / 1e6);
     }
 }
