@@ -36,7 +36,7 @@ public final class TextFile {
             String text = charset.newDecoder().decode(content).toString();
             return text.replace("\r\n", "\n").replace('\r', '\n');
         } catch (CharacterCodingException e) {
-            throw new IOException("it is no text; save it as UTF-8", e);
+            throw new IOException("it is not a UTF-8 text file", e);
         }
     }
 

@@ -9,7 +9,7 @@ public enum Limit {
     /** Tokens from midnight to midnight (UTC). */
     TOKENS_PER_DAY("tokens per day"),
     /** Generations in progress at the same time. */
-    CONCURRENT_SESSIONS("answers at once");
+    CONCURRENT_SESSIONS("concurrent requests");
 
     private final String label;
 

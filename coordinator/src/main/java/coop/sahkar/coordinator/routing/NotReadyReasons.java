@@ -46,7 +46,7 @@ final class NotReadyReasons {
                             .toList();
             if (!awaited.isEmpty() && !connected.contains(assigned.getKey())) {
                 reasons.add(
-                        "Worker %s, which is assigned %s, is away."
+                        "Worker %s, which is assigned %s, is offline."
                                 .formatted(assigned.getKey(), Coverage.describe(awaited)));
             }
         }

@@ -180,7 +180,7 @@ class KeysTest {
         Thread first = Thread.ofVirtual().start(() -> chat(key, ""));
         assertThat(running.await(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)).isTrue();
         assertThat(chat(key, "").json().get("error").get("message").stringValue())
-                .contains("1 answers at once");
+                .contains("1 concurrent requests");
         assertThat(chat("none", ",\"max_tokens\":0").status()).isEqualTo(400);
         go.countDown();
         assertThat(first.join(TestDefaults.HANG)).isTrue();

@@ -162,7 +162,7 @@ class PoolRouteRepairerTest {
         leases.onStreamClosed("b", tailAttachment, NOW);
         assertThat(errorMessage(repair(Set.of("b"), RepairQuery.HeadPolicy.MAY_REPLACE)))
                 .isEqualTo(
-                        "No other worker serves layers 3 to 5 of m now. Worker b, which is assigned layers 3 to 5, is away.");
+                        "No other worker serves layers 3 to 5 of m now. Worker b, which is assigned layers 3 to 5, is offline.");
     }
 
     @Test

@@ -127,7 +127,7 @@ class BrowserPagesIT extends InBrowser {
 
             page.getByText("All settings, and how to change one").click();
             page.getByText("Access and rate limits").click();
-            page.getByLabel("Members, requests a minute").fill("6000");
+            page.getByLabel("Members, requests per minute").fill("6000");
             page.getByPlaceholder("Why?").fill(reason);
             page.getByText("Put 1 change to the vote").click();
             Locator proposal =

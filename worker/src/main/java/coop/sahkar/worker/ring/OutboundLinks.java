@@ -135,7 +135,7 @@ final class OutboundLinks implements Links {
             } else if (peer.link != null) {
                 link = peer.link;
             } else if (time.nanoTime() - peer.retryAtNanos < 0) {
-                reason = "it was lost a moment ago (" + peer.lastReason + ")";
+                reason = "the link failed recently (" + peer.lastReason + ")";
             } else {
                 link = createLink(address, peer);
                 needsConnect = true;

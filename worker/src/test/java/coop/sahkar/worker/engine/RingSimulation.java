@@ -347,7 +347,7 @@ public final class RingSimulation {
             return;
         }
         if (broken.contains(to)) {
-            callbacks.add(() -> worker(from).core.onPeerLost(to, "it was lost a moment ago"));
+            callbacks.add(() -> worker(from).core.onPeerLost(to, "the link failed recently"));
         } else if (!cut.contains(from + ">" + to)) {
             sent.add(message);
             links.computeIfAbsent(from + ">" + to, _ -> new ArrayDeque<>())

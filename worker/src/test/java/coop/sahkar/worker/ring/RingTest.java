@@ -222,7 +222,7 @@ final class RingTest {
             assertThat(worker.inbox.lost.getFirst()).contains("dead: ").contains("refused");
             time.advance(Duration.ofMillis(RingOptions.FIRST_BACKOFF_MILLIS - 1));
             worker.ring.links().send(dead, close);
-            assertThat(worker.inbox.lost.getLast()).contains("lost a moment ago");
+            assertThat(worker.inbox.lost.getLast()).contains("the link failed recently");
             assertThat(worker.ring.counters().brokenLinks()).isEqualTo(1);
 
             time.advance(Duration.ofMillis(1));

@@ -27,7 +27,7 @@ class ConnectionDiagnosisTest {
         "CONNECTION_REFUSED, false, '', nothing listens there",
         "NO_RESPONSE, true, '', firewall",
         "OTHER_SERVICE, true, '', something else listens",
-        "TLS, false, '', speaks encrypted only",
+        "TLS, false, '', requires TLS",
         "TLS, true, '', running but not ready",
         "TLS, true, no leader, 'is running but cannot handle this request now: no leader.'",
         "PLAINTEXT, true, '', does not use TLS",

@@ -98,8 +98,8 @@ class DiagnosisTest {
     void coordinators() {
         pool.setLeaderId("");
         assertFirst(Urgency.NOW, "Coordinator alpha cannot reach a majority");
-        connectionError = "The coordinator at 10.0.0.1:7311 speaks encrypted only.";
-        assertFirst(Urgency.NOW, "The coordinator at 10.0.0.1:7311 speaks encrypted only");
+        connectionError = "The coordinator at 10.0.0.1:7311 requires TLS.";
+        assertFirst(Urgency.NOW, "The coordinator at 10.0.0.1:7311 requires TLS");
         assertThat(findings().getFirst().remedy()).isEqualTo("sahkar doctor --ca FILE");
     }
 
@@ -158,6 +158,7 @@ class DiagnosisTest {
                         "It waits for workers: no worker has them and no publisher offers them.",
                                 "sahkar publish",
                         "Worker a, which is to serve blocks 0 to 3, is away.", "start that worker",
+                        "Worker a, which is assigned layers 0 to 3, is offline.", "start that worker",
                         "Worker a failed with blocks 0 to 3: no disk.", "that worker's machine",
                         "It needs 3 GB more.", "sahkar worker")
                 .forEach((explanation, remedy) -> {

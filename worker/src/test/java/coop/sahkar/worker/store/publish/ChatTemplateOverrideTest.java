@@ -56,7 +56,7 @@ class ChatTemplateOverrideTest {
                 .hasMessageContaining("built-in templates: chatml, gemma, llama3, phi3, zephyr");
         Path image = Files.write(directory.resolve("image"), new byte[] {(byte) 0x89, 'P', 'N'});
         assertThatThrownBy(() -> ChatTemplateOverride.read(image.toString()))
-                .hasMessageEndingWith("is no text; save it as UTF-8");
+                .hasMessageEndingWith("is not a UTF-8 text file");
         Path empty = Files.writeString(directory.resolve("empty"), "\n");
         assertThatThrownBy(() -> ChatTemplateOverride.read(empty.toString()))
                 .hasMessageContaining("contains no chat template; use another file or one of");

@@ -88,7 +88,7 @@ public final class ConnectionDiagnosis {
     }
 
     private static String tlsRequired(CoordinatorAddress address) {
-        return "The coordinator at %s speaks encrypted only: specify its co-operative's CA certificate with --ca FILE; it is tls/ca.pem in that coordinator's data folder."
+        return "The coordinator at %s requires TLS: specify its co-operative's CA certificate with --ca FILE; it is tls/ca.pem in that coordinator's data folder."
                 .formatted(address);
     }
 

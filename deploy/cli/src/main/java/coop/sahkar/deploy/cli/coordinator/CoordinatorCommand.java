@@ -159,7 +159,7 @@ public final class CoordinatorCommand extends Subcommand {
                                         == AddressProbe.TLS)) {
                     throw new CommandFailure(
                             ExitCode.FAILED,
-                            "The coordinator at %s speaks encrypted only: join with --join FILE and a token from 'sahkar identity token --role coordinator' on its machine."
+                            "The coordinator at %s requires TLS: join with --join FILE and a token from 'sahkar identity token --role coordinator' on its machine."
                                     .formatted(gateway));
                 }
                 return runner.run(newId, gateway.toString(), out(), this::note);

@@ -77,7 +77,7 @@ public final class Diagnosis {
 
     private void reportUnreachable(String message) {
         String remedy = FindingType.UNANSWERED.remedy();
-        if (message.contains("speaks encrypted only")) {
+        if (message.contains("requires TLS")) {
             remedy = "sahkar doctor --ca FILE";
         } else if (message.contains("nothing listens there")) {
             remedy = FindingType.COORDINATOR_SILENT.remedy();
@@ -257,7 +257,8 @@ public final class Diagnosis {
         if (reason.contains(" failed with ")) {
             return "sahkar doctor, on that worker's machine";
         }
-        if (reason.contains(", is away")) {
+        // Older coordinators write "away".
+        if (reason.contains(", is offline") || reason.contains(", is away")) {
             return "start that worker again, or another: sahkar worker";
         }
         boolean inProgress =

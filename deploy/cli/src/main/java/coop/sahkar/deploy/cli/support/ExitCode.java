@@ -38,11 +38,11 @@ public final class ExitCode {
     public static final List<String> DESCRIPTIONS =
             List.of(
                     " 0:success",
-                    " 1:failed; see the message on stderr",
-                    " 2:the command line or a setting is wrong",
-                    " 3:no coordinator answers",
+                    " 1:the command failed; see the error on stderr",
+                    " 2:invalid arguments or settings",
+                    " 3:no coordinator is reachable",
                     " 4:some layers of the model are not served by any worker",
-                    " 5:no such model is published",
+                    " 5:model not found",
                     " 6:the pool is at capacity; try again later",
                     " 7:the coordinator's log cannot be written, for example on a full disk",
                     " 8:this coordinator was removed from the pool",

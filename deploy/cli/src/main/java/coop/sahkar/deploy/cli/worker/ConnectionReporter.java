@@ -110,7 +110,7 @@ final class ConnectionReporter {
             case TLS ->
                     encrypted
                             ? notAdmittedYet(address, reason)
-                            : "The coordinator at %s speaks encrypted only: join its co-operative with --join TOKEN, using a token from 'sahkar identity token --role worker' on its machine."
+                            : "The coordinator at %s requires TLS: join its co-operative with --join TOKEN, using a token from 'sahkar identity token --role worker' on its machine."
                                     .formatted(address);
             case PLAINTEXT, PLAINTEXT_NO_QUORUM -> {
                 if (encrypted) {
