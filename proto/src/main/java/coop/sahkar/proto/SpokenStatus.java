@@ -4,10 +4,6 @@ import io.grpc.Status;
 
 /** Formats a gRPC status as a human-readable reason. */
 public final class SpokenStatus {
-    /** The prefix that gRPC's native transport adds to an operating system error. */
-    private static final String SYSCALL_PREFIX =
-            "^\\w+\\(\\.\\.\\) failed with error\\(-?\\d+\\): ";
-
     private SpokenStatus() {}
 
     /**
@@ -20,12 +16,11 @@ public final class SpokenStatus {
             root = root.getCause();
         }
         if (root != null && root.getMessage() != null) {
-            return root.getMessage().replaceFirst(SYSCALL_PREFIX, "");
-        }
-        if (status.getCode() == Status.Code.UNIMPLEMENTED) {
-            return "the server is another kind of node, or runs an older release";
+            return NetworkErrors.describe(root);
         }
         String description = status.getDescription();
-        return description == null ? status.getCode().toString() : description;
+        return description == null || status.getCode() == Status.Code.UNIMPLEMENTED
+                ? NetworkErrors.describe(status.getCode())
+                : NetworkErrors.rewrite(description);
     }
 }

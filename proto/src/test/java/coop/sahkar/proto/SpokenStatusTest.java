@@ -31,6 +31,6 @@ class SpokenStatusTest {
     void usesTheDescriptionOrElseTheStatusCode() {
         assertThat(SpokenStatus.of(Status.NOT_FOUND.withDescription("no such model")))
                 .isEqualTo("no such model");
-        assertThat(SpokenStatus.of(Status.CANCELLED)).isEqualTo("CANCELLED");
+        assertThat(SpokenStatus.of(Status.CANCELLED)).isEqualTo("the call was cancelled");
     }
 }

@@ -15,6 +15,7 @@ import coop.sahkar.client.provider.Call;
 import coop.sahkar.client.provider.Failure;
 import coop.sahkar.client.provider.FailureKind;
 import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.SpokenStatus;
 import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.Finished;
 import coop.sahkar.proto.v1.GenerateRequest;
@@ -217,7 +218,7 @@ final class PoolMessages {
             case OK, UNKNOWN, ALREADY_EXISTS, FAILED_PRECONDITION, ABORTED, INTERNAL, DATA_LOSS ->
                     Problem.of(
                             Problem.Kind.INTERNAL,
-                            "The coordinator at %s failed: %s".formatted(coordinator, status));
+                            "The coordinator at %s failed: %s".formatted(coordinator, SpokenStatus.of(status)));
         };
     }
 

@@ -2,6 +2,7 @@ package coop.sahkar.worker.ring;
 
 import com.google.protobuf.InvalidProtocolBufferException;
 import coop.sahkar.proto.HiddenCodec;
+import coop.sahkar.proto.NetworkErrors;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.ProtocolVersions;
 import coop.sahkar.proto.Wire;
@@ -133,7 +134,7 @@ final class OutboundLink {
 
     private void onConnected(SocketLink link, @Nullable Throwable failure) {
         if (failure != null) {
-            fail(String.valueOf(failure.getMessage()));
+            fail(NetworkErrors.describe(failure));
             return;
         }
         LinkHello.Builder hello =

@@ -1,6 +1,7 @@
 package coop.sahkar.worker.ring;
 
 import com.google.protobuf.MessageLite;
+import coop.sahkar.proto.NetworkErrors;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.NodeName;
 import coop.sahkar.proto.tls.NodeTls;
@@ -335,7 +336,7 @@ final class SocketLink extends ChannelDuplexHandler {
             try {
                 socket.write(bytes);
             } catch (IOException e) {
-                endReason = "the connection broke (" + e.getMessage() + ")";
+                endReason = "the connection broke (" + NetworkErrors.describe(e) + ")";
                 var _ = ctx.close();
                 return;
             }
@@ -439,7 +440,7 @@ final class SocketLink extends ChannelDuplexHandler {
 
     @Override
     public void exceptionCaught(ChannelHandlerContext ctx, Throwable cause) {
-        endReason = "the connection broke (" + cause.getMessage() + ")";
+        endReason = "the connection broke (" + NetworkErrors.describe(cause) + ")";
         var _ = ctx.close();
     }
 

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.ring;
 
+import coop.sahkar.proto.NetworkErrors;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.HalfOpen;
 import coop.sahkar.proto.tls.NodeTls;
@@ -139,7 +140,7 @@ final class TlsHandshakes {
                     onSuccess(ctx);
                 } else {
                     counters.refusedPeers.increment();
-                    log.info("A handshake failed: {}", handshake.cause().getMessage());
+                    log.info("A handshake failed: {}", NetworkErrors.describe(handshake.cause()));
                     var _ = ctx.close();
                 }
             } else {

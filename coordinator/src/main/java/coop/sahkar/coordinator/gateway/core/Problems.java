@@ -4,6 +4,7 @@ import coop.sahkar.coordinator.limits.LimitDecision;
 import coop.sahkar.governance.Tier;
 import coop.sahkar.proto.ComputeFaults;
 import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.SpokenStatus;
 import coop.sahkar.proto.SpokenTime;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.GenerationEvent;
@@ -80,7 +81,7 @@ public final class Problems {
                     DATA_LOSS,
                     UNAUTHENTICATED ->
                     workerLost(
-                            "Worker %s aborted the call (%s).".formatted(worker, status.getCode()));
+                            "Worker %s aborted the call (%s).".formatted(worker, SpokenStatus.of(status.getCode().toStatus())));
         };
     }
 

@@ -11,6 +11,7 @@ import coop.sahkar.coordinator.routing.RouteResult;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
+import coop.sahkar.proto.SpokenStatus;
 import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.ChatMessage;
 import coop.sahkar.proto.v1.GenerateRequest;
@@ -174,7 +175,7 @@ public final class AuditClient implements ProbeRunner {
         @Override
         public void onClose(HeadCall call, Status status) {
             if (reply.complete(
-                    new ProbeResult.Failed(call.workerId() + " aborted the call: " + status))) {
+                    new ProbeResult.Failed(call.workerId() + " aborted the call: " + SpokenStatus.of(status)))) {
                 meter.settle();
             }
         }

@@ -9,6 +9,7 @@ import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.Logging;
 import coop.sahkar.deploy.cli.support.ResourceScope;
 import coop.sahkar.deploy.cli.support.UsageErrors;
+import coop.sahkar.proto.SpokenStatus;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
 import java.io.PrintWriter;
@@ -84,7 +85,7 @@ final class CliExceptionHandler implements IExecutionExceptionHandler, IParamete
     private static String errorMessage(Throwable failure) {
         String message =
                 switch (failure) {
-                    case StatusRuntimeException call -> call.getStatus().getDescription();
+                    case StatusRuntimeException call -> SpokenStatus.of(call.getStatus());
                     case Error error -> "Internal error in Sahkar or its installation: " + error;
                     default -> failure.getMessage();
                 };

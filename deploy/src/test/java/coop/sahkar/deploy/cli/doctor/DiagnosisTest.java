@@ -43,6 +43,16 @@ class DiagnosisTest {
     private Map<String, Optional<PoolStatus>> others = Map.of();
 
     @Test
+    void libraryMessagesFromOlderNodesAreRewritten() {
+        pool.getModelsBuilder(0).setFault("Worker a was lost (UNAVAILABLE: io exception).");
+        assertFirst(Urgency.NOW, "Worker a was lost (the connection failed)");
+        pool.clearWorkers().getModelsBuilder(0).clearFault();
+        pool.getModelsBuilder(0)
+                .setExplanation("Worker a failed with layer 0: recvAddress(..) failed: Broken pipe");
+        assertFirst(Urgency.NOW, "Worker a failed with layer 0: Broken pipe");
+    }
+
+    @Test
     void aHealthyPoolHasNoFindings() {
         assertThat(findings()).isEmpty();
     }

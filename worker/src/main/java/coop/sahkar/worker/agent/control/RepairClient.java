@@ -3,6 +3,7 @@ package coop.sahkar.worker.agent.control;
 import com.google.protobuf.InvalidProtocolBufferException;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SealedTicket;
+import coop.sahkar.proto.SpokenStatus;
 import coop.sahkar.proto.Tickets;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.time.Time;
@@ -201,7 +202,7 @@ public final class RepairClient implements RouteProvider, AutoCloseable {
                         callback,
                         Problem.of(
                                 Problem.Kind.NOT_LEADER,
-                                "A coordinator did not answer (%s).".formatted(status.getCode())));
+                                "A coordinator did not answer (%s).".formatted(SpokenStatus.of(status))));
             }
         }
 

@@ -2,6 +2,7 @@ package coop.sahkar.deploy.cli.admin;
 
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.deploy.cli.connect.PoolCalls;
+import coop.sahkar.proto.SpokenStatus;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.LedgerAccount;
 import coop.sahkar.proto.v1.LedgerGrpc;
@@ -32,7 +33,7 @@ final class LedgerClient {
                                         .read(request)),
                 (address, status) ->
                         "The coordinator at %s cannot return the ledger: %s"
-                                .formatted(address, status.getDescription()));
+                                .formatted(address, SpokenStatus.of(status)));
     }
 
     private static LedgerSnapshot read(Iterator<LedgerPart> parts) {

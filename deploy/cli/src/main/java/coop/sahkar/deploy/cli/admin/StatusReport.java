@@ -5,6 +5,7 @@ import coop.sahkar.coordinator.page.WorkerListing;
 import coop.sahkar.deploy.terminal.HumanFormat;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.proto.ByteSizes;
+import coop.sahkar.proto.NetworkErrors;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.v1.AssignedShard;
 import coop.sahkar.proto.v1.AuditsStatus;
@@ -60,7 +61,7 @@ public final class StatusReport {
             return "";
         }
         String last =
-                audits.getLastOpen().isEmpty() ? "" : " (the last: " + audits.getLastOpen() + ")";
+                audits.getLastOpen().isEmpty() ? "" : " (the last: " + NetworkErrors.rewrite(audits.getLastOpen()) + ")";
         return "\naudits by this coordinator: %d passed, %d failed, %d inconclusive%s\n"
                 .formatted(audits.getAgreed(), audits.getOutvoted(), audits.getOpen(), last);
     }
@@ -107,7 +108,7 @@ public final class StatusReport {
         String failure =
                 shard.getFailure().isEmpty()
                         ? ""
-                        : "%s: %s\n".formatted(workerId, shard.getFailure());
+                        : "%s: %s\n".formatted(workerId, NetworkErrors.rewrite(shard.getFailure()));
         String draft =
                 shard.getDraftProblem().isEmpty()
                         ? ""
@@ -115,7 +116,7 @@ public final class StatusReport {
                                 .formatted(
                                         workerId,
                                         modelName(shard.getModelId()),
-                                        shard.getDraftProblem());
+                                        NetworkErrors.rewrite(shard.getDraftProblem()));
         return failure + draft;
     }
 
@@ -249,7 +250,7 @@ public final class StatusReport {
                     modelName(repair.getModelId()),
                     String.join(", ", repair.getLostWorkersList()),
                     StatusFields.state(repair),
-                    repair.getCause());
+                    NetworkErrors.rewrite(repair.getCause()));
         }
         return """
 

@@ -3,6 +3,7 @@ package coop.sahkar.deploy.cli.connect;
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.proto.NetworkErrors;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import io.grpc.Status;
@@ -57,7 +58,7 @@ public final class ConnectionDiagnosis {
     /** The message sent by the coordinator itself; empty if the connection failed. */
     private static String serverMessage(Status status) {
         String description = status.getDescription();
-        return status.getCause() != null || description == null ? "" : description;
+        return status.getCause() != null || description == null ? "" : NetworkErrors.rewrite(description);
     }
 
     public static String describe(

@@ -4,6 +4,7 @@ import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.deploy.cli.support.Json;
 import coop.sahkar.deploy.terminal.HumanFormat;
 import coop.sahkar.deploy.terminal.Table;
+import coop.sahkar.proto.SpokenStatus;
 import coop.sahkar.proto.tls.JoinToken;
 import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.v1.IdentityGrpc;
@@ -118,6 +119,6 @@ public record IdentityClient(List<CoordinatorAddress> coordinators, NodeMembersh
                                         .withDeadlineAfter(TIMEOUT_SECONDS, TimeUnit.SECONDS)),
                 (address, status) ->
                         "The coordinator at %s rejected the request: %s."
-                                .formatted(address, status.getDescription()));
+                                .formatted(address, SpokenStatus.of(status)));
     }
 }

@@ -6,6 +6,7 @@ import coop.sahkar.deploy.cli.model.LayerCoverage;
 import coop.sahkar.deploy.cli.model.LayerCoverage.Layers;
 import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.deploy.terminal.HumanFormat;
+import coop.sahkar.proto.NetworkErrors;
 import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.ReachState;
@@ -186,7 +187,7 @@ public final class Diagnosis {
                                 "model",
                                 StatusReport.modelName(modelId),
                                 "reason",
-                                stripPeriod(cause))));
+                                stripPeriod(NetworkErrors.rewrite(cause)))));
     }
 
     private void checkPeer(String address, Optional<PoolStatus> status) {
@@ -241,6 +242,7 @@ public final class Diagnosis {
         return pool.getModelsList().stream()
                 .filter(model -> model.getModelId().equals(modelId))
                 .map(ModelCoverage::getExplanation)
+                .map(NetworkErrors::rewrite)
                 .map(explanation ->
                         explanation.replaceFirst(
                                 "^No worker serves .*? \\(\\d+ in all\\)\\.\\s*", ""))

@@ -4,6 +4,7 @@ import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.deploy.cli.connect.AddressProbe;
 import coop.sahkar.deploy.cli.connect.ConnectionDiagnosis;
 import coop.sahkar.deploy.cli.support.MessageThrottle;
+import coop.sahkar.proto.NetworkErrors;
 import coop.sahkar.proto.SpokenTime;
 import coop.sahkar.worker.agent.config.DetachCause;
 import java.time.Duration;
@@ -64,9 +65,10 @@ final class ConnectionReporter {
     /**
      * Records a lost connection or a failed attempt to attach.
      *
-     * @param reason the error message
+     * @param error the error message, which may quote an older coordinator
      */
-    synchronized void onDetached(String coordinator, String reason, DetachCause detach) {
+    synchronized void onDetached(String coordinator, String error, DetachCause detach) {
+        String reason = NetworkErrors.rewrite(error);
         Outage outage = outages.computeIfAbsent(coordinator, _ -> new Outage());
         if (outage.diagnosing) {
             return;

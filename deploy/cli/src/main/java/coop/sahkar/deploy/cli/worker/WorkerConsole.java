@@ -7,6 +7,7 @@ import coop.sahkar.deploy.cli.support.MessageThrottle;
 import coop.sahkar.deploy.terminal.HumanFormat;
 import coop.sahkar.deploy.terminal.Progress;
 import coop.sahkar.proto.ByteSizes;
+import coop.sahkar.proto.NetworkErrors;
 import coop.sahkar.worker.agent.WorkerNode;
 import coop.sahkar.worker.agent.config.DetachCause;
 import coop.sahkar.worker.agent.config.WorkerDescriptor;
@@ -88,7 +89,7 @@ final class WorkerConsole implements WorkerListener {
     public void onRelayed(String coordinator, String reason) {
         printThrottled(
                 "Others reach this worker through %s: %s. That is slower; %s"
-                        .formatted(coordinator, reason, directConnectionHint(coordinator)));
+                        .formatted(coordinator, NetworkErrors.rewrite(reason), directConnectionHint(coordinator)));
     }
 
     /** Explains how to let peers connect without the relay. */
@@ -141,7 +142,7 @@ final class WorkerConsole implements WorkerListener {
             switch (shard.phase()) {
                 case SERVING -> output.accept("Serving " + name);
                 case FAILED ->
-                        printThrottled("Failed to serve %s: %s".formatted(name, shard.failure()));
+                        printThrottled("Failed to serve %s: %s".formatted(name, NetworkErrors.rewrite(shard.failure())));
                 case DRAINED -> output.accept("Released " + name);
                 case FETCHING, FETCHED, LOADING, LOADED, DRAINING -> {}
             }
