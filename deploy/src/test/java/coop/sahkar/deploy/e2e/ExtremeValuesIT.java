@@ -105,7 +105,8 @@ class ExtremeValuesIT extends WithPool {
                     .containsPattern("workers: worker-., worker-.")
                     .contains(cause);
         }
-        assertThat(pool().run("status"))
+        assertThat(pool().run("status")).contains("failing\n", "failed on every route");
+        assertThat(pool().run("status", "-v"))
                 .containsPattern("failing\\n")
                 .contains("failed on every route", cause);
         assertThat(pool().run("status", "--json")).containsPattern("\"fault\" ?: ?\"Worker");

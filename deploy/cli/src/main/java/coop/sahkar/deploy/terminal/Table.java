@@ -10,6 +10,7 @@ import java.util.List;
  */
 public final class Table {
     private static final String GAP = "  ";
+    private static final String ELLIPSIS = "...";
 
     private final List<List<String>> rows = new ArrayList<>();
 
@@ -36,20 +37,55 @@ public final class Table {
 
     /** Formats the table for a terminal of the given width. */
     String toString(int columns) {
+        int[] widths = widths();
+        return lineWidth(widths) > columns ? formatVertically() : formatHorizontally(widths);
+    }
+
+    /** Formats one line per row, abbreviating the widest cells so that the lines fit. */
+    public String abbreviated(int columns) {
+        int[] widths = widths();
+        for (int excess = lineWidth(widths) - columns; excess > 0; excess--) {
+            int widest = 0;
+            for (int i = 1; i < widths.length; i++) {
+                widest = widths[i] > widths[widest] ? i : widest;
+            }
+            widths[widest] = Math.max(ELLIPSIS.length(), widths[widest] - 1);
+        }
+        return formatHorizontally(widths);
+    }
+
+    /** Shortens a text in the middle, because similar names often differ only at the end. */
+    public static String abbreviate(String text, int width) {
+        if (text.length() <= width) {
+            return text;
+        }
+        int kept = width - ELLIPSIS.length();
+        return text.substring(0, kept - kept / 2)
+                + ELLIPSIS
+                + text.substring(text.length() - kept / 2);
+    }
+
+    private int[] widths() {
         int[] widths = new int[rows.getFirst().size()];
         for (List<String> row : rows) {
             for (int i = 0; i < widths.length; i++) {
                 widths[i] = Math.max(widths[i], row.get(i).length());
             }
         }
-        if (Arrays.stream(widths).sum() + GAP.length() * (widths.length - 1) > columns) {
-            return formatVertically();
-        }
+        return widths;
+    }
+
+    private static int lineWidth(int[] widths) {
+        return Arrays.stream(widths).sum() + GAP.length() * (widths.length - 1);
+    }
+
+    private String formatHorizontally(int[] widths) {
         StringBuilder text = new StringBuilder();
         for (List<String> row : rows) {
             StringBuilder line = new StringBuilder();
             for (int i = 0; i < widths.length; i++) {
-                line.append(row.get(i)).repeat(' ', widths[i] - row.get(i).length()).append(GAP);
+                String cell = abbreviate(row.get(i), widths[i]);
+                line.append(cell).repeat(' ', widths[i] - cell.length()).append(GAP);
             }
             text.append(line.toString().stripTrailing()).append('\n');
         }

@@ -16,13 +16,13 @@ class StatusReportTest {
         PoolStatus status =
                 PoolStatus.newBuilder()
                         .addWorkers(worker("w1", head().setDraftModel("small@12")))
-                        .addWorkers(worker("w2", head().setDraftProblem("it needs 1 GB more")))
+                        .addWorkers(worker("w2", head().setDraftProblem("it needs 1.0 GiB more")))
                         .addWorkers(worker("w3", head()))
                         .build();
-        assertThat(StatusReport.tables(status).lines())
+        assertThat(StatusReport.details(status).lines())
                 .anyMatch(line -> line.matches("w1 .* large .* serving, draft model small"))
                 .anyMatch(line -> line.matches("w2 .* large .* serving"))
-                .contains("w2 has no draft model for large: it needs 1 GB more")
+                .contains("w2 has no draft model for large: it needs 1.0 GiB more")
                 .anyMatch(line -> line.matches("w3 .* large .* serving"))
                 .noneMatch(line -> line.startsWith("w3 has no"));
     }
@@ -34,7 +34,7 @@ class StatusReportTest {
                         .setHello(WorkerHello.newBuilder().setMemoryBytes(4L << 30))
                         .setCardBytes(8L << 30)
                         .build();
-        assertThat(StatusReport.tables(PoolStatus.newBuilder().addWorkers(worker).build()))
+        assertThat(StatusReport.details(PoolStatus.newBuilder().addWorkers(worker).build()))
                 .contains("12.0 GiB");
     }
 

@@ -13,11 +13,17 @@ import picocli.CommandLine.Mixin;
 /** {@code sahkar status}. */
 @Command(
         name = "status",
-        description = {"Show the pool's workers, layers, latencies, queue and repairs.", ""},
+        description = {
+            "Show the pool's workers, models, queue and problems.",
+            "",
+            "Prints a summary that fits one screen. -v lists every worker and model, and adds addresses, draft models, the prefix cache, latencies, repairs and audits.",
+            ""
+        },
         footer = {
             "",
             "Examples:",
             "  sahkar status",
+            "  sahkar status -v",
             "  sahkar status --json",
             "  watch sahkar status --coordinator pool.example:7311"
         })
@@ -29,7 +35,7 @@ public final class StatusCommand extends Subcommand {
     @Override
     public Integer call() {
         PoolStatus status = PoolCalls.status(pool.addresses(), pool.transport());
-        output.print(out(), () -> StatusFields.of(status), () -> StatusReport.tables(status));
+        output.print(out(), () -> StatusFields.of(status), () -> isVerbose() ? StatusReport.details(status) : StatusSummary.of(status));
         return ExitCode.OK;
     }
 }

@@ -18,12 +18,17 @@ import coop.sahkar.proto.v1.ShardReport;
 import coop.sahkar.proto.v1.ShardState;
 import coop.sahkar.proto.v1.SpanMessage;
 import coop.sahkar.proto.v1.WorkerStatus;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.function.ToLongFunction;
+import java.util.stream.Collectors;
 
-/** Formats a pool's status as human-readable tables. */
+/** Formats a pool's full status as tables. {@link StatusSummary} is the short form. */
 public final class StatusReport {
+    static final String NO_WORKERS = "No workers yet; start one with 'sahkar worker'.\n";
+    static final String NO_MODELS = "No models yet; publish one with 'sahkar publish FILE.gguf'.\n";
+
     /** The maximum number of latency rows; the JSON output has all of them. */
     private static final int MAX_LINKS = 24;
 
@@ -31,7 +36,7 @@ public final class StatusReport {
 
     private StatusReport() {}
 
-    static String tables(PoolStatus status) {
+    static String details(PoolStatus status) {
         String leader = status.getLeaderId().isEmpty() ? "electing" : status.getLeaderId();
         StringBuilder text = new StringBuilder();
         text.append(
@@ -68,56 +73,73 @@ public final class StatusReport {
 
     private static String workers(PoolStatus status) {
         if (status.getWorkersCount() == 0) {
-            return "No workers yet; start one with 'sahkar worker'.\n";
+            return NO_WORKERS;
         }
         Table table =
                 new Table(
                         "WORKER", "AT", "MEMORY", "THREADS", "SEEN", "REACHED", "MODEL", "LAYERS",
                         "STATE");
-        StringBuilder failures = new StringBuilder();
         for (WorkerStatus worker : status.getWorkersList()) {
-            if (!worker.getExcluded().isEmpty()) {
-                failures.append(
-                        "%s is excluded: %s\n"
-                                .formatted(worker.getHello().getWorkerId(), worker.getExcluded()));
-            }
-            if (worker.getShardsCount() + worker.getAssignedCount() == 0) {
-                addRow(table, worker, "-", "-", "idle");
-            }
-            for (AssignedShard shard : worker.getAssignedList()) {
-                if (!isReported(worker, shard)) {
-                    String model = modelName(shard.getModelId());
-                    addRow(table, worker, model, layers(shard.getSpan()), "assigned");
-                }
-            }
-            for (ShardReport shard : worker.getShardsList()) {
-                addRow(
-                        table,
-                        worker,
-                        modelName(shard.getModelId()),
-                        layers(shard.getSpan()),
-                        state(shard));
-                failures.append(problems(worker.getHello().getWorkerId(), shard));
-            }
+            rows(worker).forEach(row -> addRow(table, row));
         }
-        return table + failures.toString();
+        return table + lines(workerProblems(status));
     }
 
-    /** Formats the failures of a shard and of its draft model, one per line. */
-    private static String problems(String workerId, ShardReport shard) {
-        String failure =
-                shard.getFailure().isEmpty()
-                        ? ""
-                        : "%s: %s\n".formatted(workerId, NetworkErrors.rewrite(shard.getFailure()));
-        String draft =
-                shard.getDraftProblem().isEmpty()
-                        ? ""
-                        : "%s has no draft model for %s: %s\n"
-                                .formatted(
-                                        workerId,
-                                        modelName(shard.getModelId()),
-                                        NetworkErrors.rewrite(shard.getDraftProblem()));
-        return failure + draft;
+    /** Describes excluded workers, failed shards and missing draft models. */
+    static List<String> workerProblems(PoolStatus status) {
+        List<String> problems = new ArrayList<>();
+        for (WorkerStatus worker : status.getWorkersList()) {
+            String id = worker.getHello().getWorkerId();
+            if (!worker.getExcluded().isEmpty()) {
+                problems.add("%s is excluded: %s".formatted(id, worker.getExcluded()));
+            }
+            for (ShardReport shard : worker.getShardsList()) {
+                if (!shard.getFailure().isEmpty()) {
+                    problems.add(id + ": " + NetworkErrors.rewrite(shard.getFailure()));
+                }
+                if (!shard.getDraftProblem().isEmpty()) {
+                    problems.add(
+                            "%s has no draft model for %s: %s"
+                                    .formatted(
+                                            id,
+                                            modelName(shard.getModelId()),
+                                            NetworkErrors.rewrite(shard.getDraftProblem())));
+                }
+            }
+        }
+        return problems;
+    }
+
+    private static String lines(List<String> lines) {
+        return lines.stream().map(line -> line + "
+").collect(Collectors.joining());
+    }
+
+    /**
+     * One shard of a worker, or a worker without shards.
+     *
+     * @param draftModel empty if the shard has none
+     */
+    record Row(WorkerStatus worker, String model, String layers, String state, String draftModel) {}
+
+    static List<Row> rows(WorkerStatus worker) {
+        List<Row> rows = new ArrayList<>();
+        for (AssignedShard shard : worker.getAssignedList()) {
+            if (!isReported(worker, shard)) {
+                String state = workerState(worker, "assigned");
+                String model = modelName(shard.getModelId());
+                rows.add(new Row(worker, model, layers(shard.getSpan()), state, ""));
+            }
+        }
+        for (ShardReport shard : worker.getShardsList()) {
+            String state = workerState(worker, state(shard));
+            String model = modelName(shard.getModelId());
+            String draftModel = modelName(shard.getDraftModel());
+            rows.add(new Row(worker, model, layers(shard.getSpan()), state, draftModel));
+        }
+        return rows.isEmpty()
+                ? List.of(new Row(worker, "-", "-", workerState(worker, "idle"), ""))
+                : rows;
     }
 
     private static boolean isReported(WorkerStatus worker, AssignedShard assigned) {
@@ -127,8 +149,8 @@ public final class StatusReport {
                                 && shard.getSpan().equals(assigned.getSpan()));
     }
 
-    private static void addRow(
-            Table table, WorkerStatus worker, String model, String layers, String state) {
+    private static void addRow(Table table, Row row) {
+        WorkerStatus worker = row.worker();
         var hello = worker.getHello();
         table.row(
                 hello.getWorkerId(),
@@ -137,9 +159,9 @@ public final class StatusReport {
                 hello.getThreads(),
                 worker.getPresent() || worker.getLeaving() ? "now" : lastSeen(worker),
                 reachability(worker),
-                model,
-                layers,
-                workerState(worker, state));
+                row.model(),
+                row.layers(),
+                row.state() + (row.draftModel().isEmpty() ? "" : ", draft model " + row.draftModel()));
     }
 
     private static String workerState(WorkerStatus worker, String state) {
@@ -167,36 +189,48 @@ public final class StatusReport {
 
     private static String models(PoolStatus status) {
         if (status.getModelsCount() == 0) {
-            return "No models yet; publish one with 'sahkar publish FILE.gguf'.\n";
+            return NO_MODELS;
         }
+        List<String> problems = modelProblems(status);
+        return modelTable(status.getModelsList())
+                + (problems.isEmpty() ? "" : "\n" + lines(problems));
+    }
+
+    static Table modelTable(List<ModelCoverage> models) {
         Table table = new Table("MODEL", "LAYERS", "MISSING", "STATE");
-        StringBuilder explanations = new StringBuilder();
-        for (ModelCoverage model : status.getModelsList()) {
+        for (ModelCoverage model : models) {
             List<Span> missing =
                     model.getMissingList().stream()
                             .map(span -> new Span(span.getFirst(), span.getEnd()))
                             .toList();
-            boolean ready = missing.isEmpty() && model.getExplanation().isEmpty();
             String servingState = model.getFault().isEmpty() ? "ready" : "failing";
             table.row(
                     modelName(model.getModelId()),
                     model.getBlockCount(),
                     HumanFormat.blocks(missing),
-                    ready ? servingState : "not ready");
+                    isServed(model) ? servingState : "not ready");
+        }
+        return table;
+    }
+
+    static boolean isServed(ModelCoverage model) {
+        return model.getMissingCount() == 0 && model.getExplanation().isEmpty();
+    }
+
+    /** Describes why models are not ready or are failing. */
+    static List<String> modelProblems(PoolStatus status) {
+        List<String> problems = new ArrayList<>();
+        for (ModelCoverage model : status.getModelsList()) {
+            String name = modelName(model.getModelId());
             if (!model.getExplanation().isEmpty()) {
-                explanations
-                        .append(modelName(model.getModelId()))
-                        .append(": ")
-                        .append(model.getExplanation())
-                        .append('\n');
+                problems.add(name + ": " + NetworkErrors.rewrite(model.getExplanation()));
             }
             if (!model.getFault().isEmpty()) {
-                explanations.append(
-                        "%s failed on every route: %s\n"
-                                .formatted(modelName(model.getModelId()), model.getFault()));
+                problems.add(
+                        name + " failed on every route: " + NetworkErrors.rewrite(model.getFault()));
             }
         }
-        return table + (explanations.isEmpty() ? "" : "\n" + explanations);
+        return problems;
     }
 
     private static String prefixCache(PoolStatus status) {
@@ -242,7 +276,7 @@ public final class StatusReport {
         if (repairs.getLastCount() == 0) {
             return "";
         }
-        Table table = new Table("REPAIR", "MODEL", "LOST", "STATE", "WHY");
+        Table table = new Table("REPAIR", "MODEL", "LOST", "STATE", "CAUSE");
         for (RepairStatus repair :
                 repairs.getLastList().subList(0, Math.min(MAX_REPAIRS, repairs.getLastCount()))) {
             table.row(
@@ -285,11 +319,7 @@ public final class StatusReport {
                 fetching
                         ? " %d %%".formatted(100 * shard.getBytesDone() / shard.getBytesTotal())
                         : "";
-        String draft =
-                shard.getDraftModel().isEmpty()
-                        ? ""
-                        : ", draft model " + modelName(shard.getDraftModel());
-        return StatusFields.state(shard) + percent + draft;
+        return StatusFields.state(shard) + percent;
     }
 
     /** Strips the digest, which only distinguishes models with the same name, from a model id. */

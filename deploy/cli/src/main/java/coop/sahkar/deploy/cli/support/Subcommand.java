@@ -29,11 +29,19 @@ public abstract class Subcommand implements Callable<Integer> {
     @SuppressWarnings("UnusedVariable") // Read by Settings before the options are parsed.
     private @Nullable Path config;
 
+    private int verbosity;
+
     @Option(
             names = {"-v", "--verbose"},
             description = "Log more on stderr: -v for progress, -vv for debug output.")
     void verbose(boolean[] flags) {
-        Logging.setVerbosity(flags.length);
+        verbosity = flags.length;
+        Logging.setVerbosity(verbosity);
+    }
+
+    /** Whether {@code -v} was given. */
+    protected boolean isVerbose() {
+        return verbosity > 0;
     }
 
     /** The stream for results (stdout). */

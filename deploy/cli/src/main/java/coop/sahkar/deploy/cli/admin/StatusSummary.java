@@ -1,0 +1,161 @@
+package coop.sahkar.deploy.cli.admin;
+
+import coop.sahkar.coordinator.page.WorkerListing;
+import coop.sahkar.deploy.cli.admin.StatusReport.Row;
+import coop.sahkar.deploy.terminal.Table;
+import coop.sahkar.proto.ByteSizes;
+import coop.sahkar.proto.v1.AuditsStatus;
+import coop.sahkar.proto.v1.ModelCoverage;
+import coop.sahkar.proto.v1.PoolStatus;
+import coop.sahkar.proto.v1.RepairsStatus;
+import coop.sahkar.proto.v1.WorkerStatus;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+
+/**
+ * Formats a pool's status for one screen: at most 80 columns and 30 lines, whatever the pool's
+ * size. Workers and models that need attention come first, so that truncation does not hide them.
+ */
+final class StatusSummary {
+    private static final int COLUMNS = 80;
+    private static final int MAX_WORKER_ROWS = 8;
+    private static final int MAX_MODEL_ROWS = 4;
+    private static final int MAX_PROBLEM_LINES = 6;
+    private static final String INDENT = "  ";
+
+    private StatusSummary() {}
+
+    static String of(PoolStatus status) {
+        return header(status)
+                + "\n"
+                + workers(status)
+                + "\n"
+                + models(status)
+                + "\n"
+                + problems(status)
+                + "Run 'sahkar status -v' for details.\n";
+    }
+
+    private static String header(PoolStatus status) {
+        String leader = status.getLeaderId().isEmpty() ? "electing" : status.getLeaderId();
+        List<WorkerStatus> online =
+                status.getWorkersList().stream().filter(WorkerStatus::getPresent).toList();
+        long lentBytes = online.stream().mapToLong(WorkerListing::contributedBytes).sum();
+        return line(
+                        "coordinator %s (%s), leader %s"
+                                .formatted(status.getCoordinatorId(), status.getSoftware(), leader))
+                + line(
+                        "workers: %d of %d online, %s; requests: %d running, %d waiting"
+                                .formatted(
+                                        online.size(),
+                                        status.getWorkersCount(),
+                                        ByteSizes.format(lentBytes),
+                                        status.getRunning(),
+                                        status.getWaiting()))
+                + repairsAndAudits(status.getRepairs(), status.getAudits());
+    }
+
+    private static String repairsAndAudits(RepairsStatus repairs, AuditsStatus audits) {
+        List<String> parts = new ArrayList<>();
+        if (repairs.getLastCount() > 0) {
+            parts.add(
+                    "repairs: %d running, %d finished, %d failed"
+                            .formatted(
+                                    repairs.getRunning(),
+                                    repairs.getFinished(),
+                                    repairs.getFailed()));
+        }
+        if (audits.getAgreed() + audits.getOutvoted() > 0) {
+            parts.add(
+                    "audits: %d passed, %d failed"
+                            .formatted(audits.getAgreed(), audits.getOutvoted()));
+        }
+        return parts.isEmpty() ? "" : line(String.join("; ", parts));
+    }
+
+    private static String workers(PoolStatus status) {
+        if (status.getWorkersCount() == 0) {
+            return StatusReport.NO_WORKERS;
+        }
+        List<Row> rows =
+                status.getWorkersList().stream()
+                        .flatMap(worker -> StatusReport.rows(worker).stream())
+                        .sorted(Comparator.comparingInt(StatusSummary::rank))
+                        .toList();
+        Table table = new Table("WORKER", "MEMORY", "MODEL", "LAYERS", "STATE");
+        for (Row row : rows.subList(0, Math.min(rows.size(), MAX_WORKER_ROWS))) {
+            table.row(
+                    row.worker().getHello().getWorkerId(),
+                    ByteSizes.format(WorkerListing.contributedBytes(row.worker())),
+                    row.model(),
+                    row.layers(),
+                    row.state());
+        }
+        return table.abbreviated(COLUMNS) + omitted(rows.size() - MAX_WORKER_ROWS, "row");
+    }
+
+    /** Failures and transitions first, then serving workers, then those with nothing to do. */
+    private static int rank(Row row) {
+        return switch (row.state()) {
+            case "serving" -> 1;
+            case "idle" -> 2;
+            case "absent" -> row.worker().getAssignedCount() > 0 ? 0 : 3;
+            default -> 0;
+        };
+    }
+
+    private static String models(PoolStatus status) {
+        if (status.getModelsCount() == 0) {
+            return StatusReport.NO_MODELS;
+        }
+        List<ModelCoverage> shown =
+                status.getModelsList().stream()
+                        .sorted(
+                                Comparator.comparing(model ->
+                                        StatusReport.isServed(model) && model.getFault().isEmpty()))
+                        .limit(MAX_MODEL_ROWS)
+                        .toList();
+        return StatusReport.modelTable(shown).abbreviated(COLUMNS)
+                + omitted(status.getModelsCount() - shown.size(), "model");
+    }
+
+    /** Prints whole messages while they fit; only the first one is ever truncated. */
+    private static String problems(PoolStatus status) {
+        List<String> problems = new ArrayList<>(StatusReport.modelProblems(status));
+        problems.addAll(StatusReport.workerProblems(status));
+        List<String> lines = new ArrayList<>();
+        int shown = 0;
+        for (String problem : problems) {
+            List<String> wrapped = wrap(problem);
+            if (lines.size() + wrapped.size() > MAX_PROBLEM_LINES) {
+                break;
+            }
+            lines.addAll(wrapped);
+            shown++;
+        }
+        return String.join("", lines) + omitted(problems.size() - shown, "problem");
+    }
+
+    /** Wraps at spaces, with a hanging indent; the last allowed line abbreviates the rest. */
+    private static List<String> wrap(String message) {
+        List<String> lines = new ArrayList<>();
+        String rest = message.strip().replaceAll("\\s+", " ");
+        while (rest.length() > COLUMNS && lines.size() < MAX_PROBLEM_LINES - 1) {
+            int space = rest.lastIndexOf(' ', COLUMNS);
+            int end = space > INDENT.length() ? space : COLUMNS;
+            lines.add(line(rest.substring(0, end)));
+            rest = INDENT + rest.substring(end).stripLeading();
+        }
+        lines.add(line(rest));
+        return lines;
+    }
+
+    private static String omitted(int count, String noun) {
+        return count <= 0 ? "" : "... %d more %s%s\n".formatted(count, noun, count == 1 ? "" : "s");
+    }
+
+    private static String line(String text) {
+        return Table.abbreviate(text, COLUMNS) + "\n";
+    }
+}
