@@ -131,6 +131,7 @@ public final class Sahkar implements Runnable {
         commands.forEach(command::addSubcommand);
         command.registerConverter(Path.class, XdgFolders::parsePath);
         command.registerConverter(boolean.class, BooleanConverter::parse);
+        command.setHelpFactory(PreferredNamesHelp::new);
         command.setUsageHelpAutoWidth(true);
         command.setUsageHelpLongOptionsMaxWidth(32);
         command.setCaseInsensitiveEnumValuesAllowed(true);

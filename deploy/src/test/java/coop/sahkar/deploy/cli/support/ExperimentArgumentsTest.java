@@ -45,9 +45,9 @@ class ExperimentArgumentsTest {
     @Test
     void aDraftModelRequiresATargetModel() {
         assertRefused(
-                "--draft-model requires --drafts and --model.",
+                "--draft-model requires --speculative and --model.",
                 "bench",
-                "--drafts",
+                "--speculative",
                 "--draft-model",
                 "small.gguf");
     }

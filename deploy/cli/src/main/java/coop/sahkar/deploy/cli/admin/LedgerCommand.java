@@ -69,7 +69,7 @@ public final class LedgerCommand extends Subcommand {
     private @Nullable String argument;
 
     @Option(
-            names = "--known",
+            names = {"--allow-stale", "--known"},
             description =
                     "Read the coordinator's local state, which may be stale. By default the result includes everything that any coordinator had posted before the request, which needs a majority of the coordinators.")
     private boolean allowStale;

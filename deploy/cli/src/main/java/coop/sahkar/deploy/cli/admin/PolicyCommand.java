@@ -45,7 +45,7 @@ import picocli.CommandLine.Parameters;
             "  sahkar policy set tiers.anonymous.requests_per_minute=20",
             "  sahkar policy set tiers.gold.tokens_per_day=2000000 tiers.gold.concurrent_sessions=8",
             "  sahkar policy set ledger.answer_price_micros=20 ledger.most_weight=256",
-            "  sahkar policy set pool.max_wait_millis=20000 --if pool.max_wait_millis=10000",
+            "  sahkar policy set pool.max_wait_millis=20000 --expect pool.max_wait_millis=10000",
             "  sahkar policy > policy.txt; edit policy.txt; sahkar policy set --file policy.txt"
         })
 public final class PolicyCommand extends Subcommand {
@@ -74,7 +74,7 @@ public final class PolicyCommand extends Subcommand {
     private List<String> settings = List.of();
 
     @Option(
-            names = "--if",
+            names = {"--expect", "--if"},
             paramLabel = "NAME=VALUE",
             description =
                     "set: change nothing unless this setting has this value, as printed by 'show'. May be repeated.")

@@ -36,7 +36,7 @@ import picocli.CommandLine.Parameters;
             "",
             "Examples:",
             "  sahkar vote                                        list open and decided proposals",
-            "  sahkar vote propose --why 'more of us want to ask' tiers.member.requests_per_minute=60",
+            "  sahkar vote propose --reason 'demand has grown' tiers.member.requests_per_minute=60",
             "  sahkar vote show p-3f2a91                          one proposal, with its reason",
             "  sahkar vote yes p-3f2a91",
             "  sahkar vote no p-3f2a91",
@@ -69,7 +69,7 @@ public final class VoteCommand extends Subcommand {
     private List<String> arguments = List.of();
 
     @Option(
-            names = "--why",
+            names = {"--reason", "--why"},
             paramLabel = "TEXT",
             defaultValue = "",
             description = "propose: the reason for the change, in a sentence or two.")
@@ -93,7 +93,7 @@ public final class VoteCommand extends Subcommand {
         if (arguments.isEmpty() || reason.isBlank()) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    "Specify the change and its reason: sahkar vote propose --why 'TEXT' NAME=VALUE; 'sahkar policy' lists the settings.");
+                    "Specify the change and its reason: sahkar vote propose --reason 'TEXT' NAME=VALUE; 'sahkar policy' lists the settings.");
         }
         ProposeRequest request =
                 ProposeRequest.newBuilder()

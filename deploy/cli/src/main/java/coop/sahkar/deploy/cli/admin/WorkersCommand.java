@@ -36,7 +36,7 @@ import picocli.CommandLine.Parameters;
             "Examples:",
             "  sahkar workers",
             "  sahkar workers readmit attic-pc               its memory was replaced",
-            "  sahkar workers exclude attic-pc --why 'its answers are garbled'",
+            "  sahkar workers exclude attic-pc --reason 'garbled output'",
             "  sahkar workers forget old-laptop              it will not come back",
             "  sahkar policy set pool.audit_interval_millis=0        no audits"
         })
@@ -68,7 +68,7 @@ public final class WorkersCommand extends Subcommand {
     private String worker = "";
 
     @Option(
-            names = "--why",
+            names = {"--reason", "--why"},
             paramLabel = "REASON",
             defaultValue = "an operator has decided so",
             description =

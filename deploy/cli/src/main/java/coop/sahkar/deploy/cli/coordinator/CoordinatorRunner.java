@@ -139,11 +139,12 @@ public final class CoordinatorRunner {
     private boolean noRouteHeaders;
 
     @Option(
-            names = "--visitors-see",
-            paramLabel = "nothing|pool|names",
-            defaultValue = "pool",
+            names = {"--public-visibility", "--visitors-see"},
+            paramLabel = "LEVEL",
+            defaultValue = "anonymized",
+            converter = VisibilityConverter.class,
             description = {
-                "What visitors without an API key see of the pool, in a browser and at /v1/pool: nothing, models and machines under anonymous labels (pool), or machines by name (names). Default: ${DEFAULT-VALUE}."
+                "What visitors without an API key see of the pool, in a browser and at /v1/pool: none, anonymized (models, and workers under pseudonyms) or names (workers by name). 'nothing' and 'pool' are aliases of the first two. Default: ${DEFAULT-VALUE}."
             })
     private PageVisibility visitors = PageVisibility.POOL;
 

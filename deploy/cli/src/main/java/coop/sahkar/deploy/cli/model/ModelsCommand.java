@@ -48,7 +48,7 @@ import picocli.CommandLine.Parameters;
             "  sahkar models --json | jq -r '.[] | select(.ready) | .id'",
             "  sahkar models --coordinator pool.example:7311",
             "  sahkar models withdraw old-model              as soon as the policy allows",
-            "  sahkar models withdraw old-model --in 30d",
+            "  sahkar models withdraw old-model --notice 30d",
             "  sahkar models keep old-model                  cancel the withdrawal",
             "  sahkar models draft large-model small-model   set the draft model",
             "  sahkar models draft large-model --none        remove the draft model"
@@ -91,7 +91,7 @@ public final class ModelsCommand extends Subcommand {
     private boolean none;
 
     @Option(
-            names = "--in",
+            names = {"--notice", "--in"},
             paramLabel = "TIME",
             converter = TimeSpan.Converter.class,
             description =

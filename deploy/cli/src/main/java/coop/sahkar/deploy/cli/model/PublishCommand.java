@@ -87,7 +87,7 @@ public final class PublishCommand extends Subcommand {
             split = ",",
             description = {
                 "HTTP(S) URL of the same file, with range request support. Workers download from there, so",
-                "this command exits at once, unless --stay is given."
+                "this command exits at once, unless --keep-serving is given."
             })
     private List<String> urls = List.of();
 
@@ -98,7 +98,7 @@ public final class PublishCommand extends Subcommand {
                     "Split the model into at least N stages; 0: as few as fit. Default: unchanged if already published, otherwise 0.")
     private @Nullable Integer minStages;
 
-    @Option(names = "--stay", description = "Keep serving the file until Ctrl-C.")
+    @Option(names = {"--keep-serving", "--stay"}, description = "Keep serving the file until Ctrl-C.")
     private boolean stay;
 
     @Mixin private ListenOptions listen = new ListenOptions();

@@ -60,11 +60,11 @@ import picocli.CommandLine.Option;
             "  sahkar bench --stages 2 --threads 2 --sessions 8",
             "  sahkar bench --llama /opt/llama.cpp/build/bin",
             "  sahkar bench --delay 25",
-            "  sahkar bench --drafts --delay 25",
-            "  sahkar bench --drafts --delay 25 --model large.gguf --draft-model small.gguf",
+            "  sahkar bench --speculative --delay 25",
+            "  sahkar bench --speculative --delay 25 --model large.gguf --draft-model small.gguf",
             "  sahkar bench --planner",
-            "  sahkar bench --turns --prompt 400",
-            "  sahkar bench --shared --prompt 3000 --model other.gguf --llama-server /opt/llama.cpp/bin/llama-server",
+            "  sahkar bench --multi-turn --prompt 400",
+            "  sahkar bench --shared-prefix --prompt 3000 --model other.gguf --llama-server /opt/llama.cpp/bin/llama-server",
             "  sahkar bench --model other.gguf --llama-server /opt/llama.cpp/bin/llama-server",
             "  sahkar bench --rounding --model other.gguf",
             "  sahkar bench --gateway",
@@ -88,7 +88,7 @@ final class BenchCommand extends Subcommand {
             names = "--shape",
             paramLabel = "SHAPE",
             description =
-                    "160M or 1.1B; may be repeated. Default: 160M; with --turns, the bundled model, which has trained weights.")
+                    "160M or 1.1B; may be repeated. Default: 160M; with --multi-turn, the bundled model, which has trained weights.")
     private List<String> shapes = List.of();
 
     @Option(

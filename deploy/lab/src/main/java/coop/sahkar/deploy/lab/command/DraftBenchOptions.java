@@ -22,7 +22,7 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
-/** The options and runner of {@code sahkar bench --drafts}, the speculative decoding benchmark. */
+/** The options and runner of {@code sahkar bench --speculative}, the speculative decoding benchmark. */
 final class DraftBenchOptions {
     private static final String BUNDLED_DRAFT = "models/sahkar-tiny/sahkar-tiny-draft-F16.gguf";
     private static final int DEFAULT_TOKENS = 120;
@@ -31,7 +31,7 @@ final class DraftBenchOptions {
     private static final int WARM_UP_ROUNDS = 1;
 
     @Option(
-            names = "--drafts",
+            names = {"--speculative", "--drafts"},
             description =
                     "Benchmark speculative decoding on the bundled model or --model: compare completions with and without drafts, first with draft tokens looked up in the text, then also from a draft model. Drafts help when workers are far apart: add --delay 25.")
     private boolean enabled;
@@ -40,7 +40,7 @@ final class DraftBenchOptions {
             names = "--draft-model",
             paramLabel = "FILE.gguf",
             description =
-                    "With --drafts and --model: a small draft model with the same vocabulary.")
+                    "With --speculative and --model: a small draft model with the same vocabulary.")
     private @Nullable Path draftModelFile;
 
     /**
@@ -60,7 +60,7 @@ final class DraftBenchOptions {
     void validate(boolean hasModel) {
         if (draftModelFile != null && !(enabled && hasModel)) {
             throw new CommandFailure(
-                    ExitCode.USAGE, "--draft-model requires --drafts and --model.");
+                    ExitCode.USAGE, "--draft-model requires --speculative and --model.");
         }
         ModelFile.requireReadable(draftModelFile);
     }

@@ -45,7 +45,7 @@ import picocli.CommandLine.Option;
         description = {
             "Kill workers mid-generation and measure the stall clients see.",
             "",
-            "With --coordinators, kills coordinators instead, the leader every other time, while --readers generations run concurrently and the log is written; each is restarted after a while. Reports failed completions, completions with a missing or duplicated token, the token likelihoods where texts differ from the baseline, acknowledged commands that were lost, usage that was posted twice, and the time to elect a new leader.",
+            "With --coordinators, kills coordinators instead, the leader every other time, while --clients generations run concurrently and the log is written; each is restarted after a while. Reports failed completions, completions with a missing or duplicated token, the token likelihoods where texts differ from the baseline, acknowledged commands that were lost, usage that was posted twice, and the time to elect a new leader.",
             "",
             "With --partitions as well, nothing is killed: each coordinator gets a network namespace, and the network between them is partitioned in six ways in turn, while clients of all coordinators read, write and compare-and-swap policy settings, account tiers and keys. The history is then checked for linearizability; if the check fails, a minimal counterexample is printed.",
             "",
@@ -58,14 +58,14 @@ import picocli.CommandLine.Option;
             "",
             "Examples:",
             "  sahkar faults",
-            "  sahkar faults --blows 200 --json faults.json",
-            "  sahkar faults --stop --blows 30",
-            "  sahkar faults --leave --blows 30",
-            "  sudo sahkar faults --cut --blows 30",
+            "  sahkar faults --count 200 --json faults.json",
+            "  sahkar faults --suspend --count 30",
+            "  sahkar faults --drain --count 30",
+            "  sudo sahkar faults --drop-traffic --count 30",
             "  sahkar faults --model other.gguf --context 300",
             "  sahkar faults --shape 160M --context 1000",
-            "  sahkar faults --coordinators 3 --blows 100",
-            "  sudo sahkar faults --coordinators 3 --partitions --blows 60",
+            "  sahkar faults --coordinators 3 --count 100",
+            "  sudo sahkar faults --coordinators 3 --partitions --count 60",
             "",
             "Keep the machine otherwise idle."
         })
@@ -90,7 +90,7 @@ final class FaultsCommand extends Subcommand {
     private static final int KV_HEADROOM = 8192;
 
     @Option(
-            names = "--blows",
+            names = {"--count", "--blows"},
             paramLabel = "N",
             defaultValue = "30",
             description = "Number of faults to inject. Default: 30.")
@@ -107,19 +107,19 @@ final class FaultsCommand extends Subcommand {
 
     private static final class FaultOptions {
         @Option(
-                names = "--stop",
+                names = {"--suspend", "--stop"},
                 description =
                         "Suspend the processes (SIGSTOP) instead of killing them: their connections stay open.")
         private boolean stop;
 
         @Option(
-                names = "--leave",
+                names = {"--drain", "--leave"},
                 description =
                         "Drain the processes (SIGTERM) instead of killing them: they hand over their sessions.")
         private boolean leave;
 
         @Option(
-                names = "--cut",
+                names = {"--drop-traffic", "--cut"},
                 description =
                         "Drop traffic from a stage to the next, in that direction only, instead of killing. Uses network namespaces, so it needs root, iproute2 and iptables.")
         private boolean cut;
@@ -174,7 +174,7 @@ final class FaultsCommand extends Subcommand {
     private boolean localReads;
 
     @Option(
-            names = "--readers",
+            names = {"--clients", "--readers"},
             paramLabel = "N",
             defaultValue = "20",
             description =
@@ -229,7 +229,7 @@ final class FaultsCommand extends Subcommand {
         if (faults < 1 || context < 1 || minutes < 1 || tokens < 4) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    "--blows, --context and --minutes take 1 or more, --tokens 4 or more.");
+                    "--count, --context and --minutes take 1 or more, --tokens 4 or more.");
         }
         if (modelOptions != null) {
             modelOptions.validate();
@@ -260,7 +260,7 @@ final class FaultsCommand extends Subcommand {
                 || (changeMembers && coordinators != 3)) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    "--coordinators takes 3 or 5 and can be combined with --blows, --minutes, --tokens, --readers and --seed; --readers takes 1 or more.");
+                    "--coordinators takes 3 or 5 and can be combined with --count, --minutes, --tokens, --clients and --seed; --clients takes 1 or more.");
         }
     }
 
@@ -335,7 +335,7 @@ final class FaultsCommand extends Subcommand {
                     faultOptions == null ? FaultBench.FaultType.KILL : faultOptions.faultType();
             NamespaceNetwork network =
                     faultType == FaultBench.FaultType.CUT
-                            ? lifetime.add(createNetwork("--cut"))
+                            ? lifetime.add(createNetwork("--drop-traffic"))
                             : null;
             DemoPool pool = lifetime.add(DemoPool.start(policy, network, timeouts.time()));
             pool.useRemoteCodecs();

@@ -29,14 +29,14 @@ final class GatewayBenchOptions {
     private int connections;
 
     @Option(
-            names = "--slow",
+            names = {"--slow-clients", "--slow"},
             paramLabel = "N",
             defaultValue = "50",
             description = "With --gateway: additional clients that never read. Default: 50.")
     private int stalledClients;
 
     @Option(
-            names = "--pace",
+            names = {"--token-rate", "--pace"},
             paramLabel = "N",
             defaultValue = "5",
             description = "With --gateway: tokens per second of each stream. Default: 5.")
@@ -61,7 +61,7 @@ final class GatewayBenchOptions {
                 || tokens > MAX_TOKENS) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    "--connections takes 1 or more, with --slow at most %d; --pace 1 to %d; --tokens at most %d."
+                    "--connections takes 1 or more, with --slow-clients at most %d; --token-rate 1 to %d; --tokens at most %d."
                             .formatted(MAX_CONNECTIONS, MAX_TOKENS_PER_SECOND, MAX_TOKENS));
         }
         GatewayBench.Plan plan =

@@ -52,7 +52,7 @@ final class ServerComparisonOptions {
             names = "--llama-server",
             paramLabel = "FILE",
             description =
-                    "Compare with this llama-server instead of a single process, alternating and all over HTTP: one completion, a long prompt, and up to --sessions concurrent completions; with --shared, that benchmark's chats.")
+                    "Compare with this llama-server instead of a single process, alternating and all over HTTP: one completion, a long prompt, and up to --sessions concurrent completions; with --shared-prefix, that benchmark's chats.")
     private @Nullable Path llamaServer;
 
     @Option(

@@ -20,13 +20,13 @@ import java.util.Map;
 import java.util.function.Consumer;
 import picocli.CommandLine.Option;
 
-/** The option and runner of {@code sahkar bench --shared}, the shared prefix benchmark. */
+/** The option and runner of {@code sahkar bench --shared-prefix}, the shared prefix benchmark. */
 final class SharedPrefixBenchOptions {
     /** The first chat finds the system prompt uncached. */
     private static final int CHATS = 10;
 
     @Option(
-            names = "--shared",
+            names = {"--shared-prefix", "--shared"},
             description =
                     "Benchmark prefix sharing instead: time to first token of ten chats with the same system prompt of --prompt tokens, compared with chats without one.")
     private boolean enabled;

@@ -73,7 +73,7 @@ final class SimulateCommand extends Subcommand {
     private boolean sessions;
 
     @Option(
-            names = "--kept",
+            names = {"--no-publishers", "--kept"},
             description =
                     "Scenarios whose publishers exit, so that models exist only on workers' disks and must be resharded from there.")
     private boolean kept;
@@ -122,7 +122,7 @@ final class SimulateCommand extends Subcommand {
         if ((sessions && kept) || (sized && (sessions || kept))) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    "--sessions and --kept exclude each other, and --workers, --models and --hours: their size depends on the seed.");
+                    "--sessions and --no-publishers exclude each other, and --workers, --models and --hours: their size depends on the seed.");
         }
         if (!sized) {
             return sessions

@@ -15,10 +15,10 @@ import java.util.Locale;
 import java.util.function.Consumer;
 import picocli.CommandLine.Option;
 
-/** The option and runner of {@code sahkar bench --turns}, the prefix cache benchmark. */
+/** The option and runner of {@code sahkar bench --multi-turn}, the prefix cache benchmark. */
 final class TurnsBenchOptions {
     @Option(
-            names = "--turns",
+            names = {"--multi-turn", "--turns"},
             description =
                     "Benchmark the prefix cache instead: client-side time to first token for the second turn of a chat whose first message has about --prompt tokens (the bundled model's context is 512), with and without the cache.")
     private boolean enabled;
