@@ -23,9 +23,7 @@ final class PreferredNamesHelp extends Help {
     /** Prints {@code [OPTIONS]}, because picocli's detailed synopsis uses the shortest names. */
     @Override
     public String synopsis(int headingLength) {
-        return commandSpec().usageMessage().customSynopsis().length > 0
-                ? customSynopsis()
-                : abbreviatedSynopsis();
+        return abbreviatedSynopsis();
     }
 
     @Override

@@ -33,6 +33,15 @@ class ConnectionReporterTest {
         }
     }
 
+    @Test
+    void libraryMessagesAreRewritten() {
+        probeResult = AddressProbe.TLS;
+        String raw = "io exception\nChannel Pipeline: [SslHandler#0, TailContext#0]";
+        reporter(true).onDetached(AT, raw, DetachCause.CONNECTION_LOST);
+        runProbes();
+        assertThat(lines).singleElement().asString().contains("(the connection failed).");
+    }
+
     @ParameterizedTest
     @CsvSource({
         "UNKNOWN_HOST, false, check --coordinator",

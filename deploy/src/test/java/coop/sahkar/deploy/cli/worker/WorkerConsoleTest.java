@@ -12,6 +12,14 @@ class WorkerConsoleTest {
     private final List<String> lines = new ArrayList<>();
     private final WorkerConsole console = new WorkerConsole(false, lines::add);
 
+    @Test
+    void libraryMessagesFromOlderCoordinatorsAreRewritten() {
+        console.onReady(self("home.example:7400"));
+        console.onRelayed(
+                "127.0.0.1:7311", "no response (recvAddress(..) failed: Connection reset by peer)");
+        assertThat(lines.getLast()).contains(": no response (Connection reset by peer).");
+    }
+
     /** A forwarded port does not help a worker that listens on loopback only. */
     @Test
     void aRelayedWorkerExplainsHowToAllowDirectConnections() {
