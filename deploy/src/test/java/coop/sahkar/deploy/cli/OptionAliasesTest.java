@@ -67,11 +67,22 @@ class OptionAliasesTest {
 
     @ParameterizedTest
     @MethodSource("aliases")
-    void bothNamesWorkOnTheCommandLineInTheEnvironmentAndInTheFile(Alias alias) throws IOException {
+    void bothNamesWorkOnTheCommandLine(Alias alias) throws IOException {
         String expected = parse(alias, "", Map.of(), "--" + alias.preferred + "=" + alias.value);
         assertThat(expected).isNotEqualTo(parse(alias, "", Map.of()));
         assertThat(parse(alias, "", Map.of(), "--" + alias.released + "=" + alias.value))
                 .isEqualTo(expected);
+    }
+
+    /** picocli applies no defaults to a group of mutually exclusive options. */
+    static Stream<Alias> aliasesOutsideGroups() {
+        return aliases().filter(alias -> !List.of("cut", "stop", "leave").contains(alias.released));
+    }
+
+    @ParameterizedTest
+    @MethodSource("aliasesOutsideGroups")
+    void bothNamesWorkInTheEnvironmentAndInTheFile(Alias alias) throws IOException {
+        String expected = parse(alias, "", Map.of(), "--" + alias.preferred + "=" + alias.value);
         for (String name : List.of(alias.preferred, alias.released)) {
             for (String key : List.of(name, alias.commandName() + "." + name)) {
                 String variable = "SAHKAR_" + key.replaceAll("[-.]", "_").toUpperCase(Locale.ROOT);

@@ -111,8 +111,7 @@ public final class StatusReport {
     }
 
     private static String lines(List<String> lines) {
-        return lines.stream().map(line -> line + "
-").collect(Collectors.joining());
+        return lines.stream().map(line -> line + "\n").collect(Collectors.joining());
     }
 
     /**
