@@ -43,8 +43,7 @@ public final class NetworkErrors {
                             match -> match.group(2).equals("null") ? code(match) : match.group(2)),
                     rule("\\b(?:javax?\\.net|io\\.grpc|io\\.netty)\\.[\\w.$]+Exception: ", ""),
                     rule("\\b" + CODE + ": ", ""),
-                    new Rule(
-                            Pattern.compile("(?<=\\()" + CODE + "(?=\\))"), NetworkErrors::code),
+                    new Rule(Pattern.compile("(?<=\\()" + CODE + "(?=\\))"), NetworkErrors::code),
                     rule("\\b\\w++\\(\\.\\.\\) failed(?: with error\\(-?\\d+\\))?: ", ""),
                     rule("(?<=Connection refused): [\\w.-]*/[^\\s)]+", ""),
                     rule("\\(\\w+_\\w+\\) (?=Received fatal alert)", ""),
@@ -62,9 +61,7 @@ public final class NetworkErrors {
                     rule(
                             "(?:validity check failed|NotAfter: |NotBefore: )" + REST,
                             "the certificate has expired or is not yet valid"),
-                    rule(
-                            "not an SSL/TLS record(?:: \\p{XDigit}+)?",
-                            "the peer does not use TLS"),
+                    rule("not an SSL/TLS record(?:: \\p{XDigit}+)?", "the peer does not use TLS"),
                     rule(
                             "(?:First received frame was not SETTINGS|http2 exception)" + REST,
                             "the peer requires TLS or is not a Sahkar node"),

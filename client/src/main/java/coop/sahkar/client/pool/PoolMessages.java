@@ -218,7 +218,8 @@ final class PoolMessages {
             case OK, UNKNOWN, ALREADY_EXISTS, FAILED_PRECONDITION, ABORTED, INTERNAL, DATA_LOSS ->
                     Problem.of(
                             Problem.Kind.INTERNAL,
-                            "The coordinator at %s failed: %s".formatted(coordinator, SpokenStatus.of(status)));
+                            "The coordinator at %s failed: %s"
+                                    .formatted(coordinator, SpokenStatus.of(status)));
         };
     }
 

@@ -119,7 +119,8 @@ final class ShortfallMessages {
                                             "%s can take %s"
                                                     .formatted(
                                                             worker.id(),
-                                                            ByteSizes.format(worker.freeDiskBytes())))
+                                                            ByteSizes.format(
+                                                                    worker.freeDiskBytes())))
                                     .collect(Collectors.joining(", ")));
         }
         long largest = workers.stream().mapToLong(WorkerAllocation::freeBytes).max().orElse(0);

@@ -97,15 +97,23 @@ class OptionAliasesTest {
     }
 
     @ParameterizedTest
-    @CsvSource({"none, NOTHING", "nothing, NOTHING", "anonymized, POOL", "POOL, POOL", "names, NAMES"})
+    @CsvSource({
+        "none, NOTHING",
+        "nothing, NOTHING",
+        "anonymized, POOL",
+        "POOL, POOL",
+        "names, NAMES"
+    })
     void visibilityLevelsKeepTheirReleasedNames(String value, PageVisibility expected)
             throws IOException {
         Alias alias = new Alias("coordinator", "public-visibility", "visitors-see", value);
-        assertThat(parse(alias, "", Map.of(), "--visitors-see=" + value)).isEqualTo(expected.name());
+        assertThat(parse(alias, "", Map.of(), "--visitors-see=" + value))
+                .isEqualTo(expected.name());
     }
 
     /** Parses a command line without running it, and returns the option's value. */
-    private String parse(Alias alias, String file, Map<String, String> environment, String... options)
+    private String parse(
+            Alias alias, String file, Map<String, String> environment, String... options)
             throws IOException {
         Path config = Files.writeString(folder.resolve("config.properties"), file);
         Settings settings = Settings.read(new String[] {"--config=" + config}, environment);

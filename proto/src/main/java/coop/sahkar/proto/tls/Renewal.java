@@ -11,8 +11,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Renews a node's certificate after two thirds of its lifetime, and retries with exponential
- * backoff until a coordinator responds. A node that was offline past the expiry renews on its return, because its permanent key
- * identifies it.
+ * backoff until a coordinator responds. A node that was offline past the expiry renews on its
+ * return, because its permanent key identifies it.
  */
 public final class Renewal implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(Renewal.class);

@@ -25,14 +25,15 @@ class RenewalTest {
             time.jump(LIFETIME);
             List<Long> attempts = new CopyOnWriteArrayList<>();
             AtomicReference<@Nullable Credentials> offered = new AtomicReference<>();
-            Renewal.Source source = old -> {
-                attempts.add(time.unixMillis());
-                Credentials renewed = offered.getAndSet(null);
-                if (renewed == null) {
-                    throw new IdentityException("no coordinator is reachable");
-                }
-                return renewed;
-            };
+            Renewal.Source source =
+                    old -> {
+                        attempts.add(time.unixMillis());
+                        Credentials renewed = offered.getAndSet(null);
+                        if (renewed == null) {
+                            throw new IdentityException("no coordinator is reachable");
+                        }
+                        return renewed;
+                    };
             Renewal renewal = Renewal.start(tls, source, time);
             try (renewal) {
                 time.advance(Duration.ofSeconds(183));

@@ -81,7 +81,9 @@ public final class Problems {
                     DATA_LOSS,
                     UNAUTHENTICATED ->
                     workerLost(
-                            "Worker %s aborted the call (%s).".formatted(worker, SpokenStatus.of(status.getCode().toStatus())));
+                            "Worker %s aborted the call (%s)."
+                                    .formatted(
+                                            worker, SpokenStatus.of(status.getCode().toStatus())));
         };
     }
 

@@ -175,7 +175,8 @@ public final class AuditClient implements ProbeRunner {
         @Override
         public void onClose(HeadCall call, Status status) {
             if (reply.complete(
-                    new ProbeResult.Failed(call.workerId() + " aborted the call: " + SpokenStatus.of(status)))) {
+                    new ProbeResult.Failed(
+                            call.workerId() + " aborted the call: " + SpokenStatus.of(status)))) {
                 meter.settle();
             }
         }

@@ -44,7 +44,8 @@ final class PreferredNamesHelp extends Help {
                     Arrays.stream(option.names()).filter(name -> name.startsWith("--")).toList();
             if (longNames.size() > 1) {
                 Text label =
-                        labels.renderParameterLabel(option, colors.ansi(), colors.optionParamStyles());
+                        labels.renderParameterLabel(
+                                option, colors.ansi(), colors.optionParamStyles());
                 rows[0][LONG_NAMES_COLUMN] =
                         colors.optionText(String.join(", ", longNames)).concat(label);
             }

@@ -115,10 +115,7 @@ final class DemoPoolMonitor {
         }
         return "%s of %s fetched, %d of %d shards loaded"
                 .formatted(
-                        ByteSizes.format(doneBytes),
-                        ByteSizes.format(totalBytes),
-                        serving,
-                        shards);
+                        ByteSizes.format(doneBytes), ByteSizes.format(totalBytes), serving, shards);
     }
 
     private String explanations() {

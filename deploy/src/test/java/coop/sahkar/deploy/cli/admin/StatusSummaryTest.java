@@ -89,7 +89,8 @@ class StatusSummaryTest {
     void libraryMessagesFromOlderNodesAreRewritten() {
         pool.getModelsBuilder(0).setExplanation(RAW).setFault(RAW);
         pool.getWorkersBuilder(0).getShardsBuilder(0).setFailure(RAW).setDraftProblem(RAW);
-        pool.setRepairs(RepairsStatus.newBuilder().addLast(RepairStatus.newBuilder().setCause(RAW)));
+        pool.setRepairs(
+                RepairsStatus.newBuilder().addLast(RepairStatus.newBuilder().setCause(RAW)));
         pool.setAudits(AuditsStatus.newBuilder().setOpen(1).setLastOpen(RAW));
         assertThat(StatusSummary.of(pool.build()) + StatusReport.details(pool.build()))
                 .contains("w1: the connection failed\n")
@@ -111,8 +112,10 @@ class StatusSummaryTest {
         try {
             Map<String, String> settings =
                     Map.of(
-                            "SAHKAR_COORDINATOR", "127.0.0.1:" + server.getPort(),
-                            "SAHKAR_DATA", data.toString());
+                            "SAHKAR_COORDINATOR",
+                            "127.0.0.1:" + server.getPort(),
+                            "SAHKAR_DATA",
+                            data.toString());
             assertThat(InProcessCli.run(settings, "status", "-v").out())
                     .contains("w1:7400", "1.50 ms");
             assertThat(InProcessCli.run(settings, "status", "--json", "-v").out())

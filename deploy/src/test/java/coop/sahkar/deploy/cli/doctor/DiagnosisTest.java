@@ -48,7 +48,8 @@ class DiagnosisTest {
         assertFirst(Urgency.NOW, "Worker a was lost (the connection failed)");
         pool.clearWorkers().getModelsBuilder(0).clearFault();
         pool.getModelsBuilder(0)
-                .setExplanation("Worker a failed with layer 0: recvAddress(..) failed: Broken pipe");
+                .setExplanation(
+                        "Worker a failed with layer 0: recvAddress(..) failed: Broken pipe");
         assertFirst(Urgency.NOW, "Worker a failed with layer 0: Broken pipe");
     }
 
@@ -168,7 +169,8 @@ class DiagnosisTest {
                         "It waits for workers: no worker has them and no publisher offers them.",
                                 "sahkar publish",
                         "Worker a, which is to serve blocks 0 to 3, is away.", "start that worker",
-                        "Worker a, which is assigned layers 0 to 3, is offline.", "start that worker",
+                        "Worker a, which is assigned layers 0 to 3, is offline.",
+                                "start that worker",
                         "Worker a failed with blocks 0 to 3: no disk.", "that worker's machine",
                         "It needs 3 GB more.", "sahkar worker")
                 .forEach((explanation, remedy) -> {

@@ -202,7 +202,8 @@ public final class RepairClient implements RouteProvider, AutoCloseable {
                         callback,
                         Problem.of(
                                 Problem.Kind.NOT_LEADER,
-                                "A coordinator did not answer (%s).".formatted(SpokenStatus.of(status))));
+                                "A coordinator did not answer (%s)."
+                                        .formatted(SpokenStatus.of(status))));
             }
         }
 

@@ -42,7 +42,6 @@ final class DraftHost {
     /** A smaller KV cache is useless, because typical texts are longer. */
     private static final int MIN_KV_CELLS = 1024;
 
-
     private final HostOptions options;
     private final ShardFetcher fetcher;
     private final StageLoader loader;

@@ -107,7 +107,8 @@ public final class GpuAllocator {
         List<Gpu> dedicated = dedicated(library.gpus());
         long bytes = (long) (LEND_FRACTION * freeBytes(dedicated));
         notices.accept(
-                "%s: lending %s of GPU memory".formatted(names(dedicated), ByteSizes.format(bytes)));
+                "%s: lending %s of GPU memory"
+                        .formatted(names(dedicated), ByteSizes.format(bytes)));
         return bytes;
     }
 
@@ -172,7 +173,11 @@ public final class GpuAllocator {
             if (!gpus.isEmpty()) {
                 notices.accept(
                         "%s: %s free, offloading %d layers of span %s"
-                                .formatted(names(dedicated(gpus)), ByteSizes.format(free), layers, span));
+                                .formatted(
+                                        names(dedicated(gpus)),
+                                        ByteSizes.format(free),
+                                        layers,
+                                        span));
             }
             return reserve(span, new Allocation(layers, estimate.hostBytes(layers)));
         } catch (IOException e) {

@@ -217,7 +217,8 @@ public final class TensorStore implements TensorCatalog {
                                             ? ""
                                             : " in addition to the %s of shards that are in use or have no other copy"
                                                     .formatted(
-                                                            ByteSizes.format(reservation.pinnedBytes()))));
+                                                            ByteSizes.format(
+                                                                    reservation.pinnedBytes()))));
         }
     }
 

@@ -35,7 +35,10 @@ public final class StatusCommand extends Subcommand {
     @Override
     public Integer call() {
         PoolStatus status = PoolCalls.status(pool.addresses(), pool.transport());
-        output.print(out(), () -> StatusFields.of(status), () -> isVerbose() ? StatusReport.details(status) : StatusSummary.of(status));
+        output.print(
+                out(),
+                () -> StatusFields.of(status),
+                () -> isVerbose() ? StatusReport.details(status) : StatusSummary.of(status));
         return ExitCode.OK;
     }
 }

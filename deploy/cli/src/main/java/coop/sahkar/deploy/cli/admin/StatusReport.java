@@ -66,7 +66,9 @@ public final class StatusReport {
             return "";
         }
         String last =
-                audits.getLastOpen().isEmpty() ? "" : " (the last: " + NetworkErrors.rewrite(audits.getLastOpen()) + ")";
+                audits.getLastOpen().isEmpty()
+                        ? ""
+                        : " (the last: " + NetworkErrors.rewrite(audits.getLastOpen()) + ")";
         return "\naudits by this coordinator: %d passed, %d failed, %d inconclusive%s\n"
                 .formatted(audits.getAgreed(), audits.getOutvoted(), audits.getOpen(), last);
     }
@@ -160,7 +162,8 @@ public final class StatusReport {
                 reachability(worker),
                 row.model(),
                 row.layers(),
-                row.state() + (row.draftModel().isEmpty() ? "" : ", draft model " + row.draftModel()));
+                row.state()
+                        + (row.draftModel().isEmpty() ? "" : ", draft model " + row.draftModel()));
     }
 
     private static String workerState(WorkerStatus worker, String state) {
@@ -226,7 +229,9 @@ public final class StatusReport {
             }
             if (!model.getFault().isEmpty()) {
                 problems.add(
-                        name + " failed on every route: " + NetworkErrors.rewrite(model.getFault()));
+                        name
+                                + " failed on every route: "
+                                + NetworkErrors.rewrite(model.getFault()));
             }
         }
         return problems;

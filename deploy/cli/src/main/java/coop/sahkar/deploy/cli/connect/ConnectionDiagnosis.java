@@ -58,7 +58,9 @@ public final class ConnectionDiagnosis {
     /** The message sent by the coordinator itself; empty if the connection failed. */
     private static String serverMessage(Status status) {
         String description = status.getDescription();
-        return status.getCause() != null || description == null ? "" : NetworkErrors.rewrite(description);
+        return status.getCause() != null || description == null
+                ? ""
+                : NetworkErrors.rewrite(description);
     }
 
     public static String describe(

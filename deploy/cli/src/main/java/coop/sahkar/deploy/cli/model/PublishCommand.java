@@ -98,7 +98,9 @@ public final class PublishCommand extends Subcommand {
                     "Split the model into at least N stages; 0: as few as fit. Default: unchanged if already published, otherwise 0.")
     private @Nullable Integer minStages;
 
-    @Option(names = {"--keep-serving", "--stay"}, description = "Keep serving the file until Ctrl-C.")
+    @Option(
+            names = {"--keep-serving", "--stay"},
+            description = "Keep serving the file until Ctrl-C.")
     private boolean stay;
 
     @Mixin private ListenOptions listen = new ListenOptions();

@@ -45,8 +45,7 @@ public record MemorySize(long bytes) {
                         "'%s' has no unit; write %sG or %sM".formatted(text, number, number));
             }
             if (bytes.getAsLong() > MAX_BYTES) {
-                throw new TypeConversionException(
-                        "'" + text + "' is not between 1 B and 1 PiB");
+                throw new TypeConversionException("'" + text + "' is not between 1 B and 1 PiB");
             }
             return new MemorySize(bytes.getAsLong());
         }

@@ -89,7 +89,10 @@ final class WorkerConsole implements WorkerListener {
     public void onRelayed(String coordinator, String reason) {
         printThrottled(
                 "Others reach this worker through %s: %s. That is slower; %s"
-                        .formatted(coordinator, NetworkErrors.rewrite(reason), directConnectionHint(coordinator)));
+                        .formatted(
+                                coordinator,
+                                NetworkErrors.rewrite(reason),
+                                directConnectionHint(coordinator)));
     }
 
     /** Explains how to let peers connect without the relay. */
@@ -142,7 +145,9 @@ final class WorkerConsole implements WorkerListener {
             switch (shard.phase()) {
                 case SERVING -> output.accept("Serving " + name);
                 case FAILED ->
-                        printThrottled("Failed to serve %s: %s".formatted(name, NetworkErrors.rewrite(shard.failure())));
+                        printThrottled(
+                                "Failed to serve %s: %s"
+                                        .formatted(name, NetworkErrors.rewrite(shard.failure())));
                 case DRAINED -> output.accept("Released " + name);
                 case FETCHING, FETCHED, LOADING, LOADED, DRAINING -> {}
             }

@@ -22,7 +22,9 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
-/** The options and runner of {@code sahkar bench --speculative}, the speculative decoding benchmark. */
+/**
+ * The options and runner of {@code sahkar bench --speculative}, the speculative decoding benchmark.
+ */
 final class DraftBenchOptions {
     private static final String BUNDLED_DRAFT = "models/sahkar-tiny/sahkar-tiny-draft-F16.gguf";
     private static final int DEFAULT_TOKENS = 120;

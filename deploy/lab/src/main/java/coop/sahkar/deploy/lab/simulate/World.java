@@ -302,8 +302,7 @@ final class World {
                 () -> {
                     byId.put(worker.id, worker);
                     workers.add(worker);
-                    trace.log(
-                            worker.id, "joins with " + ByteSizes.format(hardware.memoryBytes()));
+                    trace.log(worker.id, "joins with " + ByteSizes.format(hardware.memoryBytes()));
                     worker.start();
                 });
     }
