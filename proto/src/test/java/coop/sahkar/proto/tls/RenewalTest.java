@@ -36,6 +36,7 @@ class RenewalTest {
                     };
             Renewal renewal = Renewal.start(tls, source, time);
             try (renewal) {
+                time.awaitScheduled(1); // the first attempt has failed
                 time.advance(Duration.ofSeconds(183));
                 assertThat(secondsSinceFirst(attempts))
                         .containsExactly(0L, 1L, 3L, 7L, 15L, 31L, 63L, 123L, 183L);
