@@ -383,7 +383,7 @@ class PlannerTest {
         Plan small = plan(Placement.EMPTY, List.of(SIX), List.of(worker("a", 500_000, MB)));
         assertThat(small.shortfalls().get(SIX.id()))
                 .startsWith(
-                        "six needs 17 MB more memory: it takes 18 MB, and 1 worker lends 488.3 KiB");
+                        "six needs 16.0 MiB more memory: it takes 16.4 MiB, and 1 worker lends 488.3 KiB");
     }
 
     @Test
