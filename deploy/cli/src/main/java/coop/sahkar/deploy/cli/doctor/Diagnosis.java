@@ -6,6 +6,7 @@ import coop.sahkar.deploy.cli.model.LayerCoverage;
 import coop.sahkar.deploy.cli.model.LayerCoverage.Layers;
 import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.deploy.terminal.HumanFormat;
+import coop.sahkar.proto.NetworkErrors;
 import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.ReachState;
@@ -77,7 +78,7 @@ public final class Diagnosis {
 
     private void reportUnreachable(String message) {
         String remedy = FindingType.UNANSWERED.remedy();
-        if (message.contains("speaks encrypted only")) {
+        if (message.contains("requires TLS")) {
             remedy = "sahkar doctor --ca FILE";
         } else if (message.contains("nothing listens there")) {
             remedy = FindingType.COORDINATOR_SILENT.remedy();
@@ -186,7 +187,7 @@ public final class Diagnosis {
                                 "model",
                                 StatusReport.modelName(modelId),
                                 "reason",
-                                stripPeriod(cause))));
+                                stripPeriod(NetworkErrors.rewrite(cause)))));
     }
 
     private void checkPeer(String address, Optional<PoolStatus> status) {
@@ -241,6 +242,7 @@ public final class Diagnosis {
         return pool.getModelsList().stream()
                 .filter(model -> model.getModelId().equals(modelId))
                 .map(ModelCoverage::getExplanation)
+                .map(NetworkErrors::rewrite)
                 .map(explanation ->
                         explanation.replaceFirst(
                                 "^No worker serves .*? \\(\\d+ in all\\)\\.\\s*", ""))
@@ -257,7 +259,8 @@ public final class Diagnosis {
         if (reason.contains(" failed with ")) {
             return "sahkar doctor, on that worker's machine";
         }
-        if (reason.contains(", is away")) {
+        // Older coordinators write "away".
+        if (reason.contains(", is offline") || reason.contains(", is away")) {
             return "start that worker again, or another: sahkar worker";
         }
         boolean inProgress =

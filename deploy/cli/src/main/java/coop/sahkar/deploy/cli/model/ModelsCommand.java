@@ -12,6 +12,7 @@ import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.cli.support.TimeSpan;
 import coop.sahkar.deploy.terminal.HumanFormat;
 import coop.sahkar.deploy.terminal.Table;
+import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.v1.GiveNoticeReply;
 import coop.sahkar.proto.v1.GiveNoticeRequest;
 import coop.sahkar.proto.v1.SetDraftModelReply;
@@ -47,7 +48,7 @@ import picocli.CommandLine.Parameters;
             "  sahkar models --json | jq -r '.[] | select(.ready) | .id'",
             "  sahkar models --coordinator pool.example:7311",
             "  sahkar models withdraw old-model              as soon as the policy allows",
-            "  sahkar models withdraw old-model --in 30d",
+            "  sahkar models withdraw old-model --notice 30d",
             "  sahkar models keep old-model                  cancel the withdrawal",
             "  sahkar models draft large-model small-model   set the draft model",
             "  sahkar models draft large-model --none        remove the draft model"
@@ -90,7 +91,7 @@ public final class ModelsCommand extends Subcommand {
     private boolean none;
 
     @Option(
-            names = "--in",
+            names = {"--notice", "--in"},
             paramLabel = "TIME",
             converter = TimeSpan.Converter.class,
             description =
@@ -185,7 +186,7 @@ public final class ModelsCommand extends Subcommand {
                     model.name(),
                     model.architecture(),
                     model.quantization(),
-                    HumanFormat.bytes(model.fileBytes()),
+                    ByteSizes.format(model.fileBytes()),
                     model.blockCount(),
                     model.contextLength(),
                     state(model));

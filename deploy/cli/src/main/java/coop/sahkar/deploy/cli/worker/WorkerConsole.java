@@ -6,6 +6,8 @@ import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.deploy.cli.support.MessageThrottle;
 import coop.sahkar.deploy.terminal.HumanFormat;
 import coop.sahkar.deploy.terminal.Progress;
+import coop.sahkar.proto.ByteSizes;
+import coop.sahkar.proto.NetworkErrors;
 import coop.sahkar.worker.agent.WorkerNode;
 import coop.sahkar.worker.agent.config.DetachCause;
 import coop.sahkar.worker.agent.config.WorkerDescriptor;
@@ -66,7 +68,7 @@ final class WorkerConsole implements WorkerListener {
                         .formatted(
                                 self.workerId(),
                                 self.endpoint(),
-                                HumanFormat.bytes(self.memoryBytes()),
+                                ByteSizes.format(self.memoryBytes()),
                                 self.threads(),
                                 self.threads() == 1 ? "" : "s",
                                 self.library()));
@@ -87,7 +89,10 @@ final class WorkerConsole implements WorkerListener {
     public void onRelayed(String coordinator, String reason) {
         printThrottled(
                 "Others reach this worker through %s: %s. That is slower; %s"
-                        .formatted(coordinator, reason, directConnectionHint(coordinator)));
+                        .formatted(
+                                coordinator,
+                                NetworkErrors.rewrite(reason),
+                                directConnectionHint(coordinator)));
     }
 
     /** Explains how to let peers connect without the relay. */
@@ -140,7 +145,9 @@ final class WorkerConsole implements WorkerListener {
             switch (shard.phase()) {
                 case SERVING -> output.accept("Serving " + name);
                 case FAILED ->
-                        printThrottled("Failed to serve %s: %s".formatted(name, shard.failure()));
+                        printThrottled(
+                                "Failed to serve %s: %s"
+                                        .formatted(name, NetworkErrors.rewrite(shard.failure())));
                 case DRAINED -> output.accept("Released " + name);
                 case FETCHING, FETCHED, LOADING, LOADED, DRAINING -> {}
             }
