@@ -159,9 +159,6 @@ class ArchitectureTest {
                     "coop.sahkar.worker.engine.StageWarmup",
                     "coop.sahkar.worker.engine.StageEngine",
                     "coop.sahkar.worker.hub.HubClient",
-                    "coop.sahkar.worker.llama.AbiB4916",
-                    "coop.sahkar.worker.llama.DeferredInput",
-                    "coop.sahkar.worker.llama.LlamaStage",
                     "coop.sahkar.worker.peers.GrpcPinger",
                     "coop.sahkar.worker.store.publish.RemoteModel");
 

@@ -26,7 +26,6 @@ final class BatchExecutor {
     private final LongSupplier hardwareClock;
     private final BiConsumer<StageMessage, Long> localMessages;
     private final BiConsumer<BatchSlice, Exception> onFailure;
-    private boolean lastWasSoloDecode;
 
     /**
      * Creates an executor.
@@ -75,17 +74,17 @@ final class BatchExecutor {
     }
 
     /** Selects the rows of the next batch and returns each session's slice. */
-    List<BatchSlice> pick() {
+    private List<BatchSlice> pick() {
         return scheduler.pick(table.all());
     }
 
     /** Fails every slice of a batch that could not be computed. */
-    void failBatch(List<BatchSlice> slices, StageException cause) {
+    private void failBatch(List<BatchSlice> slices, StageException cause) {
         slices.forEach(slice -> onFailure.accept(slice, cause));
     }
 
     /** Sends the outputs of a batch that just finished after {@code nanos} of compute. */
-    void onComputed(List<BatchSlice> slices, long nanos) {
+    private void onComputed(List<BatchSlice> slices, long nanos) {
         long doneNanos = nanoClock.getAsLong();
         for (BatchSlice slice : slices) {
             meter.rowsRecomputed.addAndGet(slice.session().onComputed(slice));
@@ -95,16 +94,8 @@ final class BatchExecutor {
             slice.session().touch(doneNanos);
             generations.withGeneration(slice.session(), head -> head.onBatchComputed(nanos));
         }
-        lastWasSoloDecode = slices.size() == 1 && slices.getFirst().isDecode();
         meter.recordBatch(slices, doneNanos - nanos, doneNanos, nanoClock.getAsLong());
         generations.emitPending();
         local.forEach(message -> localMessages.accept(message, doneNanos));
-    }
-
-    /** True if the last batch was one decode step of the only session; resets the flag. */
-    boolean pollSoloDecode() {
-        boolean solo = lastWasSoloDecode && table.all().size() == 1;
-        lastWasSoloDecode = false;
-        return solo;
     }
 }

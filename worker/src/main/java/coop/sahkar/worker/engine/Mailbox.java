@@ -6,7 +6,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.ReentrantLock;
-import org.jspecify.annotations.Nullable;
 
 /**
  * An engine's multi-producer, single-consumer queue. Bounded in messages and rows: work offered to
@@ -22,7 +21,6 @@ final class Mailbox {
     private int rows;
     private int backlogRows;
     private boolean closed;
-    private volatile boolean empty = true;
 
     Mailbox(int maxMessages, int maxRows) {
         this.maxMessages = maxMessages;
@@ -90,49 +88,6 @@ final class Mailbox {
         }
     }
 
-    /** Blocks until an event is queued or the time has elapsed. */
-    void awaitMessage(long nanos) {
-        lock.lock();
-        try {
-            long remainingNanos = nanos;
-            while (queue.isEmpty() && remainingNanos > 0) {
-                remainingNanos = notEmpty.awaitNanos(remainingNanos);
-            }
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt(); // the next blocking call sees it
-        } finally {
-            lock.unlock();
-        }
-    }
-
-    /** True if nothing is queued; lock-free. */
-    boolean isEmpty() {
-        return empty;
-    }
-
-    /** Returns the queued event without removing it; null unless there is exactly one. */
-    @Nullable EngineEvent peekIfOnly() {
-        lock.lock();
-        try {
-            return queue.size() == 1 ? queue.peekFirst() : null;
-        } finally {
-            lock.unlock();
-        }
-    }
-
-    /** Removes the first event, for immediate computation. The mailbox must not be empty. */
-    EngineEvent takeFirst() {
-        lock.lock();
-        try {
-            EngineEvent first = queue.removeFirst();
-            rows -= rowsOf(first);
-            empty = queue.isEmpty();
-            return first;
-        } finally {
-            lock.unlock();
-        }
-    }
-
     /** Rejects all further events and returns those still queued. */
     List<EngineEvent> close() {
         lock.lock();
@@ -162,14 +117,12 @@ final class Mailbox {
     private void add(EngineEvent event, int eventRows) {
         queue.addLast(event);
         rows += eventRows;
-        empty = false;
         notEmpty.signal();
     }
 
     private List<EngineEvent> takeAll() {
         List<EngineEvent> all = new ArrayList<>(queue);
         queue.clear();
-        empty = true;
         backlogRows += rows;
         rows = 0;
         return all;

@@ -434,19 +434,14 @@ public final class StageCore {
             if (session == null) {
                 continue;
             }
-            deliverToken(session, token);
+            meter.onToken(session, token);
+            generations.withGeneration(session, head -> head.onToken(token, nanoClock.getAsLong()));
+            generations.scheduleEmit(session);
             int next = i + 1;
             if (next == tokens.size() || !tokens.get(next).session().equals(token.session())) {
                 feed(session, arrivedNanos); // only after all tokens of this round trip
             }
         }
-    }
-
-    /** Passes a token to its generation without feeding the next rows. */
-    void deliverToken(StageSession session, Token token) {
-        meter.onToken(session, token);
-        generations.withGeneration(session, head -> head.onToken(token, nanoClock.getAsLong()));
-        generations.scheduleEmit(session);
     }
 
     private void onProgress(StageSession session, Progress progress, long arrivedNanos) {
@@ -499,7 +494,7 @@ public final class StageCore {
      * Queues a generation's next rows on its own stage, or ends the session if the generation is
      * over.
      */
-    void feed(StageSession session, long arrivedNanos) {
+    private void feed(StageSession session, long arrivedNanos) {
         HeadGeneration generation = session.generation();
         if (generation == null) {
             return;

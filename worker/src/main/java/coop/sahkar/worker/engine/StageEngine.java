@@ -41,20 +41,11 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
 
     private static final long TICK_NANOS = TimeUnit.MILLISECONDS.toNanos(TICK_MILLIS);
 
-    /** While spinning, the send path is exercised this often to keep it in the CPU caches. */
-    private static final long WARM_LINKS_NANOS = TimeUnit.MILLISECONDS.toNanos(2);
-
-    /** Yielding lets other threads that wait for this CPU run. */
-    private static final int SPINS_PER_YIELD = 16;
-
     /** The longest sleep while a prefix is cached: the injected clock may jump past its expiry. */
     private static final long MAX_IDLE_NANOS = TimeUnit.SECONDS.toNanos(1);
 
     /** Times batches and paces the loop, which must keep turning when the injected clock stops. */
     private static final Time HARDWARE = Time.system();
-
-    /** On a single CPU, spinning would starve the thread that computes. */
-    private static final boolean CAN_SPIN = Runtime.getRuntime().availableProcessors() >= 2;
 
     private final Time time;
     private final String name;
@@ -66,7 +57,6 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
     private final EngineListener listener;
 
     private final StageMetrics meter;
-    private final SpinWaitPolicy spinPolicy = new SpinWaitPolicy();
     private final CompletableFuture<StageShape> shape = new CompletableFuture<>();
     private final CompletableFuture<@Nullable Vocabulary> vocabulary = new CompletableFuture<>();
     private final Thread thread;
@@ -74,15 +64,7 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
     /** Events taken from the mailbox but not yet handled. Confined to the engine's thread. */
     private final ArrayDeque<EngineEvent> pending = new ArrayDeque<>();
 
-    /**
-     * True if the engine has already spun for the awaited message. Confined to the engine's thread.
-     */
-    private boolean hasSpun;
-
-    private long lastPollNanos;
-
     private volatile EngineState state = EngineState.LOADING;
-    private volatile boolean spinning;
 
     /**
      * Creates an engine; call {@link #launch} to start it.
@@ -238,7 +220,7 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
                             Problem.Kind.WORKER_LOST,
                             "The worker has stopped serving " + name + ". Try again.");
             try {
-                loop(core, new EarlyDecode(core, loaded.stage(), rows, mailbox));
+                loop(core);
             } finally {
                 failAll(core, stopped);
             }
@@ -254,10 +236,10 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
         }
     }
 
-    private void loop(StageCore core, EarlyDecode earlyDecode) throws InterruptedException {
+    private void loop(StageCore core) throws InterruptedException {
         long lastTickNanos = HARDWARE.nanoTime();
         while (true) {
-            if (!spinForNextToken(core, earlyDecode) && !processMailbox(core)) {
+            if (!processMailbox(core)) {
                 return;
             }
             long now = HARDWARE.nanoTime();
@@ -266,7 +248,6 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
                 core.tick();
             }
             if (core.hasWork()) {
-                spinPolicy.onComputeStart(now);
                 core.executor().compute();
             } else {
                 core.onIdle();
@@ -289,80 +270,6 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
     private static long idleNanos(StageCore core) {
         long nanos = core.idleNanos();
         return nanos == Long.MAX_VALUE ? nanos : Math.clamp(nanos, TICK_NANOS, MAX_IDLE_NANOS);
-    }
-
-    /**
-     * Spins for the only session's next token while tokens are frequent. Waking a thread costs more
-     * than the rest of a hop, and a CPU that has slept computes more slowly for a while.
-     *
-     * @return true if the token arrived and was computed
-     */
-    private boolean spinForNextToken(StageCore core, EarlyDecode earlyDecode) {
-        long startNanos = HARDWARE.nanoTime();
-        boolean soloDecode = CAN_SPIN && !core.hasWork() && core.executor().pollSoloDecode();
-        if (soloDecode) {
-            spinPolicy.onWaitStart(startNanos);
-        }
-        if (!soloDecode || !spinPolicy.tokensAreFrequent() || spinPolicy.isMachineBusy()) {
-            if (spinning) {
-                stopSpinning();
-            }
-            return false;
-        }
-        spinning = true;
-        hasSpun = false;
-        if (mailbox.isEmpty() && earlyDecode.tryDecode(() -> spinForMessage(startNanos))) {
-            spinPolicy.onComputeStart(lastPollNanos);
-            return true;
-        }
-        if (!hasSpun) {
-            var _ = spinForMessage(startNanos);
-        }
-        return false;
-    }
-
-    /** Spins until a message arrives; false on timeout, after which the engine sleeps instead. */
-    @SuppressWarnings("ThreadPriorityCheck") // yields the CPU to threads that compute
-    private boolean spinForMessage(long startNanos) {
-        hasSpun = true;
-        mailbox.awaitMessage(spinPolicy.sleepNanos() - (HARDWARE.nanoTime() - startNanos));
-        if (mailbox.isEmpty()) {
-            links.warmCpuCaches();
-        }
-        lastPollNanos = HARDWARE.nanoTime();
-        long lastWarmNanos = lastPollNanos;
-        long lastEmptyPollNanos = lastPollNanos;
-        for (int spins = 1; mailbox.isEmpty(); spins++) {
-            lastEmptyPollNanos = lastPollNanos;
-            lastPollNanos = HARDWARE.nanoTime();
-            if (lastPollNanos - startNanos > SpinWaitPolicy.MAX_SPIN_NANOS) {
-                stopSpinning();
-                return false;
-            }
-            if (lastPollNanos - lastWarmNanos > WARM_LINKS_NANOS) {
-                links.warmCpuCaches();
-                lastWarmNanos = lastPollNanos;
-            }
-            if (!links.poll(this)) {
-                if (spins % SPINS_PER_YIELD == 0) {
-                    Thread.yield();
-                } else {
-                    Thread.onSpinWait();
-                }
-            }
-        }
-        spinPolicy.onMessageFound(HARDWARE.nanoTime() - lastEmptyPollNanos);
-        return true;
-    }
-
-    private void stopSpinning() {
-        spinning = false;
-        links.stopPolling(this);
-    }
-
-    @Override
-    public boolean isPolling() {
-        return spinning;
     }
 
     private boolean accept(StageCore core, EngineEvent event) {

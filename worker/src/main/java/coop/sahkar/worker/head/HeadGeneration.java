@@ -213,15 +213,6 @@ public final class HeadGeneration {
         commit(sampled, nowNanos);
     }
 
-    /** True if this is the expected token and its id is within the vocabulary. */
-    public boolean awaits(StageMessage.Token sampled) {
-        return !done
-                && fed == known
-                && sampled.position() == known
-                && sampled.token() >= 0
-                && sampled.token() < vocabulary.size();
-    }
-
     /**
      * Records that the tail holds this many positions; after a repair that may exceed {@code fed}.
      */

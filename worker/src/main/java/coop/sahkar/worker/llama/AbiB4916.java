@@ -7,18 +7,14 @@ import static java.lang.foreign.ValueLayout.JAVA_BOOLEAN;
 import static java.lang.foreign.ValueLayout.JAVA_FLOAT;
 import static java.lang.foreign.ValueLayout.JAVA_INT;
 
-import coop.sahkar.proto.time.Time;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.StructLayout;
 import java.lang.invoke.MethodHandle;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.ReentrantLock;
 
 /** The ABI of llama.cpp b4916, the build inside {@code de.kherud:llama} 4.2.0. */
 final class AbiB4916 extends LlamaAbi {
     private static final ReentrantLock DECODE_LOCK = new ReentrantLock();
-
-    private static final long MAX_SPIN_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
 
     private static final StructLayout MODEL_PARAMS =
             structLayout(
@@ -154,32 +150,6 @@ final class AbiB4916 extends LlamaAbi {
             return super.decode(calls, context, batch);
         } finally {
             DECODE_LOCK.unlock();
-        }
-    }
-
-    /** {@inheritDoc} Other contexts may compute until the input arrives. */
-    @Override
-    int decodeDeferred(ContextBindings calls, MemorySegment context, MemorySegment batch) {
-        try {
-            return super.decodeDeferred(calls, context, batch);
-        } finally {
-            if (DECODE_LOCK.isHeldByCurrentThread()) {
-                DECODE_LOCK.unlock();
-            }
-        }
-    }
-
-    @Override
-    void onDeferredInput() {
-        // The thread that delivered the input is about to unlock, so spinning is faster than
-        // parking.
-        long startNanos = Time.system().nanoTime();
-        while (!DECODE_LOCK.tryLock()) {
-            if (Time.system().nanoTime() - startNanos > MAX_SPIN_NANOS) {
-                DECODE_LOCK.lock();
-                return;
-            }
-            Thread.onSpinWait();
         }
     }
 

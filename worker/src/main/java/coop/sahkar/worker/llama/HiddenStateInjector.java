@@ -15,23 +15,20 @@ final class HiddenStateInjector {
     private static final String ENTRY_TENSOR_KEY = "sahkar.entry";
 
     private final ContextBindings calls;
-    private final DeferredInput deferredInput;
     private final @Nullable TensorName tensor;
     private MemorySegment hidden = MemorySegment.NULL;
     private boolean injected;
 
-    private HiddenStateInjector(
-            ContextBindings calls, DeferredInput deferredInput, @Nullable TensorName tensor) {
+    private HiddenStateInjector(ContextBindings calls, @Nullable TensorName tensor) {
         this.calls = calls;
-        this.deferredInput = deferredInput;
         this.tensor = tensor;
     }
 
     /** Creates the injector for a shard; it is inactive for a head, which takes tokens. */
-    static HiddenStateInjector of(LlamaModel model, boolean head, DeferredInput deferredInput) {
+    static HiddenStateInjector of(LlamaModel model, boolean head) {
         @Nullable TensorName tensor =
                 head ? null : model.metadata(ENTRY_TENSOR_KEY).map(TensorName::new).orElse(null);
-        return new HiddenStateInjector(model.library().contexts(), deferredInput, tensor);
+        return new HiddenStateInjector(model.library().contexts(), tensor);
     }
 
     /** True if dummy tokens are fed and the resulting tensor is overwritten with hidden states. */
@@ -55,15 +52,8 @@ final class HiddenStateInjector {
         return tensor != null && tensor.matchesAt(nameAddress);
     }
 
-    /**
-     * Overwrites the tensor at {@code address}.
-     *
-     * @return whether to compute the rest of the graph
-     */
-    boolean inject(long address) {
-        if (deferredInput.isInProgress()) {
-            return deferredInput.onEntryTensor(address);
-        }
+    /** Overwrites the tensor at {@code address}. */
+    void inject(long address) {
         long bytes = calls.tensorBytes(address);
         if (bytes != hidden.byteSize()) {
             throw new IllegalStateException(
@@ -72,6 +62,5 @@ final class HiddenStateInjector {
         }
         calls.writeTensor(address, hidden, bytes);
         injected = true;
-        return true;
     }
 }

@@ -21,18 +21,14 @@ import org.jspecify.annotations.Nullable;
  * native call until the name matches; addresses are plain longs.
  */
 final class HiddenStateTap {
-    /** For callers that wait until the batch is complete. */
-    static final Runnable NO_CALLBACK = () -> {};
 
     private final ContextBindings calls;
     private final long nameOffset;
     private final TensorName target;
     private final MemorySegment hidden;
     private final boolean stopsGraph;
-    private final DeferredInput deferredInput;
     private final HiddenStateInjector injector;
     private long expectedBytes;
-    private Runnable onCaptured = NO_CALLBACK;
     private boolean armed;
     private boolean captured;
     private @Nullable Throwable failure;
@@ -41,42 +37,33 @@ final class HiddenStateTap {
      * Creates the tap for a non-tail shard.
      *
      * @param tensor the name of its last layer's output
-     * @param deferredInput lets a batch wait for its input
      * @param injector injects incoming hidden states
      * @param bytes maximum size of one batch's hidden states
      */
     static HiddenStateTap ofBlock(
             ContextBindings calls,
             String tensor,
-            DeferredInput deferredInput,
             HiddenStateInjector injector,
             long bytes,
             Arena arena) {
-        return new HiddenStateTap(calls, tensor, true, deferredInput, injector, bytes, arena);
+        return new HiddenStateTap(calls, tensor, true, injector, bytes, arena);
     }
 
     /** Creates the tap for the tail; it captures only rows whose logits are requested. */
     static HiddenStateTap ofNorm(
-            ContextBindings calls,
-            DeferredInput deferredInput,
-            HiddenStateInjector injector,
-            long bytes,
-            Arena arena) {
-        return new HiddenStateTap(
-                calls, "result_norm", false, deferredInput, injector, bytes, arena);
+            ContextBindings calls, HiddenStateInjector injector, long bytes, Arena arena) {
+        return new HiddenStateTap(calls, "result_norm", false, injector, bytes, arena);
     }
 
     private HiddenStateTap(
             ContextBindings calls,
             String tensor,
             boolean stopsGraph,
-            DeferredInput deferredInput,
             HiddenStateInjector injector,
             long bytes,
             Arena arena) {
         this.calls = calls;
         this.stopsGraph = stopsGraph;
-        this.deferredInput = deferredInput;
         this.injector = injector;
         target = new TensorName(tensor);
         nameOffset = calls.tensorNameOffset();
@@ -109,10 +96,8 @@ final class HiddenStateTap {
      * Prepares for a batch.
      *
      * @param bytes expected size of its hidden states; 0 to capture nothing
-     * @param onCaptured called as soon as they are captured, before llama.cpp finishes the decode
      */
-    void arm(long bytes, Runnable onCaptured) {
-        this.onCaptured = onCaptured;
+    void arm(long bytes) {
         expectedBytes = bytes;
         armed = bytes > 0;
         captured = false;
@@ -136,17 +121,16 @@ final class HiddenStateTap {
 
     /**
      * Called by llama.cpp, first to ask whether a node is wanted and then, after computing a wanted
-     * node, to ask whether to continue. An escaping exception would abort the process. If a
-     * deferred input never arrives, only the first node is computed.
+     * node, to ask whether to continue. An escaping exception would abort the process.
      */
     @SuppressWarnings("unused")
     private boolean onNode(long tensor, boolean isQuery, long userData) {
         try {
-            if (!deferredInput.beforeNode(tensor)) {
-                return isQuery;
-            }
             if (injector.matches(tensor + nameOffset)) {
-                return isQuery || injector.inject(tensor);
+                if (!isQuery) {
+                    injector.inject(tensor);
+                }
+                return true;
             }
             if (!armed || !target.matchesAt(tensor + nameOffset)) {
                 return !isQuery;
@@ -170,6 +154,5 @@ final class HiddenStateTap {
         }
         calls.readTensor(tensor, hidden, bytes);
         captured = true;
-        onCaptured.run();
     }
 }

@@ -213,14 +213,6 @@ abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
         return calls.decode(context, batch);
     }
 
-    /** Computes a batch whose input arrives during the call. */
-    int decodeDeferred(ContextBindings calls, MemorySegment context, MemorySegment batch) {
-        return calls.decode(context, batch);
-    }
-
-    /** Called during {@link #decodeDeferred} when the input has arrived. */
-    void onDeferredInput() {}
-
     /** True if the model has a recurrent state and no KV cache. */
     abstract boolean isRecurrent(MemorySegment model);
 

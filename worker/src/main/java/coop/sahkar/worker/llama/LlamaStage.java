@@ -1,7 +1,6 @@
 package coop.sahkar.worker.llama;
 
 import coop.sahkar.proto.Span;
-import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.OffloadedKv;
 import coop.sahkar.worker.stage.Sampling;
@@ -14,8 +13,6 @@ import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.nio.ByteBuffer;
 import java.util.List;
-import java.util.function.LongConsumer;
-import java.util.function.Predicate;
 import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
@@ -44,7 +41,6 @@ public final class LlamaStage implements Stage {
     private final String kvFormat;
     private final Batch batch;
     private final RowValidator rowValidator;
-    private final DeferredInput deferredInput;
     private final HiddenStateInjector injector;
     private final HiddenStateTap tap;
     private final SlidingWindow window;
@@ -64,19 +60,15 @@ public final class LlamaStage implements Stage {
         boolean tail = span.isTail(blockCount);
         int vocabulary = span.isHead() || tail ? model.vocabulary().size() : 0;
         long hiddenBytes = (long) options.maxRows() * model.width() * Float.BYTES;
-        deferredInput = new DeferredInput(library.contexts(), model, span.isHead(), arena);
-        injector = HiddenStateInjector.of(model, span.isHead(), deferredInput);
-        deferredInput.setInjected(injector.isActive());
+        injector = HiddenStateInjector.of(model, span.isHead());
         tap =
                 tail
-                        ? HiddenStateTap.ofNorm(
-                                library.contexts(), deferredInput, injector, hiddenBytes, arena)
+                        ? HiddenStateTap.ofNorm(library.contexts(), injector, hiddenBytes, arena)
                         : HiddenStateTap.ofBlock(
                                 library.contexts(),
                                 model.metadata(EXIT_KEY).orElse(DEFAULT_EXIT_TENSOR)
                                         + "-"
                                         + (span.length() - 1),
-                                deferredInput,
                                 injector,
                                 hiddenBytes,
                                 arena);
@@ -202,52 +194,6 @@ public final class LlamaStage implements Stage {
         return checkpoints != null;
     }
 
-    /** {@inheritDoc} A recurrent state could not be rolled back if the input never arrived. */
-    @Override
-    public boolean supportsEarlyStart() {
-        return deferredInput.isSupported() && checkpoints == null;
-    }
-
-    @Override
-    public boolean computeEarly(int sequence, Predicate<BatchInput> source, LongConsumer onOutput)
-            throws StageException {
-        requireOwner();
-        requireSequence(sequence);
-        BatchInput row = deferredInput.expect(sequence, lengths[sequence], shape.isTail());
-        MemorySegment nativeBatch = batch.fill(row);
-        tap.arm(
-                shape.isTail() ? 0 : row.hidden.byteSize(),
-                () -> onOutput.accept(Time.system().nanoTime() - deferredInput.arrivalNanos()));
-        int code;
-        try {
-            deferredInput.await(() -> source.test(row), () -> onRowArrived(row));
-            code = library.abi().decodeDeferred(library.contexts(), context, nativeBatch);
-        } finally {
-            deferredInput.finish();
-        }
-        if (!deferredInput.hasArrived() || code != 0 || !(shape.isTail() || tap.captured())) {
-            library.abi().truncate(context, sequence, lengths[sequence]);
-            deferredInput.rethrow();
-            if (deferredInput.hasArrived()) {
-                throw failure(code, 1);
-            }
-            return false;
-        }
-        grow(sequence, 1);
-        if (tap.failure() != null) {
-            throw new IllegalStateException("delivering the batch's output failed", tap.failure());
-        }
-        if (shape.isTail()) {
-            onOutput.accept(Time.system().nanoTime() - deferredInput.arrivalNanos());
-        }
-        return true;
-    }
-
-    private void onRowArrived(BatchInput row) throws StageException {
-        rowValidator.validate(row, lengths);
-        library.abi().onDeferredInput();
-    }
-
     /** The number of rows whose hidden states must be captured. */
     private int rowsToCapture(BatchInput rows) {
         if (!shape.isTail()) {
@@ -257,7 +203,7 @@ public final class LlamaStage implements Stage {
     }
 
     private int decode(MemorySegment nativeBatch, long hiddenBytes) {
-        tap.arm(hiddenBytes, HiddenStateTap.NO_CALLBACK);
+        tap.arm(hiddenBytes);
         return library.abi().decode(library.contexts(), context, nativeBatch);
     }
 
@@ -475,10 +421,6 @@ public final class LlamaStage implements Stage {
     }
 
     private void requireSequence(int sequence) {
-        if (deferredInput.isInProgress()) {
-            throw new IllegalStateException(
-                    "sequences cannot be changed while a batch is in progress");
-        }
         if (sequence < 0 || sequence >= lengths.length) {
             throw new IllegalArgumentException(
                     "sequence %d; this stage has 0 to %d".formatted(sequence, lengths.length - 1));

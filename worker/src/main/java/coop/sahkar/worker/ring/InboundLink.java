@@ -14,7 +14,6 @@ import coop.sahkar.proto.v1.LinkHello;
 import coop.sahkar.proto.v1.LinkReply;
 import coop.sahkar.proto.v1.LinkWelcome;
 import coop.sahkar.proto.v1.RingMessage;
-import coop.sahkar.worker.stage.StageInbox;
 import java.util.ArrayDeque;
 import java.util.List;
 import java.util.Optional;
@@ -36,7 +35,6 @@ final class InboundLink implements SocketLink.Owner {
     private final SocketLink socket;
     private final Queue<Delivery> undelivered = new ArrayDeque<>(); // guarded by this
     private @Nullable HiddenCodec codec;
-    private volatile @Nullable StageInbox borrower;
     private volatile @Nullable String sender;
     private boolean ended; // guarded by this
 
@@ -80,7 +78,6 @@ final class InboundLink implements SocketLink.Owner {
             }
             List<Delivery> deliveries = service.adapter().read(message, senderId, linkCodec);
             service.counters().received.increment();
-            borrower = soleRecipient(deliveries);
             synchronized (this) {
                 undelivered.addAll(deliveries);
             }
@@ -99,12 +96,6 @@ final class InboundLink implements SocketLink.Owner {
         } catch (InvalidProtocolBufferException e) {
             return RingMessage.getDefaultInstance();
         }
-    }
-
-    /** The stage that received the whole message, if it carried a single token's worth of data. */
-    private static @Nullable StageInbox soleRecipient(List<Delivery> deliveries) {
-        boolean single = deliveries.size() == 1 && deliveries.getFirst().message().isSingleToken();
-        return single ? deliveries.getFirst().inbox() : null;
     }
 
     private void onHello(RingMessage message) throws LinkViolation {
@@ -237,12 +228,6 @@ final class InboundLink implements SocketLink.Owner {
     @Override
     public void onEnd(String reason) {
         end(reason);
-    }
-
-    @Override
-    public @Nullable StageInbox pollingStage() {
-        StageInbox engine = borrower;
-        return engine != null && engine.isPolling() ? engine : null;
     }
 
     /** Ends the link gracefully because this worker is closing. */

@@ -16,7 +16,6 @@ final class InboundLinks {
     private final RingMessageDecoder adapter;
     private final RingCounters counters;
     private final ScheduledExecutorService scheduler;
-    private final PolledLinks polledLinks;
     private final Map<String, InboundLink> links = new HashMap<>(); // guarded by itself
 
     InboundLinks(
@@ -25,7 +24,6 @@ final class InboundLinks {
             RingMessageDecoder adapter,
             RingCounters counters,
             ScheduledExecutorService scheduler,
-            PolledLinks polledLinks,
             Time time) {
         this.time = time;
         this.options = options;
@@ -33,12 +31,11 @@ final class InboundLinks {
         this.adapter = adapter;
         this.counters = counters;
         this.scheduler = scheduler;
-        this.polledLinks = polledLinks;
     }
 
     /** Creates the local end of a newly accepted link. */
     SocketLink newSocketLink() {
-        SocketLink socket = new SocketLink(options, polledLinks, time);
+        SocketLink socket = new SocketLink(options, time);
         new InboundLink(this, socket).start();
         return socket;
     }

@@ -12,7 +12,6 @@ import coop.sahkar.proto.v1.LinkHello;
 import coop.sahkar.proto.v1.LinkReply;
 import coop.sahkar.proto.v1.LinkWelcome;
 import coop.sahkar.proto.v1.RingMessage;
-import coop.sahkar.worker.stage.StageInbox;
 import coop.sahkar.worker.stage.StageMessage;
 import io.grpc.netty.shaded.io.netty.channel.ChannelFuture;
 import io.grpc.netty.shaded.io.netty.handler.ssl.SslContext;
@@ -110,11 +109,10 @@ final class OutboundLink {
      */
     void connect(
             RingEventLoop loop,
-            PolledLinks polledLinks,
             InetSocketAddress address,
             List<HiddenCodec> codecs,
             @Nullable SslContext tls) {
-        SocketLink link = new SocketLink(options, polledLinks, time);
+        SocketLink link = new SocketLink(options, time);
         synchronized (this) {
             if (state != State.CONNECTING) {
                 return;
@@ -362,11 +360,6 @@ final class OutboundLink {
         @Override
         public void onEnd(String reason) {
             fail(reason);
-        }
-
-        @Override
-        public @Nullable StageInbox pollingStage() {
-            return null; // only the welcome is read on this side
         }
     }
 

@@ -9,9 +9,7 @@ import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.tls.Revocations;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.worker.stage.Links;
-import coop.sahkar.worker.stage.StageInbox;
 import coop.sahkar.worker.stage.StageMessage;
-import coop.sahkar.worker.warmup.CpuCacheWarmer;
 import io.grpc.netty.shaded.io.netty.channel.ChannelFuture;
 import io.grpc.netty.shaded.io.netty.handler.ssl.SslContext;
 import java.io.IOException;
@@ -49,8 +47,6 @@ final class OutboundLinks implements Links {
     private final RingEventLoop loop;
     private final RelayConnector relay;
     private final Transport transport;
-    private final PolledLinks polledLinks;
-    private final CpuCacheWarmer cacheWarmer;
     private final Map<PeerAddress, Peer> peers = new HashMap<>(); // guarded by itself
     private volatile @Nullable InetSocketAddress localAddress;
     private boolean closed; // guarded by peers
@@ -85,7 +81,6 @@ final class OutboundLinks implements Links {
             ScheduledExecutorService scheduler,
             Time time,
             RingEventLoop loop,
-            PolledLinks polledLinks,
             RelayConnector relay,
             Transport transport) {
         this.options = options;
@@ -100,8 +95,6 @@ final class OutboundLinks implements Links {
                 .tls()
                 .ifPresent(
                         tls -> tls.revocations().onChange(() -> closeRevoked(tls.revocations())));
-        this.polledLinks = polledLinks;
-        this.cacheWarmer = new CpuCacheWarmer(scheduler, time::nanoTime);
     }
 
     /**
@@ -258,7 +251,7 @@ final class OutboundLinks implements Links {
         InetSocketAddress local = localAddress;
         if (local != null && link.peer().workerId().equals(options.workerId())) {
             // The advertised address may not be reachable from this machine.
-            link.connect(loop, polledLinks, local, options.loopbackCodecs(), sslContext(link));
+            link.connect(loop, local, options.loopbackCodecs(), sslContext(link));
             return;
         }
         if (RelayEndpoint.relayed(link.peer().endpoint())) {
@@ -280,11 +273,7 @@ final class OutboundLinks implements Links {
         List<HiddenCodec> codecs =
                 resolved.isLoopbackAddress() ? options.loopbackCodecs() : options.remoteCodecs();
         link.connect(
-                loop,
-                polledLinks,
-                new InetSocketAddress(resolved, address.getPort()),
-                codecs,
-                sslContext(link));
+                loop, new InetSocketAddress(resolved, address.getPort()), codecs, sslContext(link));
     }
 
     /** Returns a TLS context that accepts only the expected worker; null for plaintext. */
@@ -318,7 +307,6 @@ final class OutboundLinks implements Links {
             try {
                 link.connect(
                         loop,
-                        polledLinks,
                         relay.open(endpoint, ticket),
                         options.remoteCodecs(),
                         sslContext(link));
@@ -326,21 +314,6 @@ final class OutboundLinks implements Links {
                 link.fail(String.valueOf(e.getMessage()));
             }
         }
-    }
-
-    @Override
-    public boolean poll(StageInbox engine) {
-        return polledLinks.poll(engine);
-    }
-
-    @Override
-    public void stopPolling(StageInbox engine) {
-        polledLinks.release(engine);
-    }
-
-    @Override
-    public void warmCpuCaches() {
-        cacheWarmer.warm();
     }
 
     private void onBroken(OutboundLink link, String reason) {

@@ -26,7 +26,6 @@ public final class Ring implements AutoCloseable {
     private final RingCounters counters = new RingCounters();
     private final SessionDirectory directory;
     private final RingEventLoop loop = new RingEventLoop();
-    private final PolledLinks polledLinks = new PolledLinks();
     private final OutboundLinks links;
     private final ScheduledExecutorService scheduler;
     private final InboundLinks service;
@@ -53,15 +52,7 @@ public final class Ring implements AutoCloseable {
         this.scheduler = time.newScheduler("ring-timer");
         this.links =
                 new OutboundLinks(
-                        options,
-                        directory,
-                        counters,
-                        scheduler,
-                        time,
-                        loop,
-                        polledLinks,
-                        relay,
-                        transport);
+                        options, directory, counters, scheduler, time, loop, relay, transport);
         this.service =
                 new InboundLinks(
                         options,
@@ -69,7 +60,6 @@ public final class Ring implements AutoCloseable {
                         new RingMessageDecoder(options.workerId(), directory, links, counters),
                         counters,
                         scheduler,
-                        polledLinks,
                         time);
         transport.tls().ifPresent(tls -> closeLinksOnRevocation(tls.revocations()));
     }

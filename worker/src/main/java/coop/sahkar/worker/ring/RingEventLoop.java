@@ -8,6 +8,8 @@ import io.grpc.netty.shaded.io.netty.channel.ChannelOption;
 import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
 import io.grpc.netty.shaded.io.netty.channel.MultiThreadIoEventLoopGroup;
 import io.grpc.netty.shaded.io.netty.channel.nio.NioIoHandler;
+import io.grpc.netty.shaded.io.netty.channel.socket.nio.NioServerSocketChannel;
+import io.grpc.netty.shaded.io.netty.channel.socket.nio.NioSocketChannel;
 import io.grpc.netty.shaded.io.netty.handler.ssl.SslContext;
 import io.grpc.netty.shaded.io.netty.handler.ssl.SslHandler;
 import io.grpc.netty.shaded.io.netty.util.concurrent.DefaultThreadFactory;
@@ -30,7 +32,7 @@ final class RingEventLoop implements AutoCloseable {
     NettyServerBuilder configure(NettyServerBuilder builder) {
         return builder.bossEventLoopGroup(acceptor)
                 .workerEventLoopGroup(group)
-                .channelFactory(RingSocket.Server::new);
+                .channelFactory(NioServerSocketChannel::new);
     }
 
     /**
@@ -48,7 +50,7 @@ final class RingEventLoop implements AutoCloseable {
         var _ =
                 new Bootstrap()
                         .group(group)
-                        .channelFactory(RingSocket::new)
+                        .channelFactory(NioSocketChannel::new)
                         .option(
                                 ChannelOption.CONNECT_TIMEOUT_MILLIS,
                                 Math.clamp(timeoutMillis, 1, Integer.MAX_VALUE))

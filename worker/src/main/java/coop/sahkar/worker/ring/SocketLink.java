@@ -4,22 +4,20 @@ import com.google.protobuf.MessageLite;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.NodeName;
 import coop.sahkar.proto.tls.NodeTls;
-import coop.sahkar.worker.stage.StageInbox;
 import io.grpc.netty.shaded.io.netty.buffer.ByteBuf;
 import io.grpc.netty.shaded.io.netty.buffer.Unpooled;
-import io.grpc.netty.shaded.io.netty.channel.Channel;
 import io.grpc.netty.shaded.io.netty.channel.ChannelDuplexHandler;
 import io.grpc.netty.shaded.io.netty.channel.ChannelFuture;
 import io.grpc.netty.shaded.io.netty.channel.ChannelFutureListener;
 import io.grpc.netty.shaded.io.netty.channel.ChannelHandlerContext;
 import io.grpc.netty.shaded.io.netty.channel.ChannelPromise;
+import io.grpc.netty.shaded.io.netty.channel.socket.SocketChannel;
 import io.grpc.netty.shaded.io.netty.handler.ssl.SslHandler;
 import io.grpc.netty.shaded.io.netty.util.ReferenceCountUtil;
-import java.io.IOException;
 import java.nio.ByteBuffer;
-import java.nio.channels.SocketChannel;
 import java.util.Optional;
 import java.util.concurrent.Future;
+import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
@@ -27,18 +25,11 @@ import org.jspecify.annotations.Nullable;
  * One end of a connection between two workers. Carries messages framed by {@link MessageFramer} and
  * delivers one per {@link #request}. Without a request the socket is not read, so TCP applies
  * backpressure to the sender.
- *
- * <p>Two fast paths bypass the network thread, because waking a thread takes longer than the rest
- * of a hop. A sender writes directly to the socket unless bytes are already pending. And while an
- * engine decodes a single session, it <em>polls</em> the socket itself and the network thread stops
- * reading it. Both are disabled if a handler that transforms the bytes (TLS) precedes this one.
  */
 final class SocketLink extends ChannelDuplexHandler {
     /** Sent by the connecting worker before its hello. The last byte is the protocol version. */
     static final byte[] PREFACE = {'S', 'A', 'H', 'K', 'A', 'R', 0, 1};
 
-    private static final int READ_BYTES = 32 * 1024;
-    private static final int WRITE_BYTES = 32 * 1024;
     private static final long MAX_PENDING_BYTES = 1024 * 1024;
 
     /** Receives the events of a link. */
@@ -54,49 +45,30 @@ final class SocketLink extends ChannelDuplexHandler {
 
         /** Called once when the connection has ended. */
         void onEnd(String reason);
-
-        /** Returns the stage that polls for the next message; null to use the network thread. */
-        @Nullable StageInbox pollingStage();
-    }
-
-    /** Which thread reads the socket. */
-    private enum ReadMode {
-        /** No message is requested, so the socket is not read. */
-        NONE,
-        /** The network thread reads. */
-        NETWORK,
-        /** An engine thread polls. */
-        POLLED
     }
 
     private final Time time;
     private final RingOptions options;
-    private final PolledLinks polledLinks;
     private final Object writeLock = new Object();
-    private @Nullable ByteBuffer scratch; // guarded by writeLock
     private long pendingBytes; // guarded by writeLock
     private boolean closing; // guarded by writeLock
     private volatile long lastWriteNanos;
 
     private final MessageFramer decoder =
             new MessageFramer(); // guarded by this, like the fields below
-    private ReadMode readMode = ReadMode.NONE;
     private boolean messageRequested;
     private boolean delivering;
     private boolean ended;
     private boolean readRequested;
     private long lastReadNanos;
-    private @Nullable StageInbox pollingStage;
 
     private volatile @Nullable Owner owner;
     private volatile @Nullable ChannelHandlerContext context;
-    private volatile @Nullable SocketChannel directSocket;
     private volatile String endReason = "it closed the link";
 
-    SocketLink(RingOptions options, PolledLinks polledLinks, Time time) {
+    SocketLink(RingOptions options, Time time) {
         this.time = time;
         this.options = options;
-        this.polledLinks = polledLinks;
         this.lastWriteNanos = time.nanoTime();
         this.lastReadNanos = lastWriteNanos;
     }
@@ -109,12 +81,7 @@ final class SocketLink extends ChannelDuplexHandler {
     @Override
     public void handlerAdded(ChannelHandlerContext ctx) {
         context = ctx;
-        Channel channel = ctx.channel();
-        channel.config().setAutoRead(false);
-        if (channel.pipeline().get(SslHandler.class) == null
-                && channel instanceof RingSocket socket) {
-            directSocket = socket.socket();
-        }
+        ctx.channel().config().setAutoRead(false);
         long intervalMillis = Math.max(1, options.keepAliveMillis() / 2);
         Runnable keepAlive = () -> ctx.executor().execute(this::keepAlive);
         cancelOnClose(
@@ -187,78 +154,11 @@ final class SocketLink extends ChannelDuplexHandler {
     }
 
     private void startReading() {
-        if (readRequested) {
-            return; // the network thread is already reading
-        }
-        Owner currentOwner = owner;
-        StageInbox engine =
-                directSocket == null || currentOwner == null ? null : currentOwner.pollingStage();
-        if (engine != null) {
-            readMode = ReadMode.POLLED;
-            if (!engine.equals(pollingStage)) {
-                pollingStage = engine;
-                polledLinks.add(this);
-                if (!engine.isPolling()) { // the engine stopped polling before it saw this link
-                    switchToNetworkThread();
-                }
-            }
-        } else if (readMode != ReadMode.NETWORK) {
-            switchToNetworkThread();
-        }
-    }
-
-    private void switchToNetworkThread() {
-        if (pollingStage != null) {
-            pollingStage = null;
-            polledLinks.remove(this);
-        }
-        readMode = ReadMode.NETWORK;
-        lastReadNanos = time.nanoTime(); // the socket was not being read until now
-        requestRead();
-    }
-
-    private void requestRead() {
         ChannelHandlerContext ctx = context;
         if (ctx != null && !readRequested) {
             readRequested = true;
+            lastReadNanos = time.nanoTime(); // the peer's timeout runs only while reading
             ctx.read();
-        }
-    }
-
-    synchronized boolean isPolledBy(StageInbox engine) {
-        return engine.equals(pollingStage);
-    }
-
-    /** Reads from the socket on the polling engine's thread. Returns true if any bytes arrived. */
-    boolean poll() {
-        synchronized (this) {
-            SocketChannel socket = directSocket;
-            if (readMode != ReadMode.POLLED || socket == null) {
-                return false;
-            }
-            int count;
-            try {
-                count = socket.read(decoder.reserve(READ_BYTES));
-            } catch (IOException e) {
-                count = -1; // the network thread will hit and report the same error
-            }
-            if (count < 0) {
-                switchToNetworkThread();
-            }
-            if (count <= 0) {
-                return false;
-            }
-            decoder.commit(count);
-            lastReadNanos = time.nanoTime();
-        }
-        deliver();
-        return true;
-    }
-
-    /** Returns reading to the network thread. */
-    synchronized void stopPolling() {
-        if (readMode == ReadMode.POLLED) {
-            switchToNetworkThread();
         }
     }
 
@@ -284,7 +184,6 @@ final class SocketLink extends ChannelDuplexHandler {
     public void channelReadComplete(ChannelHandlerContext ctx) {
         synchronized (this) {
             readRequested = false;
-            readMode = ReadMode.NONE;
         }
         deliver();
     }
@@ -299,54 +198,38 @@ final class SocketLink extends ChannelDuplexHandler {
     /** Sends a message. Thread-safe; messages are sent in call order. */
     void send(MessageLite message) {
         int size = message.getSerializedSize();
-        synchronized (writeLock) {
-            ByteBuffer bytes = writeBuffer(size + MessageFramer.HEADER_BYTES);
-            MessageFramer.write(message, size, bytes);
-            write(bytes.flip());
-        }
-    }
-
-    private ByteBuffer writeBuffer(int bytes) {
-        if (bytes > WRITE_BYTES) {
-            return ByteBuffer.allocate(bytes);
-        }
-        ByteBuffer buffer = scratch;
-        if (buffer == null) {
-            buffer = ByteBuffer.allocate(WRITE_BYTES);
-            scratch = buffer;
-        }
-        return buffer.clear();
+        ByteBuffer bytes = ByteBuffer.allocate(size + MessageFramer.HEADER_BYTES);
+        MessageFramer.write(message, size, bytes);
+        write(bytes.flip());
     }
 
     void sendPreface() {
+        write(ByteBuffer.wrap(PREFACE));
+    }
+
+    /**
+     * Queues a write as a task even on the network thread, where a direct write would overtake the
+     * writes that other threads have queued.
+     */
+    private void write(ByteBuffer bytes) {
+        ChannelHandlerContext ctx = context;
         synchronized (writeLock) {
-            write(ByteBuffer.wrap(PREFACE));
+            if (ctx == null || closing) {
+                return;
+            }
+            lastWriteNanos = time.nanoTime();
+            pendingBytes += bytes.remaining();
+            try {
+                ctx.executor().execute(() -> writeAndFlush(ctx, bytes));
+            } catch (RejectedExecutionException e) {
+                closing = true; // the event loop has shut down and closed the channel
+            }
         }
     }
 
-    private void write(ByteBuffer bytes) {
-        ChannelHandlerContext ctx = context;
-        if (ctx == null || closing) {
-            return;
-        }
-        lastWriteNanos = time.nanoTime();
-        SocketChannel socket = directSocket;
-        if (socket != null && pendingBytes == 0) {
-            try {
-                socket.write(bytes);
-            } catch (IOException e) {
-                endReason = "the connection broke (" + e.getMessage() + ")";
-                var _ = ctx.close();
-                return;
-            }
-        }
-        if (bytes.hasRemaining()) {
-            int remaining = bytes.remaining();
-            pendingBytes += remaining;
-            var _ =
-                    ctx.writeAndFlush(Unpooled.copiedBuffer(bytes))
-                            .addListener(_ -> onWritten(remaining));
-        }
+    private void writeAndFlush(ChannelHandlerContext ctx, ByteBuffer bytes) {
+        int count = bytes.remaining();
+        var _ = ctx.writeAndFlush(Unpooled.wrappedBuffer(bytes)).addListener(_ -> onWritten(count));
     }
 
     private void onWritten(int bytes) {
@@ -370,7 +253,6 @@ final class SocketLink extends ChannelDuplexHandler {
         }
         synchronized (this) {
             ended = true;
-            readMode = ReadMode.NONE;
         }
         ctx.executor().execute(() -> shutDown(ctx));
         return ctx.channel().closeFuture();
@@ -383,7 +265,7 @@ final class SocketLink extends ChannelDuplexHandler {
                         .addListener(
                                 (ChannelFutureListener)
                                         done -> {
-                                            if (done.channel() instanceof RingSocket socket
+                                            if (done.channel() instanceof SocketChannel socket
                                                     && socket.isActive()) {
                                                 var _ = socket.shutdownOutput();
                                             }
@@ -405,22 +287,16 @@ final class SocketLink extends ChannelDuplexHandler {
     private void keepAlive() {
         long now = time.nanoTime();
         if (now - lastWriteNanos > TimeUnit.MILLISECONDS.toNanos(options.keepAliveMillis() / 2)) {
-            synchronized (writeLock) {
-                write(ByteBuffer.allocate(MessageFramer.HEADER_BYTES));
-            }
+            write(ByteBuffer.allocate(MessageFramer.HEADER_BYTES));
         }
         long timeoutMillis =
                 time.stretch((long) options.keepAliveMillis() + options.keepAliveTimeoutMillis());
         boolean silent;
         synchronized (this) {
             silent =
-                    readMode == ReadMode.NETWORK
+                    readRequested
+                            && !ended
                             && now - lastReadNanos > TimeUnit.MILLISECONDS.toNanos(timeoutMillis);
-            boolean pollingStalled =
-                    now - lastReadNanos > TimeUnit.MILLISECONDS.toNanos(options.keepAliveMillis());
-            if (readMode == ReadMode.POLLED && pollingStalled) {
-                switchToNetworkThread();
-            }
         }
         if (silent) {
             endReason = "it has been silent for %d ms".formatted(timeoutMillis);
@@ -447,10 +323,6 @@ final class SocketLink extends ChannelDuplexHandler {
     public void channelInactive(ChannelHandlerContext ctx) {
         synchronized (this) {
             ended = true;
-            if (pollingStage != null) {
-                pollingStage = null;
-                polledLinks.remove(this);
-            }
         }
 
         Owner currentOwner = owner;

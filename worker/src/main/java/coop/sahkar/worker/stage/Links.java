@@ -28,24 +28,4 @@ public interface Links {
     default boolean isCongested(RouteStage to) {
         return false;
     }
-
-    /**
-     * Reads incoming messages for a stage on the caller's thread, from the links that it polls. A
-     * {@linkplain StageInbox#isPolling polling} stage calls this in a loop instead of sleeping.
-     *
-     * @return true if anything arrived
-     */
-    default boolean poll(StageInbox stage) {
-        return false;
-    }
-
-    /**
-     * Runs the code path between two batches on dummy data, so that it is in the CPU caches when
-     * the next message arrives. A polling stage calls this while it waits. Takes tens of
-     * microseconds.
-     */
-    default void warmCpuCaches() {}
-
-    /** Ends polling; the network thread delivers the stage's messages again. */
-    default void stopPolling(StageInbox stage) {}
 }

@@ -3,8 +3,6 @@ package coop.sahkar.worker.stage;
 import java.lang.foreign.MemorySegment;
 import java.nio.ByteBuffer;
 import java.util.List;
-import java.util.function.LongConsumer;
-import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -34,30 +32,6 @@ public interface Stage extends AutoCloseable {
      * @throws StageLostException if all later batches will fail too
      */
     void compute(BatchInput rows) throws StageException;
-
-    /** Returns true if {@link #computeEarly} is worth calling. */
-    default boolean supportsEarlyStart() {
-        return false;
-    }
-
-    /**
-     * Starts the next row of {@code sequence} before its input is known. Prepares everything that
-     * depends only on the position, obtains the input from {@code source}, and then computes the
-     * row as {@link #compute} would.
-     *
-     * @param source blocks on the caller's thread until the token or hidden state arrives and
-     *     writes it to row 0 of its argument; returns false if none arrives. Not called if the row
-     *     cannot be started. Must not modify any sequence
-     * @param onResult called on the caller's thread with the compute time in nanoseconds as soon as
-     *     the results are readable. Cleanup may still be pending, so it must not modify any
-     *     sequence either
-     * @return true if the row was computed; otherwise no state has changed
-     * @throws StageException if the library rejects the row, as in {@link #compute}
-     */
-    default boolean computeEarly(int sequence, Predicate<BatchInput> source, LongConsumer onResult)
-            throws StageException {
-        return false;
-    }
 
     /**
      * Returns the hidden states of the last {@link #compute}: F32, {@code count × width}, in row

@@ -14,9 +14,4 @@ public interface StageInbox {
      * Reports a lost link to or from a worker. Sessions in which it is adjacent to this stage fail.
      */
     void onPeerLost(String workerId, String reason);
-
-    /** Returns true while the stage polls for its next message through {@link Links#poll}. */
-    default boolean isPolling() {
-        return false;
-    }
 }

@@ -21,26 +21,6 @@ public sealed interface StageMessage {
         int epoch();
     }
 
-    /** Returns true if the message carries exactly one position or token of one session. */
-    default boolean isSingleToken() {
-        return switch (this) {
-            case Frames(List<Frame> frames) ->
-                    frames.size() == 1 && frames.getFirst().tokens().length == 1;
-            case Tokens(List<Token> tokens) -> tokens.size() == 1;
-            case Open _,
-                    Progress _,
-                    ResendRequest _,
-                    Close _,
-                    Failed _,
-                    Leaving _,
-                    KvRequest _,
-                    KvChunk _,
-                    Probe _,
-                    ProbeResponse _ ->
-                    false;
-        };
-    }
-
     /**
      * Opens a session at a stage. Forwarded from stage to stage ahead of the first frame.
      *

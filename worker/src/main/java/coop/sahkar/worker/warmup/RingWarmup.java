@@ -61,11 +61,6 @@ public final class RingWarmup {
     private static final int PROMPT_ROWS = 40;
     private static final int GENERATION_TOKENS = 200;
 
-    /**
-     * Generation length in on-demand mode. Starting a generation costs about 1,000 tokens' time.
-     */
-    private static final int LONG_GENERATION_TOKENS = 4_000;
-
     private static final int MAX_ROWS = 128;
     private static final int MAX_SEQUENCES = 4;
     private static final int EPOCH = 1;
@@ -73,21 +68,17 @@ public final class RingWarmup {
 
     private final KeyPair key;
     private final LongSupplier nanoClock;
-    private final int generationTokens;
-    private final Vocabulary vocabulary;
+    private final Vocabulary vocabulary = new LetterVocabulary();
     private final MockWorker head;
     private final MockWorker tail;
     private int generations;
     private int tokens;
-    private boolean finished = true;
+    private boolean finished;
     private String failure = "";
 
-    private RingWarmup(int generationTokens, Vocabulary vocabulary, LongSupplier nanoClock)
-            throws GeneralSecurityException {
+    private RingWarmup(LongSupplier nanoClock) throws GeneralSecurityException {
         this.key = KeyPairGenerator.getInstance("Ed25519").generateKeyPair();
         this.nanoClock = nanoClock;
-        this.generationTokens = generationTokens;
-        this.vocabulary = vocabulary;
         head = new MockWorker("rehearsal-1", new Span(0, 1));
         tail = new MockWorker("rehearsal-2", new Span(1, BLOCKS));
     }
@@ -99,32 +90,7 @@ public final class RingWarmup {
      * @throws GeneralSecurityException if this JVM cannot sign tickets
      */
     public static int run(LongSupplier nanoClock) throws GeneralSecurityException {
-        return new RingWarmup(GENERATION_TOKENS, new LetterVocabulary(), nanoClock).run();
-    }
-
-    /**
-     * Creates a warm-up that generates one token per call to {@link #generateToken}.
-     *
-     * @throws GeneralSecurityException if this JVM cannot sign tickets
-     */
-    static RingWarmup onDemand(LongSupplier nanoClock) throws GeneralSecurityException {
-        return new RingWarmup(LONG_GENERATION_TOKENS, new EndlessVocabulary(), nanoClock);
-    }
-
-    /**
-     * Generates one more token. Not thread-safe.
-     *
-     * @return the number of tokens generated so far
-     */
-    int generateToken() throws GeneralSecurityException {
-        int before = tokens;
-        while (tokens == before) {
-            if (finished && !head.isBusy() && !tail.isBusy()) {
-                startGeneration();
-            }
-            step();
-        }
-        return tokens;
+        return new RingWarmup(nanoClock).run();
     }
 
     private void step() {
@@ -160,7 +126,7 @@ public final class RingWarmup {
                         BLOCKS,
                         List.of(head.stage(), tail.stage()),
                         "",
-                        PROMPT_ROWS + generationTokens,
+                        PROMPT_ROWS + GENERATION_TOKENS,
                         Long.MAX_VALUE,
                         0);
         SealedTicket sealed = Tickets.seal(ticket, MODEL, key.getPrivate());
@@ -176,7 +142,7 @@ public final class RingWarmup {
                         new Sampling(0, 0, 1, 0, 1, 1, 0, 0, 0, new TreeMap<>(), number),
                         prompt,
                         new int[0],
-                        generationTokens,
+                        GENERATION_TOKENS,
                         new TextAssembler(vocabulary, List.of(), 0),
                         new TokenCounter(),
                         EPOCH,
@@ -204,7 +170,7 @@ public final class RingWarmup {
             adapter = new RingMessageDecoder(workerId, directory, this, new RingCounters());
             StageShape shape =
                     ArithmeticStage.shape(
-                            span, BLOCKS, PROMPT_ROWS + generationTokens, MAX_SEQUENCES, MAX_ROWS);
+                            span, BLOCKS, PROMPT_ROWS + GENERATION_TOKENS, MAX_SEQUENCES, MAX_ROWS);
             engine =
                     new SteppedEngine(
                             new LoadedStage(new ArithmeticStage(shape), vocabulary),
@@ -255,31 +221,6 @@ public final class RingWarmup {
             } catch (LinkViolation | InvalidProtocolBufferException e) {
                 throw new IllegalStateException("a warm-up message was rejected", e);
             }
-        }
-    }
-
-    /** A letter vocabulary without an end-of-generation token. */
-    private static final class EndlessVocabulary implements Vocabulary {
-        private final Vocabulary letters = new LetterVocabulary();
-
-        @Override
-        public int size() {
-            return letters.size();
-        }
-
-        @Override
-        public int[] tokenize(String text, boolean addSpecial, boolean parseSpecial) {
-            return letters.tokenize(text, addSpecial, parseSpecial);
-        }
-
-        @Override
-        public byte[] piece(int token) {
-            return letters.piece(token);
-        }
-
-        @Override
-        public boolean isEndOfGeneration(int token) {
-            return false;
         }
     }
 

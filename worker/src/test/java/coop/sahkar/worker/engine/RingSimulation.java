@@ -1,7 +1,5 @@
 package coop.sahkar.worker.engine;
 
-import static org.assertj.core.api.Assertions.assertThat;
-
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
@@ -71,7 +69,7 @@ public final class RingSimulation {
     /** The number of times that a head waited for a draft model. */
     int draftWaits;
 
-    /** A stage with its logs, mailbox and metrics. */
+    /** A stage with its logs and metrics. */
     public final class Worker {
         public final RouteStage routeStage;
         final int kvCells;
@@ -81,10 +79,7 @@ public final class RingSimulation {
         public FakeDisk disk;
         public LogStorage logs;
         public StageCore core;
-        EarlyDecode earlyDecode;
         public int largestBatch;
-        public int earlyDecodes;
-        private final Mailbox mailbox = new Mailbox(100, 1000);
         private final BatchInput rows =
                 new BatchInput(Arena.ofAuto(), FakeStage.ROWS, FakeStage.WIDTH);
 
@@ -96,7 +91,6 @@ public final class RingSimulation {
             this.disk = new FakeDisk(diskPages, pageBytes);
             this.logs = newLogStorage();
             this.core = newCore();
-            this.earlyDecode = new EarlyDecode(core, stage, rows, mailbox);
         }
 
         private FakeStage newStage() {
@@ -118,35 +112,12 @@ public final class RingSimulation {
             disk = new FakeDisk(diskPages, pageBytes);
             logs = newLogStorage();
             core = newCore();
-            earlyDecode = new EarlyDecode(core, stage, rows, mailbox);
         }
 
         void compute() {
             int before = stage.computedRows();
             core.executor().compute();
             largestBatch = Math.max(largestBatch, stage.computedRows() - before);
-        }
-
-        /**
-         * Receives a message, at random either as a sleeping engine or as one that spin-waits for
-         * it.
-         */
-        void receive(StageMessage message) {
-            if (core.hasWork() || !core.executor().pollSoloDecode() || random.nextInt(4) == 0) {
-                core.accept(message, nowNanos);
-                return;
-            }
-            boolean arrived = random.nextInt(8) > 0;
-            if (!arrived) {
-                assertThat(earlyDecode.tryDecode(() -> false)).isFalse();
-            }
-            mailbox.put(new EngineEvent.FromPeer(message, nowNanos));
-            if (arrived && earlyDecode.tryDecode(() -> true)) {
-                earlyDecodes++;
-            }
-            while (!mailbox.isEmpty()) {
-                mailbox.takeFirst().dispatch(core);
-            }
         }
 
         public StageStats stats() {
@@ -360,7 +331,7 @@ public final class RingSimulation {
         if (queue.isEmpty()) {
             links.remove(link);
         }
-        worker(receiver(link)).receive(message);
+        worker(receiver(link)).core.accept(message, nowNanos);
     }
 
     private static String receiver(String link) {

@@ -30,7 +30,6 @@ import java.util.Map;
 import java.util.TreeSet;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
-import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Order;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -169,7 +168,7 @@ class ShardExactnessTest {
                     ManifestBuilder.build(file, "random", 1, ProgressListener.NONE);
             List<float[]> whole;
             try (Chain unsharded = Chain.of(arena, library, List.of(path), manifest)) {
-                whole = unsharded.run(random.vocabulary(), false);
+                whole = unsharded.run(random.vocabulary());
             }
             assertThat(whole).hasSize(2 * SEQUENCES * (PREFILL + DECODE) + DECODE);
             int maxSpans = Math.min(maxSpans(manifest), MAX_STAGES);
@@ -178,12 +177,7 @@ class ShardExactnessTest {
                             List.of(1, Math.min(2, maxSpans), Math.min(3, maxSpans), maxSpans))) {
                 List<Path> shards = writeShards(file, manifest, stages);
                 try (Chain chain = Chain.of(arena, library, shards, manifest)) {
-                    assertThat(chain.stages())
-                            .allMatch(stage ->
-                                    stage.supportsEarlyStart()
-                                            == (readsTokensOnce(random, maxSpans)
-                                                    && !stage.recurrent()));
-                    assertSameBits(chain.run(random.vocabulary(), true), whole, stages);
+                    assertSameBits(chain.run(random.vocabulary()), whole, stages);
                 }
             }
         }
@@ -212,14 +206,14 @@ class ShardExactnessTest {
             List<float[]> whole;
             try (Chain unsharded = Chain.of(arena, library, List.of(scaled), manifest);
                     Chain without = Chain.of(arena, library, List.of(unscaled), manifest)) {
-                whole = unsharded.run(random.vocabulary(), false);
-                assertThat(without.run(random.vocabulary(), false).toArray())
+                whole = unsharded.run(random.vocabulary());
+                assertThat(without.run(random.vocabulary()).toArray())
                         .isNotEqualTo(whole.toArray());
             }
             for (int stages : List.of(1, 3)) {
                 try (Chain chain =
                         Chain.of(arena, library, writeShards(file, manifest, stages), manifest)) {
-                    assertSameBits(chain.run(random.vocabulary(), false), whole, stages);
+                    assertSameBits(chain.run(random.vocabulary()), whole, stages);
                 }
             }
         }
@@ -268,9 +262,9 @@ class ShardExactnessTest {
                     Chain one = Chain.of(arena, library, writeShards(file, manifest, 1), manifest);
                     Chain three =
                             Chain.of(arena, library, writeShards(file, manifest, 3), manifest)) {
-                List<float[]> whole = unsharded.run(random.vocabulary(), false);
-                assertSameBits(one.run(random.vocabulary(), false), whole, 1);
-                assertThat(three.run(random.vocabulary(), false))
+                List<float[]> whole = unsharded.run(random.vocabulary());
+                assertSameBits(one.run(random.vocabulary()), whole, 1);
+                assertThat(three.run(random.vocabulary()))
                         .zipSatisfy(
                                 whole,
                                 (actual, expected) ->
@@ -278,15 +272,6 @@ class ShardExactnessTest {
                                                 .containsExactly(expected, within(0.05f)));
             }
         }
-    }
-
-    /** The small models of some families have per-layer token embeddings. */
-    private static boolean readsTokensOnce(RandomModel random, int maxSpans) {
-        return switch (random.architecture()) {
-            case WHOLE -> false;
-            case GEMMA4 -> maxSpans > 1;
-            default -> true;
-        };
     }
 
     @Test
@@ -419,10 +404,8 @@ class ShardExactnessTest {
         /**
          * Runs two sequences, in mixed batches if the stages support them: prefill chunks, then
          * decodes of both, then decodes of one.
-         *
-         * @param early whether the last decodes start before their input is available
          */
-        List<float[]> run(int vocabulary, boolean early) throws StageException {
+        List<float[]> run(int vocabulary) throws StageException {
             List<float[]> logits = new ArrayList<>();
             int[] next = new int[SEQUENCES];
             int totalRows = SEQUENCES * PREFILL;
@@ -441,50 +424,24 @@ class ShardExactnessTest {
                 step(logits);
             }
             for (int i = 0; i < DECODE; i++) {
-                logits.add(decodeOne(next[0]++, vocabulary, early));
+                logits.add(decodeOne(next[0]++, vocabulary));
             }
             return logits;
         }
 
-        /**
-         * Decodes one more token of the first sequence, optionally starting each stage before its
-         * input is available.
-         */
-        private float[] decodeOne(int position, int vocabulary, boolean early)
-                throws StageException {
+        /** Decodes one more token of the first sequence, in a batch of its own. */
+        private float[] decodeOne(int position, int vocabulary) throws StageException {
             for (int i = 0; i < stages.size(); i++) {
-                LlamaStage stage = stages.get(i);
-                @Nullable LlamaStage before = i == 0 ? null : stages.get(i - 1);
-                if (early && stage.supportsEarlyStart()) {
-                    boolean[] delivered = new boolean[1];
-                    assertThat(stage.computeEarly(0, _ -> false, _ -> {})).isFalse();
-                    assertThat(
-                                    stage.computeEarly(
-                                            0,
-                                            row -> fill(row, position, vocabulary, before),
-                                            _ -> delivered[0] = true))
-                            .isTrue();
-                    assertThat(delivered[0]).isTrue();
-                } else {
-                    BatchInput row = rows.get(i);
-                    row.clear();
-                    row.add(0, position, 0, true);
-                    fill(row, position, vocabulary, before);
-                    stage.compute(row);
+                BatchInput row = rows.get(i);
+                row.clear();
+                row.add(token(position, 0, vocabulary), position, 0, true);
+                if (i > 0) {
+                    MemorySegment hidden = stages.get(i - 1).hiddenStates();
+                    MemorySegment.copy(hidden, 0, row.hidden, 0, hidden.byteSize());
                 }
+                stages.get(i).compute(row);
             }
             return stages.getLast().logits(0).toArray(ValueLayout.JAVA_FLOAT);
-        }
-
-        private static boolean fill(
-                BatchInput row, int position, int vocabulary, @Nullable LlamaStage before) {
-            assertThat(row.position[0]).isEqualTo(position);
-            row.token[0] = token(position, 0, vocabulary);
-            if (before != null) {
-                MemorySegment hidden = before.hiddenStates();
-                MemorySegment.copy(hidden, 0, row.hidden, 0, hidden.byteSize());
-            }
-            return true;
         }
 
         private void clear() {

@@ -285,28 +285,7 @@ final class LinkLifeTest {
     }
 
     @Test
-    void aPollingStageReadsOnItsOwnThreadUntilItStopsPolling() throws Exception {
-        try (Pool pool = new Pool(2, time)) {
-            SealedTicket ticket = pool.ticket(1, 1);
-            Pool.Worker receiver = pool.worker(1);
-            receiver.inbox.polling = true;
-            open(pool, ticket);
-            sendOne(pool, ticket, 0);
-            await().until(() -> receiver.inbox.messages.size() == 2);
-            sendOne(pool, ticket, 1);
-            await().pollInSameThread().until(() -> receiver.ring.links().poll(receiver.inbox));
-            assertThat(receiver.inbox.deliveryThreads.getLast()).isEqualTo(Thread.currentThread());
-            receiver.inbox.polling = false;
-            receiver.ring.links().stopPolling(receiver.inbox);
-            sendOne(pool, ticket, 2);
-            await().until(() -> positions(receiver.inbox).equals(List.of(0, 1, 2)));
-            assertThat(receiver.inbox.deliveryThreads.getLast().getName())
-                    .startsWith("ring-network");
-        }
-    }
-
-    @Test
-    void noMessageIsMissedWhenAStageTogglesPolling() throws Exception {
+    void aBurstOfMessagesArrivesCompleteAndInOrder() throws Exception {
         int all = 4_000;
         int window = 200; // fewer than the ticket allows
         try (Pool pool = new Pool(2, time)) {
@@ -317,13 +296,6 @@ final class LinkLifeTest {
             for (int i = 0; i < all; i++) {
                 sentPositions.add(i % window);
                 sendOne(pool, ticket, i % window);
-                receiver.inbox.polling = true;
-                int sent = i + 2;
-                for (int turn = 0; turn < 50 && receiver.inbox.messages.size() < sent; turn++) {
-                    receiver.ring.links().poll(receiver.inbox);
-                }
-                receiver.inbox.polling = false;
-                receiver.ring.links().stopPolling(receiver.inbox);
             }
             await().until(() -> receiver.inbox.messages.size() == all + 1);
             assertThat(positions(receiver.inbox)).isEqualTo(sentPositions);

@@ -9,22 +9,14 @@ import java.util.concurrent.CopyOnWriteArrayList;
 final class RecordingInbox implements StageInbox {
     final List<StageMessage> messages = new CopyOnWriteArrayList<>();
     final List<String> lost = new CopyOnWriteArrayList<>();
-    final List<Thread> deliveryThreads = new CopyOnWriteArrayList<>();
     volatile int capacity = Integer.MAX_VALUE;
-    volatile boolean polling;
 
     @Override
     public synchronized boolean offer(StageMessage message) {
         if (messages.size() >= capacity) {
             return false;
         }
-        deliveryThreads.add(Thread.currentThread());
         return messages.add(message);
-    }
-
-    @Override
-    public boolean isPolling() {
-        return polling;
     }
 
     @Override

@@ -47,20 +47,15 @@ public class RingFuzzTest {
     @Test
     void committedTokensAreAlwaysThoseOfTheWholeModel() {
         int diskReads = 0;
-        int earlyDecodes = 0;
         for (int seed = 0; seed < SEEDS; seed++) {
             try {
                 RingSimulation ring = runScenario(seed);
                 diskReads += ring.workers.values().stream().mapToInt(w -> w.disk.reads).sum();
-                earlyDecodes += ring.workers.values().stream().mapToInt(w -> w.earlyDecodes).sum();
             } catch (AssertionError | RuntimeException e) {
                 throw new AssertionError("seed " + seed, e);
             }
         }
         assertThat(diskReads).as("pages resent from disk").isPositive();
-        assertThat(earlyDecodes)
-                .as("decodes started before their input arrived")
-                .isGreaterThan(SEEDS);
     }
 
     private static RingSimulation runScenario(int seed) {

@@ -23,16 +23,4 @@ class RingWarmupTest {
 
         assertThat(tokens).isBetween(1, 1_500);
     }
-
-    @Test
-    void anOnDemandWarmupContinuesAcrossGenerations() throws GeneralSecurityException {
-        RingWarmup warmup = RingWarmup.onDemand(() -> 0);
-
-        int tokens = 0;
-        for (int i = 1; i <= 9_000; i++) {
-            int now = warmup.generateToken();
-            assertThat(now).isEqualTo(tokens + 1);
-            tokens = now;
-        }
-    }
 }

@@ -37,11 +37,6 @@ public record BatchSlice(
         return firstPosition + tokens.length;
     }
 
-    /** True for a decode step: one row that requests a token, plus any draft tokens. */
-    public boolean isDecode() {
-        return wantToken && tokens.length == 1 + drafts;
-    }
-
     /** Returns the last row's total compute time, including this stage's. */
     public int computedMicros(int localMicros) {
         return (int) Math.min(Integer.MAX_VALUE, (long) computedMicros + localMicros);

@@ -322,11 +322,6 @@ public final class StageSession {
                 && end - held == 1 + waiting.first().drafts();
     }
 
-    /** True if the KV cache ends with draft tokens, which the next frame may replace. */
-    public boolean hasComputedDrafts() {
-        return drafts.tokens().length > 0;
-    }
-
     /** Returns the draft tokens at the end of the session, computed or queued. */
     public UnverifiedDrafts drafts() {
         return waiting.isEmpty() ? drafts : waiting.drafts();

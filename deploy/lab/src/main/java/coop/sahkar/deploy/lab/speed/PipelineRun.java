@@ -77,11 +77,6 @@ final class PipelineRun {
         return step != chunks + sequence.length - promptTokens - 1 && failure == null;
     }
 
-    /** Whether a step decodes a token rather than a prompt chunk. */
-    boolean isDecodeStep(int step) {
-        return step >= chunks;
-    }
-
     int rowCount(int step) {
         return endPosition(step) - firstPosition(step);
     }
@@ -97,8 +92,8 @@ final class PipelineRun {
         return failure == null;
     }
 
-    /** Writes a step's input rows; always returns true. */
-    boolean fill(BatchInput rows, int step, int index) {
+    /** Writes a step's input rows. */
+    void fill(BatchInput rows, int step, int index) {
         int end = endPosition(step);
         rows.clear();
         for (int position = firstPosition(step); position < end; position++) {
@@ -108,7 +103,6 @@ final class PipelineRun {
             MemorySegment from = MemorySegment.ofArray(hidden);
             MemorySegment.copy(from, 0, rows.hidden, 0, from.byteSize());
         }
-        return true;
     }
 
     void forward(MemorySegment results) {

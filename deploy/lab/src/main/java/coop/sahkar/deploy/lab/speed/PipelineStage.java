@@ -73,9 +73,7 @@ final class PipelineStage implements AutoCloseable {
             Loaded state = loaded.get();
             state.stage.truncate(0, run.firstPosition(run.firstStep()));
             for (int step = run.firstStep(); run.hasStep(step); step++) {
-                if (run.isDecodeStep(step) && state.stage.supportsEarlyStart()) {
-                    decode(state, run, step, index);
-                } else if (run.awaitTurn(step, index)) {
+                if (run.awaitTurn(step, index)) {
                     run.fill(state.rows, step, index);
                     state.stage.compute(state.rows);
                     forward(state, run, step);
@@ -86,16 +84,6 @@ final class PipelineStage implements AutoCloseable {
         } finally {
             run.onStageDone();
         }
-    }
-
-    /** Starts decoding the next token before its input arrives, as the workers do. */
-    private static void decode(Loaded state, PipelineRun run, int step, int index)
-            throws StageException {
-        var _ =
-                state.stage.computeEarly(
-                        0,
-                        row -> run.awaitTurn(step, index) && run.fill(row, step, index),
-                        _ -> forward(state, run, step));
     }
 
     private static void forward(Loaded state, PipelineRun run, int step) {
