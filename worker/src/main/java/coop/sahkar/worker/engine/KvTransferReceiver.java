@@ -21,8 +21,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * The receiving side of a KV cache transfer. A worker that replaces a leaving one requests the
- * session's KV cache from it and sends {@code NeedFrom} once it has arrived. If the transfer fails
- * or takes longer than recomputing would, it sends {@code NeedFrom(0)} like any new stage.
+ * session's KV cache from it and sends a {@code ResendRequest} once it has arrived. If the transfer
+ * fails or takes longer than recomputing would, it requests all positions like any new stage.
  */
 final class KvTransferReceiver {
     /** Below this, recomputing is faster than a transfer. */
@@ -79,7 +79,7 @@ final class KvTransferReceiver {
         boolean tail = session.downstream() == null;
         IncomingKvTransfer transfer =
                 new IncomingKvTransfer(predecessor, maxPositions, tail, nowNanos);
-        session.setIncomingTransfer(transfer);
+        session.awaitKv(transfer);
         requestChunk(session, transfer);
     }
 
@@ -158,6 +158,7 @@ final class KvTransferReceiver {
                 return;
             }
         }
+        session.stopAwaitingKv();
         session.adoptPositions(transfer.positions(), transfer.tokens());
         meter.kvTransfers.incrementAndGet();
         meter.rowsTransferred.addAndGet(session.held());
@@ -189,7 +190,7 @@ final class KvTransferReceiver {
 
     private void fallBackToRecompute(StageSession session, long nowNanos) {
         if (session.incomingTransfer() != null) {
-            session.setIncomingTransfer(null);
+            session.stopAwaitingKv();
             meter.kvTransferFailures.incrementAndGet();
             replay.reportHeld(session, nowNanos);
         }

@@ -6,6 +6,7 @@ import coop.sahkar.proto.Ticket;
 import coop.sahkar.worker.engine.batch.BatchScheduler;
 import coop.sahkar.worker.engine.session.Outbox;
 import coop.sahkar.worker.engine.session.OutgoingKvTransfer;
+import coop.sahkar.worker.engine.session.SessionState;
 import coop.sahkar.worker.engine.session.SessionTable;
 import coop.sahkar.worker.engine.session.StageSession;
 import coop.sahkar.worker.stage.EngineLimits;
@@ -47,15 +48,18 @@ public final class KvTransferSender {
         this.stage = stage;
     }
 
-    /** Briefly retains the KV cache of a session that has moved to another worker. */
+    /**
+     * Briefly retains the KV cache of a session that has moved to another worker. Does nothing if
+     * the session is already migrating or cached.
+     */
     void retain(StageSession session, long millis, long nowNanos) {
-        if (session.outgoingTransfer() == null) {
+        if (session.state().isActive()) {
             scheduler.remove(session);
             // Recurrent state is never requested, so a longer timeout would only delay the leave.
             long maxMillis =
                     stage.recurrent() ? RETENTION_MILLIS : limits.scaleTimeout(RETENTION_MILLIS);
             long retainNanos = TimeUnit.MILLISECONDS.toNanos(Math.min(millis, maxMillis));
-            session.startOutgoingTransfer(new OutgoingKvTransfer(nowNanos + retainNanos));
+            session.startMigration(new OutgoingKvTransfer(nowNanos + retainNanos));
         }
     }
 
@@ -70,9 +74,8 @@ public final class KvTransferSender {
         }
         retain(session, limits.scaleTimeout(RETENTION_MILLIS), nowNanos);
         OffloadedKv kv = offload(session, request);
-        OutgoingKvTransfer transfer = session.outgoingTransfer();
         if (kv == null
-                || transfer == null
+                || !(session.state() instanceof SessionState.Migrating(var transfer))
                 || request.offset() < 0
                 || request.offset() >= kv.bytes()) {
             reject(successor, next, request);

@@ -93,7 +93,7 @@ final class ReplayHandler {
             }
             frames.forEach(frame -> outbox.add(next, frame));
             meter.resentFrames.addAndGet(frames.size());
-            outbox.flush();
+            outbox.send(outbox.drain());
             return true;
         }
         requestFrom(session, position, nowNanos);

@@ -1,19 +1,27 @@
 package coop.sahkar.worker.engine;
 
 import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.RelayEndpoint;
 import coop.sahkar.proto.RouteStage;
+import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Ticket;
+import coop.sahkar.worker.boundarylog.BoundaryLog;
 import coop.sahkar.worker.boundarylog.LogStorage;
-import coop.sahkar.worker.engine.batch.BatchOutputSender;
+import coop.sahkar.worker.engine.batch.BatchOutput;
+import coop.sahkar.worker.engine.batch.BatchOutputReader;
 import coop.sahkar.worker.engine.batch.BatchPolicy;
+import coop.sahkar.worker.engine.batch.BatchResult;
 import coop.sahkar.worker.engine.batch.BatchScheduler;
+import coop.sahkar.worker.engine.batch.ScheduledBatch;
 import coop.sahkar.worker.engine.session.Admission;
 import coop.sahkar.worker.engine.session.BatchSlice;
+import coop.sahkar.worker.engine.session.Envelope;
 import coop.sahkar.worker.engine.session.FrameRules;
 import coop.sahkar.worker.engine.session.FrameTensors;
 import coop.sahkar.worker.engine.session.Outbox;
-import coop.sahkar.worker.engine.session.OutgoingKvTransfer;
+import coop.sahkar.worker.engine.session.PrefixCache;
+import coop.sahkar.worker.engine.session.SessionState;
 import coop.sahkar.worker.engine.session.SessionTable;
 import coop.sahkar.worker.engine.session.StageMetrics;
 import coop.sahkar.worker.engine.session.StageSession;
@@ -21,11 +29,15 @@ import coop.sahkar.worker.head.Chunk;
 import coop.sahkar.worker.head.GenerationStart;
 import coop.sahkar.worker.head.HeadGeneration;
 import coop.sahkar.worker.head.RerouteResult;
+import coop.sahkar.worker.head.RouteMonitor;
+import coop.sahkar.worker.head.RouteRepair;
 import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.CachedPrefix;
 import coop.sahkar.worker.stage.EngineLimits;
 import coop.sahkar.worker.stage.Links;
 import coop.sahkar.worker.stage.LoadedStage;
 import coop.sahkar.worker.stage.Stage;
+import coop.sahkar.worker.stage.StageException;
 import coop.sahkar.worker.stage.StageMessage;
 import coop.sahkar.worker.stage.StageMessage.Close;
 import coop.sahkar.worker.stage.StageMessage.Failed;
@@ -42,19 +54,43 @@ import coop.sahkar.worker.stage.StageMessage.ResendRequest;
 import coop.sahkar.worker.stage.StageMessage.Token;
 import coop.sahkar.worker.stage.StageMessage.Tokens;
 import coop.sahkar.worker.stage.StageShape;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
- * A stage's logic without a thread: handles messages, computes one batch at a time and forwards the
- * results. Driven by the engine's single thread, or by a simulation's loop.
+ * A stage's state machine, without a thread. The engine's thread or a simulation drives it by
+ * alternating between two things:
+ *
+ * <ol>
+ *   <li><b>Events</b> ({@link #accept}, {@link #start}, {@link #tick} and others) open and close
+ *       sessions and queue their rows. They send their messages at once, because some must leave
+ *       before slow local work: an {@code Open} is forwarded before the KV cache is restored.
+ *   <li><b>Steps</b>: {@link #schedule} returns a batch, the driver computes it, and {@link
+ *       #update} returns the messages to send. {@link BatchExecutor} is that sequence.
+ * </ol>
+ *
+ * <p>{@link StageSession} lists the states of a session. On a head, each running session also has a
+ * {@link HeadGeneration}, which turns the tail's tokens into the next rows and decides when the
+ * route needs repair; this class carries out those decisions. The classes that it delegates to
+ * never call back into it.
  */
 public final class StageCore {
+    private static final Logger LOG = LoggerFactory.getLogger(StageCore.class);
+
     private static final long ORPHAN_TIMEOUT_NANOS =
             TimeUnit.MILLISECONDS.toNanos(EngineLimits.ORPHAN_MILLIS);
+
+    /** Requests a replacement route; the result arrives through the engine's mailbox. */
+    interface RouteRequester {
+        void request(SessionId session, SealedTicket newest, Set<String> lost, Problem cause);
+    }
 
     private final StageShape shape;
     private final EngineLimits limits;
@@ -65,19 +101,20 @@ public final class StageCore {
     private final BatchScheduler scheduler;
     private final GenerationManager generations;
     private final Admission admission;
-    private final BatchExecutor executor;
+    private final BatchOutputReader outputs;
     private final ReplayHandler replay;
-    private final RouteRepairer repairs;
-    private final SessionCloser closer;
+    private final RouteRequester routes;
     private final KvTransferSender kvSender;
     private final KvTransferReceiver kvReceiver;
     private final MigrationRequester migration;
+
+    /** True between {@link #schedule} and {@link #update}. */
+    private boolean batchInProgress;
 
     /**
      * Creates the core for a loaded stage.
      *
      * @param nanoClock the clock for timeouts and timestamps
-     * @param hardwareClock measures how long batches take
      */
     StageCore(
             LoadedStage loaded,
@@ -88,8 +125,7 @@ public final class StageCore {
             BatchPolicy requested,
             StageMetrics meter,
             LongSupplier nanoClock,
-            LongSupplier hardwareClock,
-            RouteRepairer.RouteRequester routes) {
+            RouteRequester routes) {
         Stage stage = loaded.stage();
         // A recurrent stage would have to recompute everything to roll back a rejected draft token.
         BatchPolicy policy = stage.recurrent() ? requested.withDrafts(0) : requested;
@@ -99,40 +135,121 @@ public final class StageCore {
         this.meter = meter;
         this.outbox = new Outbox(links);
         this.table = new SessionTable(stage, limits, logs, meter);
-        this.scheduler = new BatchScheduler(stage, policy, rows, hardwareClock);
+        this.scheduler = new BatchScheduler(stage, policy, rows);
         this.admission = new Admission(table, shape, limits);
         this.replay = new ReplayHandler(outbox, meter, limits, policy);
         this.generations = new GenerationManager(loaded.vocabulary(), policy, limits);
-        this.executor =
-                new BatchExecutor(
-                        stage,
-                        rows,
-                        table,
-                        scheduler,
-                        new BatchOutputSender(stage, outbox),
-                        generations,
-                        meter,
-                        nanoClock,
-                        hardwareClock,
-                        this::accept,
-                        this::onComputeFailed);
+        this.outputs = new BatchOutputReader(stage);
         this.kvSender = new KvTransferSender(table, scheduler, outbox, stage, limits);
         this.kvReceiver = new KvTransferReceiver(table, stage, outbox, replay, meter, limits);
-        this.closer =
-                new SessionCloser(
-                        table, scheduler, outbox, generations, admission, kvSender, nanoClock);
         this.migration = new MigrationRequester(table, outbox, generations);
-        this.repairs =
-                new RouteRepairer(
-                        table,
-                        scheduler,
-                        outbox,
-                        generations,
-                        meter,
-                        limits,
-                        routes,
-                        session -> feed(session, nanoClock.getAsLong()));
+        this.routes = routes;
     }
+
+    // Steps
+
+    /** True if a batch can be scheduled. */
+    boolean hasWork() {
+        return !scheduler.isEmpty();
+    }
+
+    /**
+     * Takes the next batch out of the sessions' queues. The caller computes it and then calls
+     * {@link #update}, with no other event in between.
+     *
+     * @param hardwareNanos the current time on the clock that times batches
+     */
+    ScheduledBatch schedule(long hardwareNanos) {
+        if (batchInProgress) {
+            throw new IllegalStateException("the previous batch has no result yet");
+        }
+        batchInProgress = true;
+        return scheduler.pick(table.all(), hardwareNanos);
+    }
+
+    /**
+     * Applies the scheduled batch's result to its sessions. Sends nothing: the caller does that.
+     */
+    BatchOutput update(ScheduledBatch batch, BatchResult result) {
+        if (!batchInProgress) {
+            throw new IllegalStateException("no batch is scheduled");
+        }
+        batchInProgress = false;
+        BatchOutput output = new BatchOutput(new ArrayList<>(), new ArrayList<>());
+        switch (result) {
+            case BatchResult.Computed computed -> onComputed(batch, computed, output);
+            case BatchResult.Rejected(StageException cause) ->
+                    batch.slices().forEach(slice -> failSlice(slice, cause, output));
+        }
+        return output;
+    }
+
+    /**
+     * Passes committed tokens to their clients. Call this after a batch's outputs have been sent,
+     * or when there is no work, so that it never delays the next stage.
+     */
+    void emitTokens() {
+        generations.emitPending();
+    }
+
+    private void onComputed(ScheduledBatch batch, BatchResult.Computed result, BatchOutput output) {
+        long nanos = result.computeNanos();
+        int micros = (int) Math.min(Integer.MAX_VALUE, TimeUnit.NANOSECONDS.toMicros(nanos));
+        for (BatchSlice slice : batch.slices()) {
+            StageSession session = slice.session();
+            meter.rowsRecomputed.addAndGet(session.onComputed(slice));
+            RouteStage next = session.downstream();
+            BoundaryLog log = session.log();
+            if (next != null && log != null) {
+                Frame frame = outbox.encode(next, outputs.frame(slice, micros));
+                log.append(frame);
+                Frame toSend = session.downstreamState().toSend(frame);
+                if (toSend != null) {
+                    outbox.add(next, toSend);
+                }
+            } else {
+                try {
+                    replyToHead(slice, micros, output);
+                } catch (StageException | IllegalStateException | IllegalArgumentException e) {
+                    // Bad logits or a sampling error affect only this session.
+                    failSlice(slice, e, output);
+                }
+            }
+            session.touch(result.doneNanos());
+            generations.withGeneration(session, head -> head.onBatchComputed(nanos));
+        }
+        output.toPeers().addAll(outbox.drain());
+    }
+
+    /** Adds the tail's reply to a slice: its sampled tokens, or an acknowledgement of prefill. */
+    private void replyToHead(BatchSlice slice, int computeMicros, BatchOutput output)
+            throws StageException {
+        StageSession session = slice.session();
+        RouteStage head = session.ticket().head();
+        if (slice.wantToken()) {
+            List<Token> tokens = outputs.sampleTokens(slice, computeMicros);
+            if (session.index() == 0) {
+                output.toSelf().add(new Tokens(tokens));
+            } else {
+                tokens.forEach(token -> outbox.add(head, token));
+            }
+        } else {
+            Progress progress = new Progress(session.id(), session.epoch(), slice.endPosition());
+            if (session.index() == 0) {
+                output.toSelf().add(progress);
+            } else {
+                output.toPeers().add(new Envelope(head, progress));
+            }
+        }
+    }
+
+    private void failSlice(BatchSlice slice, Exception cause, BatchOutput output) {
+        StageSession session = slice.session();
+        Problem problem = BatchOutputReader.toProblem(slice, cause);
+        output.toPeers().addAll(fail(session, problem, session.self().workerId()));
+    }
+
+    // Events
 
     /** Handles a message from a peer. */
     public void accept(StageMessage message, long arrivedNanos) {
@@ -143,19 +260,18 @@ public final class StageCore {
             case Tokens(List<Token> tokens) -> onTokens(tokens, arrivedNanos);
             case Progress progress ->
                     ifCurrent(progress, s -> onProgress(s, progress, arrivedNanos));
-            case ResendRequest
-                            need -> // not counted as activity: the requester may itself be orphaned
-                    ifCurrent(need, s -> resend(s, need.position(), nanoClock.getAsLong()));
-            case Close close -> closer.onClose(close);
-            case Failed failed -> ifCurrent(failed, s -> onFailed(s, failed));
+            // Not counted as activity: the requester may itself be orphaned.
+            case ResendRequest request ->
+                    ifCurrent(request, s -> resend(s, request.position(), nanoClock.getAsLong()));
+            case Close close -> onClose(close);
+            case Failed failed ->
+                    ifCurrent(failed, s -> onStageFailed(s, failed, nanoClock.getAsLong()));
             case Leaving leaving ->
                     ifCurrent(
                             leaving,
-                            s ->
-                                    repairs.onWorkerLeaving(
-                                            s, leaving.workerId(), nanoClock.getAsLong()));
+                            s -> onWorkerLeaving(s, leaving.workerId(), nanoClock.getAsLong()));
             case Probe probe -> onProbe(probe);
-            case ProbeResponse answer -> ifCurrent(answer, s -> repairs.onProbeAnswer(s, answer));
+            case ProbeResponse response -> ifCurrent(response, s -> onProbeResponse(s, response));
             case KvRequest requested -> kvSender.onRequest(requested, nanoClock.getAsLong());
             case KvChunk part ->
                     ifCurrent(part, s -> kvReceiver.onPart(s, part, nanoClock.getAsLong()));
@@ -216,13 +332,13 @@ public final class StageCore {
      * heads would be notified of each other forever.
      */
     void onPeerLost(String workerId, String reason) {
-        Problem problem = RouteRepairer.lostProblem(workerId, reason);
+        Problem problem = lostProblem(workerId, reason);
         long now = nanoClock.getAsLong();
         for (StageSession session : table.all()) {
             kvReceiver.onPeerLost(session, workerId, now);
             if (session.generation() != null) {
-                repairs.onWorkerLost(session, workerId, problem, now);
-            } else if (session.outgoingTransfer() == null
+                onWorkerLost(session, workerId, problem, now);
+            } else if (!session.isMigrating()
                     && session.dependsOn(workerId)
                     && session.markPeerLost(workerId, now)) {
                 RouteStage head = session.ticket().head();
@@ -238,7 +354,7 @@ public final class StageCore {
     void onRerouted(SessionId id, RerouteResult result) {
         StageSession session = table.find(id);
         if (session != null) {
-            repairs.onRerouteResult(session, result, nanoClock.getAsLong());
+            onRerouteResult(session, result, nanoClock.getAsLong());
         }
     }
 
@@ -273,8 +389,7 @@ public final class StageCore {
         table.expire(now);
         migration.tick(now);
         for (StageSession session : table.all()) {
-            OutgoingKvTransfer transfer = session.outgoingTransfer();
-            if (transfer != null) {
+            if (session.state() instanceof SessionState.Migrating(var transfer)) {
                 kvSender.tick(session, transfer, now);
                 continue;
             }
@@ -283,21 +398,16 @@ public final class StageCore {
                 resend(session, session.downstreamState().resendFrom(), now);
             }
             if (session.generation() != null) {
-                repairs.tick(session, now);
+                monitorRoute(session, now);
                 generations.withGeneration(session, generation -> generation.checkStall(now));
                 feed(session, now);
             } else if (now - session.lastActiveNanos() > idleNanos
                     || session.isAbandoned(now, limits.scaleTimeout(ORPHAN_TIMEOUT_NANOS))) {
-                closer.end(session, null, 0);
+                end(session, 0);
             } else if (session.requestedFrom() != FrameRules.NO_REQUEST) {
                 replay.requestFrom(session, session.requestedFrom(), now);
             }
         }
-    }
-
-    /** True if a batch can be computed. */
-    boolean hasWork() {
-        return !scheduler.isEmpty();
     }
 
     public List<StageSession> sessions() {
@@ -317,22 +427,15 @@ public final class StageCore {
         return scheduler.waitingRows();
     }
 
-    BatchExecutor executor() {
-        return executor;
-    }
-
-    /** Runs work that was deferred while rows were waiting. */
-    void onIdle() {
-        generations.emitPending();
-    }
-
     /** Fails all running sessions and clears the prefix cache. */
     void failAll(Problem problem) {
         for (StageSession session : table.all()) {
-            closer.fail(session, problem, session.self().workerId(), null);
+            outbox.send(fail(session, problem, session.self().workerId()));
         }
         table.clearCache();
     }
+
+    // Opening sessions and queueing rows
 
     private void onOpen(Open open) {
         Ticket ticket = open.ticket().ticket();
@@ -342,8 +445,8 @@ public final class StageCore {
                 && existing.upstream() != null
                 && !existing.isCached()) {
             if (existing.incomingTransfer() == null) {
-                replay.reportHeld(
-                        existing, nanoClock.getAsLong()); // duplicate Open: repeat the reply
+                // A duplicate Open: repeat the reply.
+                replay.reportHeld(existing, nanoClock.getAsLong());
             }
             return;
         }
@@ -353,32 +456,30 @@ public final class StageCore {
             meter.droppedMessages.incrementAndGet();
             return;
         }
-        if (existing != null
-                && existing.outgoingTransfer() != null
-                && existing.kv().isOffloaded()) {
-            closer.free(
-                    existing); // the session returned, but its KV cache is being transferred away
+        if (existing != null && existing.isMigrating() && existing.kv().isOffloaded()) {
+            // The session returned, but its KV cache is being transferred away.
+            free(existing);
             existing = null;
         }
         long now = nanoClock.getAsLong();
         Problem problem =
-                existing == null
-                        ? admission.open(open, now, this::forwardOpen)
-                        : admission.reopen(existing, open, now, this::forwardOpen);
-        if (problem == null) {
-            StageSession opened = table.find(ticket.session());
-            if (opened != null && opened.isRenewedRoute()) {
-                opened.restoreKv();
-                scheduler.remove(opened);
-                kvReceiver.onReopened(opened, open, now);
+                existing == null ? admission.checkOpen(open) : admission.reopen(existing, open);
+        if (problem != null) {
+            if (existing != null) {
+                free(existing);
             }
+            String self = ticket.stages().get(open.stage()).workerId();
+            outbox.send(ticket.head(), new Failed(ticket.session(), ticket.epoch(), problem, self));
             return;
         }
-        if (existing != null) {
-            closer.free(existing);
+        forwardOpen(open);
+        StageSession session = existing == null ? table.open(open, now) : existing;
+        session.touch(now);
+        if (session.isRenewedRoute()) {
+            session.restoreKv();
+            scheduler.remove(session);
+            kvReceiver.onReopened(session, open, now);
         }
-        String self = ticket.stages().get(open.stage()).workerId();
-        outbox.send(ticket.head(), new Failed(ticket.session(), ticket.epoch(), problem, self));
     }
 
     /**
@@ -402,7 +503,7 @@ public final class StageCore {
         Problem problem = FrameTensors.validate(frame, shape, session);
         if (problem != null) {
             RouteStage sender = session.ticket().stages().get(session.index() - 1);
-            closer.fail(session, problem, sender.workerId(), null);
+            outbox.send(fail(session, problem, sender.workerId()));
             return;
         }
         switch (FrameRules.onFrame(
@@ -457,17 +558,10 @@ public final class StageCore {
         }
     }
 
-    private void onFailed(StageSession session, Failed failed) {
-        long now = nanoClock.getAsLong();
-        repairs.onStageFailed(session, failed, now);
-        feed(session, now);
-    }
-
     private void onProbe(Probe probe) {
         Ticket ticket = probe.ticket().ticket();
-        ProbeResponse answer =
-                RouteRepairer.probeAnswer(probe, table.find(ticket.session()), meter);
-        outbox.send(ticket.head(), answer);
+        ProbeResponse response = ProbeResponses.of(probe, table.find(ticket.session()), meter);
+        outbox.send(ticket.head(), response);
     }
 
     private void ifCurrent(StageMessage.SessionMessage message, Consumer<StageSession> action) {
@@ -483,7 +577,7 @@ public final class StageCore {
      */
     private @Nullable StageSession findCurrent(SessionId id, int epoch) {
         StageSession session = table.find(id);
-        if (session == null || session.epoch() != epoch || session.outgoingTransfer() != null) {
+        if (session == null || session.epoch() != epoch || session.isMigrating()) {
             meter.droppedMessages.incrementAndGet();
             return null;
         }
@@ -502,7 +596,7 @@ public final class StageCore {
         if (generation.isDone()) {
             meter.drafts.addAndGet(generation.drafts());
             meter.draftsAccepted.addAndGet(generation.draftsAccepted());
-            closer.endEverywhere(session);
+            endEverywhere(session);
             return;
         }
         int drafts = generations.maxDrafts(table.all().size(), session);
@@ -517,15 +611,6 @@ public final class StageCore {
         }
     }
 
-    private void onComputeFailed(BatchSlice slice, Exception cause) {
-        StageSession session = slice.session();
-        closer.fail(
-                session,
-                BatchOutputSender.toProblem(slice, cause),
-                session.self().workerId(),
-                null);
-    }
-
     /**
      * Moves a session to a newer route that a coordinator opened here; false if capacity is
      * lacking.
@@ -536,9 +621,270 @@ public final class StageCore {
         generations.withGeneration(existing, generation -> generation.fail(replaced, ""));
         scheduler.remove(existing);
         if (!table.reroute(existing, open)) {
-            closer.free(existing);
+            free(existing);
             return false;
         }
         return true;
+    }
+
+    // Closing sessions
+
+    /** Handles a {@code Close} from the upstream stage or the head. */
+    private void onClose(Close close) {
+        StageSession session = table.findIncludingCached(close.session());
+        if (session == null || close.epoch() < session.epoch()) {
+            return;
+        }
+        if (close.thisStageOnly() && close.cacheMillis() > 0 && session.generation() == null) {
+            kvSender.retain(session, close.cacheMillis(), nanoClock.getAsLong());
+        } else if (close.thisStageOnly()) {
+            free(session);
+        } else if (!session.isCached()) {
+            end(session, close.cacheMillis());
+        } else if (close.cacheMillis() == 0) {
+            free(session);
+        }
+    }
+
+    /**
+     * Ends a head's session in all stages, caching it after a successful generation. Stages beyond
+     * a broken link may miss the message.
+     */
+    private void endEverywhere(StageSession session) {
+        List<RouteStage> stages = session.ticket().stages();
+        HeadGeneration generation = session.generation();
+        int cacheMillis =
+                generation == null || generation.hasFailed() ? 0 : generation.cacheTtlMillis();
+        end(session, cacheMillis);
+        if (generation != null && generation.hasFailed()) {
+            for (int i = 2; i < stages.size(); i++) {
+                // A stage on this worker forwards the Close itself. Sending it from here would
+                // unregister that stage's session before its own Close arrives.
+                if (!stages.get(i - 1).workerId().equals(session.self().workerId())) {
+                    outbox.send(stages.get(i), new Close(session.id(), session.epoch()));
+                }
+            }
+        }
+    }
+
+    /** Frees or caches a session on this stage and all downstream stages. */
+    private void end(StageSession session, int cacheMillis) {
+        RouteStage next = session.downstream();
+        if (next != null) {
+            outbox.send(next, new Close(session.id(), session.epoch(), cacheMillis));
+        }
+        if (cacheMillis > 0 && session.state().isActive() && !admission.isDraining()) {
+            int cappedMillis = Math.min(cacheMillis, PrefixCache.MAX_TTL_MILLIS);
+            scheduler.remove(session);
+            table.moveToCache(
+                    session, nanoClock.getAsLong() + TimeUnit.MILLISECONDS.toNanos(cappedMillis));
+        } else {
+            free(session);
+        }
+    }
+
+    /**
+     * Fails and frees a session.
+     *
+     * @param workerId the worker at fault
+     * @return the messages that report the failure to the head and close the downstream stages
+     */
+    private List<Envelope> fail(StageSession session, Problem problem, String workerId) {
+        List<Envelope> messages = new ArrayList<>();
+        if (session.generation() != null) {
+            generations.withGeneration(session, generation -> generation.fail(problem, workerId));
+        } else {
+            Failed failed = new Failed(session.id(), session.epoch(), problem, workerId);
+            messages.add(new Envelope(session.ticket().head(), failed));
+        }
+        RouteStage next = session.downstream();
+        if (next != null) {
+            messages.add(new Envelope(next, new Close(session.id(), session.epoch(), 0)));
+        }
+        free(session);
+        return messages;
+    }
+
+    /** Frees a session on this stage only. */
+    private void free(StageSession session) {
+        scheduler.remove(session);
+        table.remove(session);
+    }
+
+    // Failure detection and route repair, on the head
+
+    private void onWorkerLost(
+            StageSession session, String workerId, Problem reason, long nowNanos) {
+        HeadGeneration generation = session.generation();
+        if (generation != null && !generation.isDone()) {
+            applyRepair(
+                    session,
+                    generation.repair().onWorkerLost(workerId, reason, nowNanos),
+                    nowNanos);
+        }
+    }
+
+    private void onWorkerLeaving(StageSession session, String workerId, long nowNanos) {
+        HeadGeneration generation = session.generation();
+        if (generation != null && !generation.isDone()) {
+            applyRepair(session, generation.repair().onWorkerLeaving(workerId, nowNanos), nowNanos);
+        }
+    }
+
+    /** Handles a stage's failure by repairing the route or failing the generation. */
+    private void onStageFailed(StageSession session, Failed failed, long nowNanos) {
+        HeadGeneration generation = session.generation();
+        if (generation == null) {
+            return;
+        }
+        if (generation.shouldRepair(failed.problem())) {
+            onWorkerLost(session, failed.workerId(), failed.problem(), nowNanos);
+        } else {
+            generations.withGeneration(
+                    session, head -> head.fail(failed.problem(), failed.workerId()));
+        }
+        feed(session, nowNanos);
+    }
+
+    /** Runs failure detection and repair timeouts for a session's route. */
+    private void monitorRoute(StageSession session, long nowNanos) {
+        HeadGeneration generation = session.generation();
+        if (generation == null || generation.isDone()) {
+            return;
+        }
+        if (generation.repair().isInProgress()) {
+            generation.resetStallTimer(nowNanos);
+            applyRepair(session, generation.repair().tick(nowNanos), nowNanos);
+            return;
+        }
+        applyRepair(session, generation.repair().tick(nowNanos), nowNanos);
+        switch (generation.routeMonitor().tick(nowNanos, meter.slowestBatchNanos(nowNanos))) {
+            case RouteMonitor.Healthy _ -> {}
+            case RouteMonitor.Retransmit _ -> {
+                generation.retransmit();
+                feed(session, nanoClock.getAsLong());
+            }
+            case RouteMonitor.ProbeAll(int round) -> probe(session, round);
+            case RouteMonitor.Lost(List<Integer> stages, String reason) -> {
+                for (int stage : stages) {
+                    String worker = session.ticket().stages().get(stage).workerId();
+                    onWorkerLost(session, worker, lostProblem(worker, reason), nowNanos);
+                }
+            }
+        }
+    }
+
+    private void onProbeResponse(StageSession session, ProbeResponse response) {
+        HeadGeneration generation = session.generation();
+        if (generation != null) {
+            generation.routeMonitor().onProbeReply(response);
+        }
+    }
+
+    private void onRerouteResult(StageSession session, RerouteResult result, long nowNanos) {
+        HeadGeneration generation = session.generation();
+        if (generation != null && !generation.isDone()) {
+            applyRepair(session, generation.repair().onReply(result, nowNanos), nowNanos);
+        }
+    }
+
+    /** Builds the error for a lost worker. */
+    private static Problem lostProblem(String workerId, String reason) {
+        return Problem.of(
+                Problem.Kind.WORKER_LOST,
+                "Worker %s was lost: %s. Another route may have capacity."
+                        .formatted(workerId, reason));
+    }
+
+    private void applyRepair(StageSession session, RouteRepair.Action step, long nowNanos) {
+        switch (step) {
+            case RouteRepair.NoAction _ -> {}
+            case RouteRepair.RequestRoute(SealedTicket newest, Set<String> lost, Problem cause) -> {
+                LOG.info(
+                        "session {}: requesting a route without {}: {}",
+                        session.id(),
+                        lost,
+                        cause.message());
+                routes.request(session.id(), newest, lost, cause);
+            }
+            case RouteRepair.Reopen reopen -> switchRoute(session, reopen, nowNanos);
+            case RouteRepair.GiveUp(Problem problem, String workerId, boolean noSpare) -> {
+                generations.withGeneration(
+                        session, generation -> generation.giveUp(problem, workerId, noSpare));
+                feed(session, nanoClock.getAsLong());
+            }
+        }
+    }
+
+    private void probe(StageSession session, int round) {
+        List<RouteStage> stages = session.ticket().stages();
+        onProbeResponse(session, ProbeResponses.of(session, session.epoch(), 0, round, meter));
+        for (int stage = 1; stage < stages.size(); stage++) {
+            outbox.send(stages.get(stage), new Probe(session.sealed(), stage, round));
+        }
+    }
+
+    private void switchRoute(StageSession session, RouteRepair.Reopen step, long nowNanos) {
+        SealedTicket next = step.next();
+        SealedTicket previous = session.sealed();
+        Ticket old = previous.ticket();
+        HeadGeneration generation = session.generation();
+        if (generation == null) {
+            throw new IllegalStateException(
+                    "cannot repair the route of a session without a generation");
+        }
+        CachedPrefix retention = session.retention().withPositions(generation.fixedPositions());
+        boolean hasLeavingWorker =
+                old.stages().stream()
+                        .map(RouteStage::workerId)
+                        .anyMatch(step.leavingWorkers()::contains);
+        Open open =
+                new Open(
+                        next, 0, session.sampling(), retention, hasLeavingWorker ? previous : null);
+        scheduler.remove(session);
+        if (!table.reroute(session, open)) {
+            throw new IllegalStateException(
+                    "the session's new route needs more KV cache than is free");
+        }
+        meter.repairs.incrementAndGet();
+        generations.withGeneration(
+                session,
+                running -> running.onRerouted(next, session.held(), step.repairNanos(), nowNanos));
+        forwardOpen(open);
+        closeDropped(old, next.ticket(), step.leavingWorkers(), retention.positions());
+        feed(session, nanoClock.getAsLong());
+    }
+
+    /** Closes the session on the stages that the new route no longer uses. */
+    private void closeDropped(Ticket old, Ticket next, Set<String> leavingWorkers, int positions) {
+        for (RouteStage stage : old.stages()) {
+            boolean kept =
+                    next.stages().stream()
+                            .filter(other -> other.workerId().equals(stage.workerId()))
+                            .anyMatch(other -> other.span().equals(stage.span()));
+            if (!kept) {
+                int millis =
+                        leavingWorkers.contains(stage.workerId())
+                                ? kvRetentionMillis(stage, next, positions)
+                                : 0;
+                outbox.send(stage, new Close(old.session(), old.epoch(), millis, true));
+            }
+        }
+    }
+
+    /**
+     * How long a leaving stage keeps its KV cache. The timeout is stretched only if a successor
+     * will request the cache; otherwise it always runs out, and would only delay the leave.
+     */
+    private int kvRetentionMillis(RouteStage leavingStage, Ticket next, int positions) {
+        boolean requested =
+                positions >= KvTransferReceiver.MIN_POSITIONS
+                        && !RelayEndpoint.relayed(leavingStage.endpoint())
+                        && next.stages().stream()
+                                .filter(stage -> stage.span().equals(leavingStage.span()))
+                                .anyMatch(stage -> !RelayEndpoint.relayed(stage.endpoint()));
+        return requested
+                ? Math.toIntExact(limits.scaleTimeout(KvTransferSender.RETENTION_MILLIS))
+                : KvTransferSender.RETENTION_MILLIS;
     }
 }

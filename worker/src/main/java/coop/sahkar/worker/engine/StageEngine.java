@@ -212,15 +212,17 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
                             policy,
                             meter,
                             time::nanoTime,
-                            HARDWARE::nanoTime,
                             this::requestRoute);
+            BatchExecutor executor =
+                    new BatchExecutor(
+                            core, loaded.stage(), links, meter, time::nanoTime, HARDWARE::nanoTime);
             transitionTo(EngineState.SERVING, "");
             Problem stopped =
                     Problem.of(
                             Problem.Kind.WORKER_LOST,
                             "The worker has stopped serving " + name + ". Try again.");
             try {
-                loop(core);
+                loop(core, executor);
             } finally {
                 failAll(core, stopped);
             }
@@ -236,7 +238,7 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
         }
     }
 
-    private void loop(StageCore core) throws InterruptedException {
+    private void loop(StageCore core, BatchExecutor executor) throws InterruptedException {
         long lastTickNanos = HARDWARE.nanoTime();
         while (true) {
             if (!processMailbox(core)) {
@@ -248,9 +250,9 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
                 core.tick();
             }
             if (core.hasWork()) {
-                core.executor().compute();
+                executor.step();
             } else {
-                core.onIdle();
+                core.emitTokens();
             }
         }
     }

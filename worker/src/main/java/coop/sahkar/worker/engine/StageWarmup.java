@@ -17,6 +17,7 @@ import coop.sahkar.worker.head.GenerationStart;
 import coop.sahkar.worker.prompt.TextAssembler;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.EngineLimits;
+import coop.sahkar.worker.stage.Links;
 import coop.sahkar.worker.stage.LoadedStage;
 import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.StageMessage.Close;
@@ -71,6 +72,7 @@ public final class StageWarmup {
     private final StageShape shape;
     private final @Nullable Vocabulary vocabulary;
     private final StageCore core;
+    private final BatchExecutor executor;
     private final LongSupplier nanoClock;
     private final List<RouteStage> route;
     private final int index;
@@ -81,18 +83,21 @@ public final class StageWarmup {
         this.nanoClock = nanoClock;
         this.route = route(shape);
         this.index = shape.isHead() ? 0 : 1;
+        Links discard = (_, _) -> {};
+        StageMetrics meter = new StageMetrics(EngineLimits.DEFAULT);
         this.core =
                 new StageCore(
                         loaded,
                         rows,
-                        (_, _) -> {},
+                        discard,
                         EngineLimits.DEFAULT,
                         LogStorage.inMemory(LogStorage.MEMORY_BYTES),
                         BatchPolicy.DEFAULT.withDrafts(0),
-                        new StageMetrics(EngineLimits.DEFAULT),
-                        nanoClock,
+                        meter,
                         nanoClock,
                         (_, _, _, _) -> {});
+        this.executor =
+                new BatchExecutor(core, loaded.stage(), discard, meter, nanoClock, nanoClock);
     }
 
     /**
@@ -215,7 +220,7 @@ public final class StageWarmup {
 
     private void compute() {
         while (core.hasWork()) {
-            core.executor().compute();
+            executor.step();
         }
     }
 

@@ -14,20 +14,12 @@ import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.EngineLimits;
 import coop.sahkar.worker.stage.Links;
 import coop.sahkar.worker.stage.LoadedStage;
-import coop.sahkar.worker.stage.OffloadedKv;
-import coop.sahkar.worker.stage.Sampling;
-import coop.sahkar.worker.stage.Stage;
-import coop.sahkar.worker.stage.StageException;
 import coop.sahkar.worker.stage.StageMessage;
 import coop.sahkar.worker.stage.StageShape;
-import coop.sahkar.worker.stage.TokenSampler;
 import java.lang.foreign.Arena;
-import java.lang.foreign.MemorySegment;
-import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
-import org.jspecify.annotations.Nullable;
 
 /**
  * A {@link StageEngine} without a thread, for simulations: the same mailbox and core, stepped by
@@ -42,7 +34,7 @@ public final class SteppedEngine extends EngineInbox {
     private final LongSupplier nanoClock;
     private final StageCore core;
     private final Links links;
-    private long computeNanos;
+    private final BatchExecutor executor;
     private long lastTickNanos;
 
     /**
@@ -73,86 +65,6 @@ public final class SteppedEngine extends EngineInbox {
         }
     }
 
-    /** Makes a batch appear to take the time passed to {@link SteppedEngine#compute}. */
-    private final class PacedStage implements Stage {
-        private final Stage stage;
-
-        PacedStage(Stage stage) {
-            this.stage = stage;
-        }
-
-        @Override
-        public StageShape shape() {
-            return stage.shape();
-        }
-
-        @Override
-        public boolean recurrent() {
-            return stage.recurrent();
-        }
-
-        @Override
-        public void compute(BatchInput rows) throws StageException {
-            computeNanos = 0;
-            stage.compute(rows);
-        }
-
-        @Override
-        public MemorySegment hiddenStates() {
-            return stage.hiddenStates();
-        }
-
-        @Override
-        public MemorySegment logits(int row) {
-            return stage.logits(row);
-        }
-
-        @Override
-        public MemorySegment embedding(int row) {
-            return stage.embedding(row);
-        }
-
-        @Override
-        public int truncate(int sequence, int position) {
-            return stage.truncate(sequence, position);
-        }
-
-        @Override
-        public boolean copyPrefix(int from, int to, int end) {
-            return stage.copyPrefix(from, to, end);
-        }
-
-        @Override
-        public @Nullable OffloadedKv offload(int sequence, long maxBytes) {
-            return stage.offload(sequence, maxBytes);
-        }
-
-        @Override
-        public boolean restore(OffloadedKv parked, int sequence) {
-            return stage.restore(parked, sequence);
-        }
-
-        @Override
-        public String kvFormat() {
-            return stage.kvFormat();
-        }
-
-        @Override
-        public @Nullable OffloadedKv importKv(int positions, List<ByteBuffer> pieces) {
-            return stage.importKv(positions, pieces);
-        }
-
-        @Override
-        public TokenSampler newSampler(Sampling sampling) {
-            return stage.newSampler(sampling);
-        }
-
-        @Override
-        public void close() {
-            stage.close();
-        }
-    }
-
     /**
      * Creates an engine with no sessions.
      *
@@ -177,19 +89,18 @@ public final class SteppedEngine extends EngineInbox {
         this.meter = new StageMetrics(limits);
         this.lastTickNanos = nanoClock.getAsLong();
         BatchInput rows = new BatchInput(Arena.ofAuto(), shape.maxRows(), shape.width());
-        LongSupplier pacedClock = () -> nanoClock.getAsLong() - computeNanos;
         this.core =
                 new StageCore(
-                        new LoadedStage(new PacedStage(loaded.stage()), loaded.vocabulary()),
+                        loaded,
                         rows,
                         links,
                         limits,
                         logs,
                         policy,
                         meter,
-                        pacedClock,
-                        pacedClock,
+                        nanoClock,
                         this::requestRoute);
+        this.executor = new BatchExecutor(core, loaded.stage(), links, meter, nanoClock, nanoClock);
     }
 
     @Override
@@ -217,7 +128,7 @@ public final class SteppedEngine extends EngineInbox {
             core.tick();
         }
         if (!core.hasWork()) {
-            core.onIdle();
+            core.emitTokens();
             return false;
         }
         meter.markBusy(core.waitingRows(), now);
@@ -226,9 +137,7 @@ public final class SteppedEngine extends EngineInbox {
 
     /** Computes one batch as if it had started {@code nanos} ago, and sends its outputs. */
     public void compute(long nanos) {
-        computeNanos = nanos;
-        core.executor().compute();
-        computeNanos = 0;
+        executor.step(nanos);
     }
 
     /** Fails all running sessions with the given problem. */

@@ -2,9 +2,8 @@
  * The stage engine: one thread owns one loaded shard, drains a bounded mailbox, batches the frames
  * of many sessions and forwards the results.
  *
- * <p>This package and {@code head} depend on each other. A head's generations live in its stage's
- * sessions and run on its thread, so the engine holds them, while they use the engine's token and
- * sampling types. An interface between the two would have a single user on each side.
+ * <p>{@code StageCore} is the state machine. {@code StageEngine} drives it on a thread and {@code
+ * SteppedEngine} in simulations; both run each batch through {@code BatchExecutor}.
  */
 @NullMarked
 package coop.sahkar.worker.engine;

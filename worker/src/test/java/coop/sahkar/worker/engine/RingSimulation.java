@@ -82,6 +82,19 @@ public final class RingSimulation {
         public int largestBatch;
         private final BatchInput rows =
                 new BatchInput(Arena.ofAuto(), FakeStage.ROWS, FakeStage.WIDTH);
+        private final Links out =
+                new Links() {
+                    @Override
+                    public void send(RouteStage to, StageMessage message) {
+                        RingSimulation.this.send(routeStage.workerId(), to.workerId(), message);
+                    }
+
+                    @Override
+                    public boolean isCongested(RouteStage to) {
+                        String link = routeStage.workerId() + ">" + to.workerId();
+                        return links.containsKey(link) && random.nextInt(4) == 0;
+                    }
+                };
 
         Worker(RouteStage routeStage, int kvCells, int maxSequences) {
             this.routeStage = routeStage;
@@ -116,7 +129,7 @@ public final class RingSimulation {
 
         void compute() {
             int before = stage.computedRows();
-            core.executor().compute();
+            new BatchExecutor(core, stage, out, metrics, () -> nowNanos, () -> nowNanos).step();
             largestBatch = Math.max(largestBatch, stage.computedRows() - before);
         }
 
@@ -135,19 +148,6 @@ public final class RingSimulation {
 
         private StageCore newCore() {
             LoadedStage loaded = new LoadedStage(stage, new LetterVocabulary());
-            Links out =
-                    new Links() {
-                        @Override
-                        public void send(RouteStage to, StageMessage message) {
-                            RingSimulation.this.send(routeStage.workerId(), to.workerId(), message);
-                        }
-
-                        @Override
-                        public boolean isCongested(RouteStage to) {
-                            String link = routeStage.workerId() + ">" + to.workerId();
-                            return links.containsKey(link) && random.nextInt(4) == 0;
-                        }
-                    };
             return new StageCore(
                     loaded,
                     rows,
@@ -156,7 +156,6 @@ public final class RingSimulation {
                     logs,
                     policy,
                     metrics,
-                    () -> nowNanos,
                     () -> nowNanos,
                     this::requestRoute);
         }

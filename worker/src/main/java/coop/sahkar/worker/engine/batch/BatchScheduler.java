@@ -11,7 +11,6 @@ import java.util.Iterator;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
-import java.util.function.LongSupplier;
 
 /**
  * Selects the rows of the next batch: decode rows first, then prefill chunks, each in the order in
@@ -24,13 +23,10 @@ public final class BatchScheduler {
     private final BatchInput rows;
     private final Set<StageSession> ready = new LinkedHashSet<>();
     private final boolean recurrent;
-    private final LongSupplier nanoClock;
     private final BatchWidthTuner widthTuner = new BatchWidthTuner();
     private boolean lastWasPrefill;
 
-    public BatchScheduler(
-            Stage stage, BatchPolicy policy, BatchInput rows, LongSupplier nanoClock) {
-        this.nanoClock = nanoClock;
+    public BatchScheduler(Stage stage, BatchPolicy policy, BatchInput rows) {
         this.shape = stage.shape();
         this.recurrent = stage.recurrent();
         this.policy = policy;
@@ -57,16 +53,17 @@ public final class BatchScheduler {
     }
 
     /**
-     * Fills the row buffer and returns each session's slice; picked sessions move to the back of
-     * the queue.
+     * Fills the row buffer with the next batch; picked sessions move to the back of the queue.
+     *
+     * @param nowNanos the time by which the throughput of batch widths is compared
      */
-    public List<BatchSlice> pick(List<StageSession> all) {
+    public ScheduledBatch pick(List<StageSession> all, long nowNanos) {
         rows.clear();
         List<BatchSlice> slices = new ArrayList<>();
         boolean prefillPending = ready.stream().anyMatch(session -> !session.isDecoding());
         int stages = maxRouteLength(all);
         if (!recurrent) {
-            pickDecodes(slices, all, stages, prefillPending);
+            pickDecodes(slices, all, stages, prefillPending, nowNanos);
             pickPrefill(
                     slices, shape.isHead() ? policy.enoughPrefillRows(stages) : shape.maxRows());
         } else if (prefillPending
@@ -74,15 +71,19 @@ public final class BatchScheduler {
             pickPrefill(slices, 1);
             lastWasPrefill = true;
         } else {
-            pickDecodes(slices, all, stages, false);
+            pickDecodes(slices, all, stages, false, nowNanos);
             lastWasPrefill = false;
         }
         slices.forEach(slice -> ready.add(slice.session()));
-        return slices;
+        return new ScheduledBatch(rows, slices);
     }
 
     private void pickDecodes(
-            List<BatchSlice> slices, List<StageSession> all, int stages, boolean prefillPending) {
+            List<BatchSlice> slices,
+            List<StageSession> all,
+            int stages,
+            boolean prefillPending,
+            long nowNanos) {
         int decoding = shape.isHead() ? countDecoding(all) : 0;
         int maxRows =
                 Math.min(
@@ -98,7 +99,7 @@ public final class BatchScheduler {
             }
         }
         if (shape.isHead()) {
-            widthTuner.onBatch(rows.count(), decoding, nanoClock.getAsLong());
+            widthTuner.onBatch(rows.count(), decoding, nowNanos);
         }
     }
 

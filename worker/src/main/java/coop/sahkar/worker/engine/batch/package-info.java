@@ -1,4 +1,4 @@
-/** Selects the rows of the next batch from the sessions of a stage. */
+/** Selects the rows of a stage's next batch and reads its outputs. */
 @NullMarked
 package coop.sahkar.worker.engine.batch;
 

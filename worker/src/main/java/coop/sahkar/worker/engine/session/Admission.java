@@ -6,7 +6,6 @@ import coop.sahkar.proto.Ticket;
 import coop.sahkar.worker.stage.EngineLimits;
 import coop.sahkar.worker.stage.StageMessage.Open;
 import coop.sahkar.worker.stage.StageShape;
-import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /** Admission control for a stage: accepts sessions that match its span and fit its capacity. */
@@ -48,33 +47,19 @@ public final class Admission {
                 : table.checkCapacity(ticket, index);
     }
 
-    /**
-     * Opens a session on a non-head stage; returns the problem, or null on success.
-     *
-     * @param forward called as soon as admission is certain
-     */
-    public @Nullable Problem open(Open open, long nowNanos, Consumer<Open> forward) {
+    /** Returns why a non-head stage cannot open a new session; null if it can. */
+    public @Nullable Problem checkOpen(Open open) {
         Problem problem = checkSpan(open);
-        if (problem == null) {
-            problem = checkAdmission(open.ticket().ticket(), open.stage());
-        }
-        if (problem == null) {
-            forward.accept(open);
-            table.open(open, nowNanos);
-        }
-        return problem;
+        return problem == null ? checkAdmission(open.ticket().ticket(), open.stage()) : problem;
     }
 
-    /** Like {@link #open}, but moves an existing session to a newer route. */
-    public @Nullable Problem reopen(
-            StageSession existing, Open open, long nowNanos, Consumer<Open> forward) {
+    /**
+     * Moves a non-head stage's session to a newer route; returns the problem, or null on success.
+     */
+    public @Nullable Problem reopen(StageSession existing, Open open) {
         Problem problem = checkSpan(open);
         if (problem == null && !table.reroute(existing, open)) {
             problem = table.checkCapacity(open.ticket().ticket(), open.stage());
-        }
-        if (problem == null) {
-            forward.accept(open);
-            existing.touch(nowNanos);
         }
         return problem;
     }

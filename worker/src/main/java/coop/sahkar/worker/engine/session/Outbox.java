@@ -51,26 +51,35 @@ public final class Outbox {
         links.send(to, message);
     }
 
-    /** Sends all collected outputs in as few messages as the size limit allows. */
-    public void flush() {
-        tokens.forEach((head, sampled) -> links.send(head, new Tokens(sampled)));
-        tokens.clear();
-        frames.forEach(this::sendFrames);
-        frames.clear();
+    /** Sends messages immediately, in order. */
+    public void send(List<Envelope> envelopes) {
+        envelopes.forEach(envelope -> links.send(envelope.to(), envelope.message()));
     }
 
-    private void sendFrames(RouteStage to, List<Frame> all) {
+    /**
+     * Removes the collected outputs and packs them into as few messages as the size limit allows.
+     */
+    public List<Envelope> drain() {
+        List<Envelope> packed = new ArrayList<>();
+        tokens.forEach((head, sampled) -> packed.add(new Envelope(head, new Tokens(sampled))));
+        tokens.clear();
+        frames.forEach((to, all) -> packFrames(to, all, packed));
+        frames.clear();
+        return packed;
+    }
+
+    private static void packFrames(RouteStage to, List<Frame> all, List<Envelope> packed) {
         int from = 0;
         long bytes = 0;
         for (int i = 0; i < all.size(); i++) {
             int frameBytes = all.get(i).hidden().remaining();
             if (bytes + frameBytes > Limits.MAX_FRAME_BYTES && i > from) {
-                links.send(to, new Frames(all.subList(from, i)));
+                packed.add(new Envelope(to, new Frames(all.subList(from, i))));
                 from = i;
                 bytes = 0;
             }
             bytes += frameBytes;
         }
-        links.send(to, new Frames(all.subList(from, all.size())));
+        packed.add(new Envelope(to, new Frames(all.subList(from, all.size()))));
     }
 }

@@ -5,6 +5,11 @@ import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.worker.boundarylog.BoundaryLog;
+import coop.sahkar.worker.engine.session.SessionState.AwaitingKv;
+import coop.sahkar.worker.engine.session.SessionState.Cached;
+import coop.sahkar.worker.engine.session.SessionState.Closed;
+import coop.sahkar.worker.engine.session.SessionState.Migrating;
+import coop.sahkar.worker.engine.session.SessionState.Running;
 import coop.sahkar.worker.head.HeadGeneration;
 import coop.sahkar.worker.head.PastTurn;
 import coop.sahkar.worker.stage.BatchInput;
@@ -17,6 +22,8 @@ import coop.sahkar.worker.stage.StageMessage.Open;
 import coop.sahkar.worker.stage.TokenLogprob;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Set;
+import java.util.TreeSet;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -24,13 +31,30 @@ import org.jspecify.annotations.Nullable;
  * downstream and what was requested from upstream. Confined to the engine's thread.
  *
  * <p>The first {@code held} positions are in the KV cache; those from {@code held} to {@code end}
- * are queued in frames.
+ * are queued in frames. Any number of frames may be queued here or in flight downstream: progress
+ * is tracked by position, and no state stands for waiting on a particular frame or token.
+ *
+ * <p>A session starts in {@code Running}. These are its {@linkplain SessionState states} and
+ * transitions; all four transition throws {@link IllegalStateException}.
+ *
+ * <pre>
+ * Running    → Running     a newer route is opened
+ *            → AwaitingKv  this stage replaces a leaving worker and requests its KV cache
+ *            → Migrating   a newer route replaces this stage, whose worker is leaving
+ *            → Cached      the generation has finished and the head wants its prefix kept
+ * AwaitingKv → Running     the transfer completes or fails, or a newer route is opened
+ *            → Migrating, Cached   as from Running; the transfer is dropped
+ * Migrating  → Running     a newer route returns here before the KV cache is offloaded
+ * Cached     → Running     the chat's next turn is opened
+ * all four   → Closed      the session ends, fails, expires or is evicted; this state is final
+ * </pre>
  */
 public final class StageSession {
     private final SessionKv kv;
     private final @Nullable BoundaryLog log;
     private final FrameQueue waiting = new FrameQueue();
 
+    private SessionState state = new Running();
     private SealedTicket sealed;
     private int index;
     private Sampling sampling;
@@ -52,11 +76,11 @@ public final class StageSession {
     private long lastActiveNanos;
 
     private final DownstreamState downstreamState;
-    private final LostPeers lostPeers = new LostPeers();
-    private boolean cached;
-    private long cachedUntilNanos;
-    private @Nullable IncomingKvTransfer incomingTransfer;
-    private @Nullable OutgoingKvTransfer outgoingTransfer;
+
+    /** The lost workers that this stage depends on: at most its neighbours and the head. */
+    private final Set<String> lostPeers = new TreeSet<>();
+
+    private long firstLossNanos;
 
     StageSession(Stage stage, int sequence, @Nullable BoundaryLog log, Open open, long nowNanos) {
         this.kv = new SessionKv(stage, sequence);
@@ -69,6 +93,23 @@ public final class StageSession {
         this.highWaterMark = retention.maxPositions();
         this.lastActiveNanos = nowNanos;
         this.downstreamState = new DownstreamState(isRenewedRoute());
+    }
+
+    public SessionState state() {
+        return state;
+    }
+
+    private void transitionTo(SessionState next) {
+        if (!state.canTransitionTo(next)) {
+            throw illegalInState("enter " + next.getClass().getSimpleName());
+        }
+        state = next;
+    }
+
+    private IllegalStateException illegalInState(String action) {
+        return new IllegalStateException(
+                "session %s cannot %s in state %s"
+                        .formatted(id(), action, state.getClass().getSimpleName()));
     }
 
     /** Makes this the head's session for a generation. */
@@ -94,33 +135,35 @@ public final class StageSession {
 
     /** Ends the generation and keeps the KV data as a cached prefix until {@code untilNanos}. */
     void markCached(long untilNanos) {
+        transitionTo(new Cached(untilNanos));
         dropDrafts();
         tokens.closeSampler();
         pastTurn = pastTurn();
         generation = null;
         requestedFrom = FrameRules.NO_REQUEST;
-        markCached(true);
-        cachedUntilNanos = untilNanos;
-    }
-
-    private void markCached(boolean cached) {
-        this.cached = cached;
         if (log != null) {
-            log.setIdle(cached);
+            log.setIdle(true);
         }
     }
 
     public boolean isCached() {
-        return cached;
+        return state instanceof Cached;
+    }
+
+    public boolean isMigrating() {
+        return state instanceof Migrating;
     }
 
     /** True if that epoch is older than this session's, or the same one after it has finished. */
     public boolean isStaleEpoch(int otherEpoch) {
-        return cached ? otherEpoch <= epoch() : otherEpoch < epoch();
+        return isCached() ? otherEpoch <= epoch() : otherEpoch < epoch();
     }
 
     long cachedUntilNanos() {
-        return cachedUntilNanos;
+        if (state instanceof Cached(long expiresAtNanos)) {
+            return expiresAtNanos;
+        }
+        throw illegalInState("expire");
     }
 
     /**
@@ -128,6 +171,7 @@ public final class StageSession {
      * the route belongs to another account.
      */
     void reroute(Open open) {
+        transitionTo(new Running());
         SealedTicket newer = open.ticket();
         boolean sameAccount = newer.ticket().account().equals(ticket().account());
         int kept = sameAccount ? open.cachedPrefix().reusablePositions(turn()) : 0;
@@ -136,26 +180,35 @@ public final class StageSession {
         }
         dropDrafts();
         tokens.closeSampler();
-        incomingTransfer = null;
-        outgoingTransfer = null;
         sealed = newer;
         index = open.stage();
         sampling = open.sampling();
         retention = open.cachedPrefix();
-        markCached(false);
+        if (log != null) {
+            log.setIdle(false);
+        }
         requestedFrom = FrameRules.NO_REQUEST;
         downstreamState.awaitReport();
         lostPeers.clear();
         truncate(Math.min(kept, Math.min(held, newer.ticket().maxPositions())));
     }
 
-    /** Sets the incoming KV cache transfer; null clears it. */
-    public void setIncomingTransfer(@Nullable IncomingKvTransfer transfer) {
-        incomingTransfer = transfer;
+    /** Starts receiving the KV cache from the worker that this one replaces. */
+    public void awaitKv(IncomingKvTransfer transfer) {
+        transitionTo(new AwaitingKv(transfer));
     }
 
+    /** Ends the incoming KV cache transfer, whether it has completed or failed. */
+    public void stopAwaitingKv() {
+        if (!(state instanceof AwaitingKv)) {
+            throw illegalInState("end a KV cache transfer");
+        }
+        transitionTo(new Running());
+    }
+
+    /** Returns the transfer from the predecessor; null unless the session is awaiting it. */
     public @Nullable IncomingKvTransfer incomingTransfer() {
-        return incomingTransfer;
+        return state instanceof AwaitingKv(IncomingKvTransfer transfer) ? transfer : null;
     }
 
     /**
@@ -165,7 +218,9 @@ public final class StageSession {
      * @param history the token at each position; tail only
      */
     public void adoptPositions(int positions, int[] history) {
-        incomingTransfer = null;
+        if (!(state instanceof Running)) {
+            throw illegalInState("adopt KV data");
+        }
         held = positions;
         end = positions;
         drafts = UnverifiedDrafts.NONE;
@@ -179,16 +234,11 @@ public final class StageSession {
         }
     }
 
-    /** Marks the session as migrated, with its KV data reserved for the successor. */
-    public void startOutgoingTransfer(OutgoingKvTransfer transfer) {
+    /** Stops computing and reserves the KV data for the worker that replaces this one. */
+    public void startMigration(OutgoingKvTransfer transfer) {
+        transitionTo(new Migrating(transfer));
         dropDrafts();
         tokens.closeSampler();
-        outgoingTransfer = transfer;
-    }
-
-    /** Returns the transfer to the successor; null unless the session has migrated. */
-    public @Nullable OutgoingKvTransfer outgoingTransfer() {
-        return outgoingTransfer;
     }
 
     /** Returns the first {@code positions} tokens on a tail, otherwise an empty array. */
@@ -229,12 +279,15 @@ public final class StageSession {
      * @return true if the loss is new on this route
      */
     public boolean markPeerLost(String workerId, long nowNanos) {
-        return lostPeers.add(workerId, nowNanos);
+        if (lostPeers.isEmpty()) {
+            firstLossNanos = nowNanos;
+        }
+        return lostPeers.add(workerId);
     }
 
     /** True if no repair has arrived within {@code timeoutNanos} of the first loss. */
     public boolean isAbandoned(long nowNanos, long timeoutNanos) {
-        return lostPeers.olderThan(nowNanos, timeoutNanos);
+        return !lostPeers.isEmpty() && nowNanos - firstLossNanos > timeoutNanos;
     }
 
     public SessionId id() {
@@ -285,9 +338,16 @@ public final class StageSession {
         return next == ticket().stages().size() ? null : ticket().stages().get(next);
     }
 
-    /** True if losing the worker breaks this stage's part of the route. */
+    /** True if the worker is this stage's neighbour, the head or, for the head itself, the tail. */
     public boolean dependsOn(String workerId) {
-        return LostPeers.dependsOn(ticket(), index, workerId);
+        RouteStage farEnd = index == 0 ? ticket().tail() : ticket().head();
+        return runsOn(farEnd, workerId)
+                || runsOn(upstream(), workerId)
+                || runsOn(downstream(), workerId);
+    }
+
+    private static boolean runsOn(@Nullable RouteStage stage, String workerId) {
+        return stage != null && stage.workerId().equals(workerId);
     }
 
     public @Nullable HeadGeneration generation() {
@@ -362,6 +422,9 @@ public final class StageSession {
      * Queues a frame, replacing everything from its first position on; false if that leaves a gap.
      */
     public boolean accept(Frame frame, long arrivedNanos) {
+        if (!state.isActive()) {
+            throw illegalInState("accept a frame");
+        }
         truncate(frame.firstPosition());
         if (end < frame.firstPosition()) {
             return false;
@@ -464,7 +527,7 @@ public final class StageSession {
 
     /** Releases everything except the sequence id. */
     void close() {
-        incomingTransfer = null;
+        transitionTo(new Closed());
         dropWaiting(0);
         held = 0;
         end = 0;

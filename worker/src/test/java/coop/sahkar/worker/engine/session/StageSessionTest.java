@@ -1,6 +1,7 @@
 package coop.sahkar.worker.engine.session;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatIllegalStateException;
 
 import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.RouteStage;
@@ -20,6 +21,9 @@ import java.nio.ByteOrder;
 import java.util.Arrays;
 import java.util.List;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests a session on a middle stage whose frames arrive, are rolled back and are replaced. */
 class StageSessionTest {
@@ -27,13 +31,7 @@ class StageSessionTest {
 
     private final FakeStage stage = new FakeStage(ROUTE.get(1).span(), 100, 1);
     private final BoundaryLog log = new BoundaryLog(new LogBudget(LogStorage.inMemory(10_000)));
-    private final StageSession session =
-            new StageSession(
-                    stage,
-                    0,
-                    log,
-                    new StageMessage.Open(Routes.ticket(1, 1, ROUTE, 100), 1, Routes.sampling(1)),
-                    0);
+    private final StageSession session = new StageSession(stage, 0, log, open(1), 0);
     private final BatchInput rows = new BatchInput(Arena.ofAuto(), FakeStage.ROWS, FakeStage.WIDTH);
 
     /**
@@ -152,5 +150,54 @@ class StageSessionTest {
         assertThat(stage.usedCells()).isZero();
         assertThat(session.waitingRows()).isZero();
         assertThat(log.bytes()).isZero();
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "Running, Running AwaitingKv Migrating Cached Closed",
+        "AwaitingKv, Running Migrating Cached Closed",
+        "Migrating, Running Closed",
+        "Cached, Running Closed",
+        "Closed, ''"
+    })
+    void onlyTheDocumentedTransitionsAreLegal(String from, String legalTargets) {
+        for (String to : List.of("Running", "AwaitingKv", "Migrating", "Cached", "Closed")) {
+            StageSession subject = new StageSession(stage, 0, null, open(1), 0);
+            enter(subject, from);
+            if (legalTargets.contains(to)) {
+                enter(subject, to);
+                assertThat(subject.state().getClass().getSimpleName()).isEqualTo(to);
+            } else {
+                assertThatIllegalStateException()
+                        .isThrownBy(() -> enter(subject, to))
+                        .withMessageEndingWith("cannot enter %s in state %s", to, from);
+                assertThat(subject.state().getClass().getSimpleName()).isEqualTo(from);
+            }
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"Migrating", "Cached", "Closed"})
+    void aSessionThatHasLeftItsRouteAcceptsNoFrames(String state) {
+        enter(session, state);
+        assertThatIllegalStateException()
+                .isThrownBy(() -> session.accept(frame(0, 2, 10), 0))
+                .withMessageEndingWith("cannot accept a frame in state " + state);
+    }
+
+    private static StageMessage.Open open(int epoch) {
+        return new StageMessage.Open(Routes.ticket(1, epoch, ROUTE, 100), 1, Routes.sampling(1));
+    }
+
+    private static void enter(StageSession subject, String state) {
+        switch (state) {
+            case "Running" -> subject.reroute(open(subject.epoch() + 1));
+            case "AwaitingKv" ->
+                    subject.awaitKv(new IncomingKvTransfer(ROUTE.get(1), 20, false, 0));
+            case "Migrating" -> subject.startMigration(new OutgoingKvTransfer(1));
+            case "Cached" -> subject.markCached(1);
+            case "Closed" -> subject.close();
+            default -> throw new AssertionError("no state " + state);
+        }
     }
 }
