@@ -1,8 +1,8 @@
 package coop.sahkar.coordinator.accounts;
 
+import coop.sahkar.coordinator.common.Sha256;
 import java.nio.charset.StandardCharsets;
 import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
 import java.util.HexFormat;
 import java.util.Locale;
 import java.util.random.RandomGenerator;
@@ -32,12 +32,7 @@ public final class ApiKeyFormat {
 
     /** Returns the stored form of a key: its SHA-256 in hex. */
     public static String hash(String key) {
-        try {
-            MessageDigest sha = MessageDigest.getInstance("SHA-256");
-            return HexFormat.of().formatHex(sha.digest(key.getBytes(StandardCharsets.UTF_8)));
-        } catch (NoSuchAlgorithmException e) {
-            throw new IllegalStateException("every JVM must support SHA-256", e);
-        }
+        return Sha256.hexOf(key.getBytes(StandardCharsets.UTF_8));
     }
 
     /** Compares two hashes in constant time. */

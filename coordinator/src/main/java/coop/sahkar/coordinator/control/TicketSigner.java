@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.control;
 
 import coop.sahkar.coordinator.common.CoordinatorException;
+import coop.sahkar.coordinator.common.Sha256;
 import coop.sahkar.coordinator.routing.TicketSealer;
 import coop.sahkar.coordinator.state.Encoded;
 import coop.sahkar.coordinator.state.TicketKeyRecord;
@@ -16,7 +17,6 @@ import java.security.GeneralSecurityException;
 import java.security.KeyFactory;
 import java.security.KeyPair;
 import java.security.KeyPairGenerator;
-import java.security.MessageDigest;
 import java.security.PrivateKey;
 import java.security.Signature;
 import java.security.spec.PKCS8EncodedKeySpec;
@@ -115,7 +115,7 @@ public final class TicketSigner implements TicketSealer {
                 Arrays.copyOfRange(content.array(), content.position(), content.limit());
         KeyFactory factory = KeyFactory.getInstance(ALGORITHM);
         factory.generatePublic(new X509EncodedKeySpec(publicBytes));
-        byte[] hash = MessageDigest.getInstance("SHA-256").digest(publicBytes);
+        byte[] hash = Sha256.newDigest().digest(publicBytes);
         return new TicketSigner(
                 HexFormat.of().formatHex(hash, 0, KEY_ID_BYTES),
                 factory.generatePrivate(new PKCS8EncodedKeySpec(privateBytes)),

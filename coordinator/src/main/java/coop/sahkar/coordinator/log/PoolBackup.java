@@ -1,13 +1,11 @@
 package coop.sahkar.coordinator.log;
 
+import coop.sahkar.coordinator.common.Sha256;
 import coop.sahkar.coordinator.state.PoolState;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
-import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
 import java.util.Arrays;
-import java.util.HexFormat;
 
 /**
  * The backup file format for the replicated state: a magic line, a line with the SHA-256 checksum
@@ -57,15 +55,7 @@ public final class PoolBackup {
     }
 
     private static byte[] header(byte[] snapshot) {
-        String checksum = HexFormat.of().formatHex(sha256(snapshot));
+        String checksum = Sha256.hexOf(snapshot);
         return (FIRST_LINE + checksum + "\n").getBytes(StandardCharsets.US_ASCII);
-    }
-
-    private static byte[] sha256(byte[] bytes) {
-        try {
-            return MessageDigest.getInstance("SHA-256").digest(bytes);
-        } catch (NoSuchAlgorithmException e) {
-            throw new IllegalStateException("SHA-256 is required on every JVM", e);
-        }
     }
 }

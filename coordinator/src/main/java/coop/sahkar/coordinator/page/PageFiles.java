@@ -1,13 +1,13 @@
 package coop.sahkar.coordinator.page;
 
 import com.linecorp.armeria.common.HttpData;
+import coop.sahkar.coordinator.common.Sha256;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
 import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
 import java.util.HexFormat;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -112,7 +112,7 @@ public final class PageFiles {
         }
         LIBRARIES.forEach(library -> all.put(library.name(), bytes(library)));
         byte[] page = bytes(SHELL);
-        MessageDigest hash = sha256();
+        MessageDigest hash = Sha256.newDigest();
         all.values().forEach(hash::update);
         String digest = HexFormat.of().formatHex(hash.digest(page), 0, DIGEST_BYTES);
         String modules =
@@ -192,13 +192,5 @@ public final class PageFiles {
             throw new UncheckedIOException(e);
         }
         return bytes.toByteArray();
-    }
-
-    private static MessageDigest sha256() {
-        try {
-            return MessageDigest.getInstance("SHA-256");
-        } catch (NoSuchAlgorithmException e) {
-            throw new IllegalStateException("SHA-256 is required on every JVM", e);
-        }
     }
 }

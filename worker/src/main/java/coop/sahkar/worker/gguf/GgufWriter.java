@@ -1,12 +1,11 @@
 package coop.sahkar.worker.gguf;
 
+import coop.sahkar.worker.common.AtomicFiles;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
-import java.nio.file.AtomicMoveNotSupportedException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 import java.util.List;
 
@@ -64,17 +63,9 @@ public final class GgufWriter {
                 new GgufWriter(layout, progress).write(channel, data);
                 channel.force(true);
             }
-            move(partial, target);
+            AtomicFiles.rename(partial, target);
         } finally {
             Files.deleteIfExists(partial);
-        }
-    }
-
-    private static void move(Path partial, Path target) throws IOException {
-        try {
-            Files.move(partial, target, StandardCopyOption.ATOMIC_MOVE);
-        } catch (AtomicMoveNotSupportedException e) {
-            Files.move(partial, target, StandardCopyOption.REPLACE_EXISTING);
         }
     }
 

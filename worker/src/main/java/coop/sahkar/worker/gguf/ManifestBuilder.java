@@ -1,5 +1,6 @@
 package coop.sahkar.worker.gguf;
 
+import coop.sahkar.worker.common.Sha256;
 import java.io.IOException;
 import java.security.MessageDigest;
 import java.util.ArrayList;
@@ -110,12 +111,12 @@ public final class ManifestBuilder {
     }
 
     private KeyValueSection keyValues() {
-        MessageDigest digest = ModelDigest.sha256();
+        MessageDigest digest = Sha256.newDigest();
         digest.update(model.metadata().encodedShared());
         return new KeyValueSection(
                 model.metadataOffset(),
                 model.metadata().encodedBytes(),
-                ModelDigest.hex(digest),
+                Sha256.hex(digest),
                 model.metadata().keys().size());
     }
 }

@@ -1,9 +1,9 @@
 package coop.sahkar.worker.gguf;
 
+import coop.sahkar.worker.common.Sha256;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
 import java.util.HexFormat;
 import java.util.List;
 
@@ -14,18 +14,6 @@ final class ModelDigest {
     private static final byte[] DOMAIN = "sahkar model 1\n".getBytes(StandardCharsets.US_ASCII);
 
     private ModelDigest() {}
-
-    static MessageDigest sha256() {
-        try {
-            return MessageDigest.getInstance("SHA-256");
-        } catch (NoSuchAlgorithmException e) {
-            throw new IllegalStateException("every Java platform has SHA-256", e);
-        }
-    }
-
-    static String hex(MessageDigest digest) {
-        return HexFormat.of().formatHex(digest.digest());
-    }
 
     static boolean isHex(String digest) {
         return digest.length() == HEX_DIGITS
@@ -38,7 +26,7 @@ final class ModelDigest {
      * Variable-length parts are length-prefixed, so different models never hash the same input.
      */
     static String of(Metadata metadata, KeyValueSection keyValues, List<TensorEntry> tensors) {
-        MessageDigest digest = sha256();
+        MessageDigest digest = Sha256.newDigest();
         digest.update(DOMAIN);
         update(digest, metadata.encodedBytes());
         digest.update(metadata.encodedShared());
@@ -53,7 +41,7 @@ final class ModelDigest {
             tensor.shape().forEach(length -> update(digest, length));
             digest.update(HexFormat.of().parseHex(tensor.sha256()));
         }
-        return hex(digest);
+        return Sha256.hex(digest);
     }
 
     private static void update(MessageDigest digest, long number) {

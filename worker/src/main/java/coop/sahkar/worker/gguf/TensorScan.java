@@ -1,5 +1,6 @@
 package coop.sahkar.worker.gguf;
 
+import coop.sahkar.worker.common.Sha256;
 import java.nio.ByteBuffer;
 import java.security.MessageDigest;
 
@@ -17,7 +18,7 @@ public final class TensorScan {
 
     private static final ByteBuffer ZEROS = ByteBuffer.allocate(MIN_RUN_BYTES);
 
-    private final MessageDigest digest = ModelDigest.sha256();
+    private final MessageDigest digest = Sha256.newDigest();
     private final long rowBytes;
     private long position;
 
@@ -70,7 +71,7 @@ public final class TensorScan {
     public TensorSummary finish() {
         endRun(position);
         return new TensorSummary(
-                ModelDigest.hex(digest),
+                Sha256.hex(digest),
                 new ZeroRuns(
                         zeroBytes, zeroRows, unaligned, position - runStart, samples, zeroSamples));
     }

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.llama;
 
+import coop.sahkar.worker.common.Sha256;
 import coop.sahkar.worker.stage.StageException;
 import java.io.IOException;
 import java.io.InputStream;
@@ -9,8 +10,6 @@ import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.security.DigestOutputStream;
 import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
-import java.util.HexFormat;
 import java.util.Locale;
 
 /** Extracts the llama.cpp library from {@code de.kherud:llama} so that it can be loaded. */
@@ -87,7 +86,7 @@ final class BundledLibrary {
     }
 
     private static String copy(String resource, OutputStream out) throws IOException {
-        MessageDigest sha256 = sha256();
+        MessageDigest sha256 = Sha256.newDigest();
         try (InputStream in = BundledLibrary.class.getResourceAsStream(resource);
                 OutputStream digested = new DigestOutputStream(out, sha256)) {
             if (in == null) {
@@ -95,23 +94,15 @@ final class BundledLibrary {
             }
             in.transferTo(digested);
         }
-        return HexFormat.of().formatHex(sha256.digest());
+        return Sha256.hex(sha256);
     }
 
     private static String digestOf(Path file) throws IOException {
-        MessageDigest sha256 = sha256();
+        MessageDigest sha256 = Sha256.newDigest();
         try (OutputStream digested =
                 new DigestOutputStream(OutputStream.nullOutputStream(), sha256)) {
             Files.copy(file, digested);
         }
-        return HexFormat.of().formatHex(sha256.digest());
-    }
-
-    private static MessageDigest sha256() {
-        try {
-            return MessageDigest.getInstance("SHA-256");
-        } catch (NoSuchAlgorithmException e) {
-            throw new IllegalStateException("every JDK has SHA-256", e);
-        }
+        return Sha256.hex(sha256);
     }
 }

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.gguf;
 
+import coop.sahkar.worker.common.Sha256;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
@@ -11,7 +12,7 @@ import java.security.MessageDigest;
 public final class ShardAssembler implements GgufWriter.TensorData {
     private final ShardPlan plan;
     private final TensorSource source;
-    private final MessageDigest digest = ModelDigest.sha256();
+    private final MessageDigest digest = Sha256.newDigest();
 
     private ShardAssembler(ShardPlan plan, TensorSource source) {
         this.plan = plan;
@@ -46,7 +47,7 @@ public final class ShardAssembler implements GgufWriter.TensorData {
 
     @Override
     public void finished(int index) throws IOException {
-        String found = ModelDigest.hex(digest);
+        String found = Sha256.hex(digest);
         if (plan.tensors().get(index) instanceof ShardTensor.Copy(TensorEntry tensor, _)
                 && !found.equals(tensor.sha256())) {
             throw new GgufException(

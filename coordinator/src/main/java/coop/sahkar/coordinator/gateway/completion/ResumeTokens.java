@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.gateway.completion;
 
 import com.google.protobuf.InvalidProtocolBufferException;
+import coop.sahkar.coordinator.common.Sha256;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.generation.GenerationRunner;
 import coop.sahkar.coordinator.gateway.generation.ResumePoints;
@@ -14,7 +15,6 @@ import coop.sahkar.proto.v1.StreamPlace;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
 import java.util.Base64;
 import java.util.HexFormat;
 import java.util.function.LongSupplier;
@@ -160,24 +160,20 @@ public final class ResumeTokens {
 
     /** Hashes the caller, the request and every field of the token except its proof. */
     private static String hash(RawRequest request, StreamMark token) {
-        try {
-            MessageDigest digest = MessageDigest.getInstance("SHA-256");
-            update(digest, HASH_DOMAIN);
-            update(digest, request.account());
-            update(digest, token.getCallerMark());
-            digest.update(
-                    ByteBuffer.allocate(2 * Integer.BYTES + 4 * Long.BYTES)
-                            .putInt(request.chat() ? 1 : 0)
-                            .putInt(token.getTurn())
-                            .putLong(token.getAskedAtMillis())
-                            .putLong(token.getSeed())
-                            .putLong(token.getAnswer())
-                            .putLong(token.getCreatedSeconds())
-                            .flip());
-            return HexFormat.of().formatHex(digest.digest(request.body()), 0, PROOF_BYTES);
-        } catch (NoSuchAlgorithmException e) {
-            throw new IllegalStateException("SHA-256 is not available", e);
-        }
+        MessageDigest digest = Sha256.newDigest();
+        update(digest, HASH_DOMAIN);
+        update(digest, request.account());
+        update(digest, token.getCallerMark());
+        digest.update(
+                ByteBuffer.allocate(2 * Integer.BYTES + 4 * Long.BYTES)
+                        .putInt(request.chat() ? 1 : 0)
+                        .putInt(token.getTurn())
+                        .putLong(token.getAskedAtMillis())
+                        .putLong(token.getSeed())
+                        .putLong(token.getAnswer())
+                        .putLong(token.getCreatedSeconds())
+                        .flip());
+        return HexFormat.of().formatHex(digest.digest(request.body()), 0, PROOF_BYTES);
     }
 
     private static void update(MessageDigest digest, String text) {

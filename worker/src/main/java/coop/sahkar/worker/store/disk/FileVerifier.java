@@ -1,5 +1,6 @@
 package coop.sahkar.worker.store.disk;
 
+import coop.sahkar.worker.common.Sha256;
 import coop.sahkar.worker.store.piece.Cancellation;
 import coop.sahkar.worker.store.piece.Digests;
 import coop.sahkar.worker.store.piece.FetchProgress;
@@ -67,10 +68,10 @@ final class FileVerifier {
     private static boolean isPieceValid(
             FileChannel channel, ShardLayout.PlacedPiece placed, Cancellation cancellation)
             throws IOException {
-        MessageDigest digest = Digests.sha256();
+        MessageDigest digest = Sha256.newDigest();
         Piece piece = placed.piece();
         long read = Digests.update(digest, channel, placed.position(), piece.bytes(), cancellation);
-        return read == piece.bytes() && Digests.hex(digest).equals(piece.sha256());
+        return read == piece.bytes() && Sha256.hex(digest).equals(piece.sha256());
     }
 
     private static boolean areLiteralsValid(FileChannel channel, ShardLayout layout)

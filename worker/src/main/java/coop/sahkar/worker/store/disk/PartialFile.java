@@ -1,5 +1,7 @@
 package coop.sahkar.worker.store.disk;
 
+import coop.sahkar.worker.common.AtomicFiles;
+import coop.sahkar.worker.common.Sha256;
 import coop.sahkar.worker.store.piece.Cancellation;
 import coop.sahkar.worker.store.piece.Digests;
 import coop.sahkar.worker.store.piece.FetchProgress;
@@ -8,9 +10,7 @@ import coop.sahkar.worker.store.piece.PieceTarget;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
-import java.nio.file.AtomicMoveNotSupportedException;
 import java.nio.file.Files;
-import java.nio.file.StandardCopyOption;
 import java.security.MessageDigest;
 import java.util.ArrayList;
 import java.util.List;
@@ -41,7 +41,7 @@ final class PartialFile implements AutoCloseable {
                 long recordedBytes,
                 Cancellation cancellation)
                 throws IOException {
-            MessageDigest digest = Digests.sha256();
+            MessageDigest digest = Sha256.newDigest();
             Piece piece = placed.piece();
             if (recordedBytes <= 0 || recordedBytes > piece.bytes()) {
                 return new ResumeState(0, digest, false);
@@ -49,12 +49,12 @@ final class PartialFile implements AutoCloseable {
             long read =
                     Digests.update(digest, channel, placed.position(), recordedBytes, cancellation);
             if (read < recordedBytes) {
-                return new ResumeState(0, Digests.sha256(), false);
+                return new ResumeState(0, Sha256.newDigest(), false);
             }
             if (read < piece.bytes()) {
                 return new ResumeState(read, digest, false);
             }
-            boolean valid = Digests.hex(digest).equals(piece.sha256());
+            boolean valid = Sha256.hex(digest).equals(piece.sha256());
             return new ResumeState(valid ? read : 0, digest, valid);
         }
     }
@@ -137,11 +137,7 @@ final class PartialFile implements AutoCloseable {
         }
         channel.force(true);
         close();
-        try {
-            Files.move(paths.partial(), paths.file(), StandardCopyOption.ATOMIC_MOVE);
-        } catch (AtomicMoveNotSupportedException e) {
-            Files.move(paths.partial(), paths.file(), StandardCopyOption.REPLACE_EXISTING);
-        }
+        AtomicFiles.rename(paths.partial(), paths.file());
         Files.deleteIfExists(paths.journal());
     }
 
@@ -210,7 +206,7 @@ final class PartialFile implements AutoCloseable {
 
         @Override
         public boolean verify() throws IOException {
-            complete = Digests.hex(digest).equals(piece().sha256());
+            complete = Sha256.hex(digest).equals(piece().sha256());
             if (!complete) {
                 addProgress(-bytesReceived);
                 bytesReceived = 0;

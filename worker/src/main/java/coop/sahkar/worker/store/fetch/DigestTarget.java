@@ -1,9 +1,9 @@
 package coop.sahkar.worker.store.fetch;
 
+import coop.sahkar.worker.common.Sha256;
 import coop.sahkar.worker.gguf.GgufTensor;
 import coop.sahkar.worker.gguf.TensorScan;
 import coop.sahkar.worker.gguf.TensorSummary;
-import coop.sahkar.worker.store.piece.Digests;
 import coop.sahkar.worker.store.piece.Piece;
 import coop.sahkar.worker.store.piece.PieceTarget;
 import java.nio.ByteBuffer;
@@ -26,7 +26,7 @@ public final class DigestTarget implements PieceTarget {
     private final List<GgufTensor> tensors;
     private final LongConsumer onProgress;
     private final Map<String, TensorSummary> summaries = new TreeMap<>();
-    private MessageDigest fileDigest = Digests.sha256();
+    private MessageDigest fileDigest = Sha256.newDigest();
     private @Nullable TensorScan scan;
     private int nextTensor;
     private long bytesReceived;
@@ -89,12 +89,12 @@ public final class DigestTarget implements PieceTarget {
 
     @Override
     public boolean verify() {
-        String actual = Digests.hex(fileDigest);
+        String actual = Sha256.hex(fileDigest);
         if (file.sha256().equals(UNKNOWN_SHA256) || file.sha256().equals(actual)) {
             return true;
         }
         onProgress.accept(-bytesReceived);
-        fileDigest = Digests.sha256();
+        fileDigest = Sha256.newDigest();
         scan = null;
         summaries.clear();
         nextTensor = 0;

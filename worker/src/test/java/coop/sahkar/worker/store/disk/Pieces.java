@@ -1,6 +1,6 @@
 package coop.sahkar.worker.store.disk;
 
-import coop.sahkar.worker.store.piece.Digests;
+import coop.sahkar.worker.common.Sha256;
 import coop.sahkar.worker.store.piece.Piece;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
@@ -66,7 +66,7 @@ public final class Pieces {
     }
 
     static String sha256(byte[] bytes, int offset, int length) {
-        var digest = Digests.sha256();
+        var digest = Sha256.newDigest();
         digest.update(bytes, offset, length);
         return HexFormat.of().formatHex(digest.digest());
     }

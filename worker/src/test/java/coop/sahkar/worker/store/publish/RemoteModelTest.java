@@ -7,6 +7,7 @@ import coop.sahkar.proto.Span;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.testing.TestDefaults;
+import coop.sahkar.worker.common.Sha256;
 import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.gguf.GgufFile;
 import coop.sahkar.worker.gguf.ManifestBuilder;
@@ -32,7 +33,6 @@ import coop.sahkar.worker.store.disk.StoredFile;
 import coop.sahkar.worker.store.disk.TensorStore;
 import coop.sahkar.worker.store.fetch.HttpSource;
 import coop.sahkar.worker.store.piece.Cancellation;
-import coop.sahkar.worker.store.piece.Digests;
 import coop.sahkar.worker.store.piece.FetchPolicy;
 import coop.sahkar.worker.store.piece.FetchProgress;
 import coop.sahkar.worker.store.piece.Piece;
@@ -215,14 +215,14 @@ class RemoteModelTest {
     }
 
     private static void read(Source source, TensorEntry tensor) throws Exception {
-        MessageDigest digest = Digests.sha256();
+        MessageDigest digest = Sha256.newDigest();
         Source.Sink sink =
                 bytes -> {
                     digest.update(bytes);
                     return true;
                 };
         source.read("tiny", ShardStore.piece(tensor), 0, sink, new Cancellation());
-        assertThat(Digests.hex(digest)).isEqualTo(tensor.sha256());
+        assertThat(Sha256.hex(digest)).isEqualTo(tensor.sha256());
     }
 
     @Test
