@@ -53,13 +53,15 @@ public final class Planner {
     private static final int MAX_LOOKAHEAD = 8;
 
     private final PlanInput input;
+    private final boolean localSearch;
     private final WorkerRoster roster;
     private final Map<String, ModelAllocation> byId = new LinkedHashMap<>();
     private final List<ModelAllocation> models = new ArrayList<>();
     private final SortedMap<String, String> shortfalls = new TreeMap<>();
 
-    private Planner(PlanInput input) {
+    private Planner(PlanInput input, boolean localSearch) {
         this.input = input;
+        this.localSearch = localSearch;
         this.roster = new WorkerRoster(input.workers(), input.leaving());
         input.models().forEach(model -> models.add(new ModelAllocation(model)));
         models.stream()
@@ -91,6 +93,27 @@ public final class Planner {
         return next.assignments().equals(current) ? new Plan(current, plan.shortfalls()) : plan;
     }
 
+    /**
+     * Makes one plan and returns the tokens per second of all its routes together, according to the
+     * cost model.
+     *
+     * @param localSearch if false, a small pool is planned by the heuristics alone, like a large
+     *     one
+     */
+    public static double plannedThroughput(PlanInput input, boolean localSearch) {
+        Planner planner = new Planner(input, localSearch);
+        planner.plan();
+        return planner.models.stream().mapToDouble(Planner::throughput).sum();
+    }
+
+    private static double throughput(ModelAllocation model) {
+        double[][] rates = new double[model.blockCount() + 1][model.blockCount() + 1];
+        for (PlannedShard shard : model.shards()) {
+            rates[shard.span().first()][shard.span().end()] += SpanCapacities.rate(shard);
+        }
+        return MaxFlow.compute(rates);
+    }
+
     private static long assignedBlocks(SortedMap<String, List<AssignedShard>> assignments) {
         return assignments.values().stream()
                 .flatMap(List::stream)
@@ -110,7 +133,7 @@ public final class Planner {
     /** A plan and the planner state that produced it. */
     private record Attempt(Planner planner, Plan plan) {
         static Attempt of(PlanInput input) {
-            Planner planner = new Planner(input);
+            Planner planner = new Planner(input, true);
             return new Attempt(planner, planner.plan());
         }
 
@@ -153,8 +176,8 @@ public final class Planner {
             List<ModelAllocation> covered =
                     models.stream().filter(ModelAllocation::isCovered).toList();
             covered.forEach(coverage::improve);
-            new ReplicaPlanner(covered, roster.all()).addReplicas();
-            if (!refine(round)) {
+            new ReplicaPlanner(covered, roster.all()).addReplicas(localSearch);
+            if (!localSearch || !refine(round)) {
                 break;
             }
         }

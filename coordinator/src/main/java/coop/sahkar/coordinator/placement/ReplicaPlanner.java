@@ -36,7 +36,8 @@ final class ReplicaPlanner {
         this.capacities = new SpanCapacities(models);
     }
 
-    void addReplicas() {
+    /** Adds the replicas; {@code localSearch} is whether {@link PlanRefiner} runs afterwards. */
+    void addReplicas(boolean localSearch) {
         List<WorkerAllocation> idle =
                 new ArrayList<>(workers.stream().filter(WorkerAllocation::isIdle).toList());
         idle.sort(
@@ -54,7 +55,7 @@ final class ReplicaPlanner {
         }
         addSecondReplica();
         // In small pools the layout search moves existing shards instead, with better results.
-        if (!PlanRefiner.isSmallPool(models, workers)) {
+        if (!localSearch || !PlanRefiner.isSmallPool(models, workers)) {
             criticalSpans().forEach(this::addSecondReplica);
             rebalance();
         }

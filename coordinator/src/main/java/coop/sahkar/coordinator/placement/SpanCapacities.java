@@ -91,7 +91,7 @@ final class SpanCapacities {
     }
 
     /** Returns the tokens per second that a shard contributes to its model. */
-    private static double rate(PlannedShard shard) {
+    static double rate(PlannedShard shard) {
         double totalDemandNanos = 0;
         for (PlannedShard each : shard.worker().shards()) {
             totalDemandNanos += (double) each.model().spec().demand() * each.tokenNanos();

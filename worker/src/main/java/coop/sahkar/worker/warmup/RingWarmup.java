@@ -99,8 +99,24 @@ public final class RingWarmup {
      * @throws GeneralSecurityException if this JVM cannot sign tickets
      */
     public static int run(LongSupplier nanoClock) throws GeneralSecurityException {
-        return new RingWarmup(GENERATION_TOKENS, new LetterVocabulary(), nanoClock).run();
+        return new RingWarmup(GENERATION_TOKENS, new LetterVocabulary(), nanoClock)
+                .run(WARMUP_TOKENS);
     }
+
+    /**
+     * Times one generation, the same on every call, to show what the warm-up gains.
+     *
+     * @throws GeneralSecurityException if this JVM cannot sign tickets
+     */
+    public static Timing timeOneGeneration(LongSupplier nanoClock) throws GeneralSecurityException {
+        RingWarmup ring = new RingWarmup(GENERATION_TOKENS, new LetterVocabulary(), () -> 0);
+        long startNanos = nanoClock.getAsLong();
+        int tokens = ring.run(1);
+        return new Timing(tokens, nanoClock.getAsLong() - startNanos);
+    }
+
+    /** The length and duration of a generation. */
+    public record Timing(int tokens, long nanos) {}
 
     /**
      * Creates a warm-up that generates one token per call to {@link #generateToken}.
@@ -135,9 +151,9 @@ public final class RingWarmup {
         }
     }
 
-    private int run() throws GeneralSecurityException {
+    private int run(int minTokens) throws GeneralSecurityException {
         long startNanos = nanoClock.getAsLong();
-        while (tokens < WARMUP_TOKENS) {
+        while (tokens < minTokens) {
             startGeneration();
             while (!finished || head.isBusy() || tail.isBusy()) {
                 step();

@@ -35,6 +35,16 @@ class FaultReportTest {
         assertThat(report(trial(false, SAME)).passed()).isFalse();
     }
 
+    @Test
+    void recomputedRowsAreShownPerTarget() {
+        FaultReport.Trial tail = new FaultReport.Trial(2, 5, true, true, SAME, 90, 5, 1, 2, 1, "");
+
+        assertThat(report(trial(true, SAME), tail).table())
+                .containsPattern("(?m)^ *head .* 305$")
+                .containsPattern("(?m)^ *tail .* 3$")
+                .containsPattern("(?m)^ *all .* 154$");
+    }
+
     private static FaultReport report(FaultReport.Trial... trials) {
         List<String> targets = List.of("head", "middle", "tail");
         return new FaultReport("KILL", 300, 40, 0, targets, Stream.of(trials).toList());

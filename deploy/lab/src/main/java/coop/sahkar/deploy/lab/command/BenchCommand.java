@@ -9,6 +9,7 @@ import coop.sahkar.deploy.cli.support.ResourceScope;
 import coop.sahkar.deploy.cli.support.SahkarHome;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.demo.DemoException;
+import coop.sahkar.deploy.demo.DemoFolder;
 import coop.sahkar.deploy.demo.DemoPool;
 import coop.sahkar.deploy.lab.common.BenchException;
 import coop.sahkar.deploy.lab.load.GatewayReport;
@@ -19,6 +20,7 @@ import coop.sahkar.deploy.lab.speed.BenchReport;
 import coop.sahkar.deploy.lab.speed.ChainBench;
 import coop.sahkar.deploy.lab.speed.DraftBench;
 import coop.sahkar.deploy.lab.speed.HttpServerBench;
+import coop.sahkar.deploy.lab.speed.MechanismBench;
 import coop.sahkar.deploy.lab.speed.RoundingBench;
 import coop.sahkar.deploy.lab.speed.SharedPrefixBench;
 import coop.sahkar.governance.Policy;
@@ -32,6 +34,7 @@ import coop.sahkar.worker.stage.StageException;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.security.GeneralSecurityException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -63,6 +66,7 @@ import picocli.CommandLine.Option;
             "  sahkar bench --drafts --delay 25",
             "  sahkar bench --drafts --delay 25 --model large.gguf --draft-model small.gguf",
             "  sahkar bench --planner",
+            "  sahkar bench --mechanisms --model other.gguf",
             "  sahkar bench --turns --prompt 400",
             "  sahkar bench --shared --prompt 3000 --model other.gguf --llama-server /opt/llama.cpp/bin/llama-server",
             "  sahkar bench --model other.gguf --llama-server /opt/llama.cpp/bin/llama-server",
@@ -175,6 +179,12 @@ final class BenchCommand extends Subcommand {
                     "Benchmark the planner instead: a synthetic pool of 10,000 workers and 100 models, with three workers replaced before each plan.")
     private boolean planner;
 
+    @Option(
+            names = "--mechanisms",
+            description =
+                    "Measure the JIT warm-up, the planner's local search and the boundary log on disk instead, each with and without.")
+    private boolean mechanisms;
+
     @Mixin private TurnsBenchOptions turns = new TurnsBenchOptions();
 
     @Mixin private GatewayBenchOptions gateway = new GatewayBenchOptions();
@@ -197,6 +207,9 @@ final class BenchCommand extends Subcommand {
         }
         if (planner) {
             return benchPlanner();
+        }
+        if (mechanisms) {
+            return benchMechanisms();
         }
         if (log.enabled()) {
             return benchLog();
@@ -344,6 +357,22 @@ final class BenchCommand extends Subcommand {
         return ExitCode.OK;
     }
 
+    private int benchMechanisms() throws IOException {
+        try (DemoFolder folder = DemoFolder.create(Path.of(System.getProperty("java.io.tmpdir")))) {
+            Path model = trainedModel();
+            MechanismBench.Result result =
+                    MechanismBench.run(library(folder.path()), model, sizes(model));
+            writeJson(result);
+            if (!"-".equals(json)) {
+                out().println(result.table());
+                out().flush();
+            }
+            return ExitCode.OK;
+        } catch (GeneralSecurityException | StageException e) {
+            throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
+        }
+    }
+
     private void validate() {
         served.validate();
         drafts.validate(file != null);
@@ -462,7 +491,7 @@ final class BenchCommand extends Subcommand {
                     Policy.DEFAULT.withKvPositions(plan.kvPositions()).withPrefixCacheMillis(0);
             DemoPool pool = lifetime.add(DemoPool.start(policy));
             // Load it first, to fail fast if the folder has no library.
-            LlamaLibrary library = library(pool);
+            LlamaLibrary library = library(pool.folder());
             Path model = serve(pool, shape);
             InferenceClient client = lifetime.add(pool.client());
             return new ChainBench(plan, library, model, sizes(model), this::reportStep)
@@ -472,9 +501,9 @@ final class BenchCommand extends Subcommand {
         }
     }
 
-    private LlamaLibrary library(DemoPool pool) throws StageException {
+    private LlamaLibrary library(Path folder) throws StageException {
         return llama == null
-                ? LlamaLibrary.bundled(SahkarHome.folder(), pool.folder().resolve("library"))
+                ? LlamaLibrary.bundled(SahkarHome.folder(), folder.resolve("library"))
                 : LlamaLibrary.inDirectory(llama);
     }
 
@@ -486,7 +515,8 @@ final class BenchCommand extends Subcommand {
             Path model = model(pool, shape);
             reportStep("computing completions twice");
             RoundingBench.Result figures =
-                    RoundingBench.measure(library(pool), model, threads, orElse(tokens, TOKENS));
+                    RoundingBench.measure(
+                            library(pool.folder()), model, threads, orElse(tokens, TOKENS));
             out().println(RoundingBenchOptions.table(shape, figures));
             out().flush();
         } catch (DemoException | StageException e) {

@@ -102,6 +102,7 @@ public record FaultReport(
         for (Metric metric : METRICS) {
             headers.addAll(List.of(metric.name() + " p50", "p95", "max"));
         }
+        headers.add("mean rows recomputed");
         Table table = new Table(headers.toArray(String[]::new));
         for (int stage = 0; stage < targets.size(); stage++) {
             addRow(table, targets.get(stage), trialsAt(stage));
@@ -152,7 +153,11 @@ public record FaultReport(
     }
 
     private double mean(ToDoubleFunction<Trial> value) {
-        return trials.stream().mapToDouble(value).average().orElse(0);
+        return mean(trials, value);
+    }
+
+    private static double mean(List<Trial> subset, ToDoubleFunction<Trial> value) {
+        return subset.stream().mapToDouble(value).average().orElse(0);
     }
 
     private static void addRow(Table table, String name, List<Trial> subset) {
@@ -168,6 +173,9 @@ public record FaultReport(
                 cells.add(String.format(Locale.ROOT, "%.0f", quantile(subset, metric, fraction)));
             }
         }
+        double rows =
+                mean(subset, trial -> (double) (trial.survivorRows() + trial.replacementRows()));
+        cells.add(String.format(Locale.ROOT, "%.0f", rows));
         table.row(cells.toArray());
     }
 

@@ -1,11 +1,13 @@
 package coop.sahkar.deploy.lab.speed;
 
 import coop.sahkar.proto.Span;
+import coop.sahkar.worker.engine.StageWarmup;
 import coop.sahkar.worker.llama.LlamaLibrary;
 import coop.sahkar.worker.llama.LlamaModel;
 import coop.sahkar.worker.llama.LlamaStage;
 import coop.sahkar.worker.llama.StageOptions;
 import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.LoadedStage;
 import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.StageException;
 import coop.sahkar.worker.stage.TokenSampler;
@@ -41,6 +43,11 @@ final class BaselineModel implements AutoCloseable {
 
     static StageOptions options(int threads, int positions) {
         return new StageOptions(threads, positions, 1, BATCH_ROWS, StageOptions.KvType.F16);
+    }
+
+    /** Runs the warm-up that a worker runs on each stage it has loaded. */
+    void warmUp() {
+        StageWarmup.warmUp(new LoadedStage(stage, model.vocabulary()));
     }
 
     /** Tokenizes a prompt, including the BOS token. */
