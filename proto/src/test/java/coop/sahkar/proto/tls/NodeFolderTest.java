@@ -20,7 +20,7 @@ class NodeFolderTest {
     @ValueSource(strings = {"", "\n", "not a key\n"})
     void aDamagedKeyFileIsReportedByName(String content, @TempDir Path data) throws Exception {
         NodeFolder folder = NodeFolder.in(data);
-        var unused = folder.key();
+        var _ = folder.key();
         Path file = Files.writeString(folder.path().resolve("node-key"), content);
         assertThatThrownBy(folder::key)
                 .isInstanceOf(IdentityException.class)
