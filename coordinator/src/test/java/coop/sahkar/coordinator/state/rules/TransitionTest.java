@@ -225,7 +225,7 @@ class TransitionTest {
         refuseManifest(m -> m.setFileBytes(2000), "lies outside the file");
         refuseManifest(m -> m.setKvBytesPerPositionPerBlock(-1), "kv_bytes_per_position");
         refuseManifest(m -> m.removeTensors(0), "token_embd.weight is missing");
-        refuseManifest(m -> m.addTensors(m.getTensors(1)), "appears twice");
+        refuseManifest(m -> m.addTensors(m.getTensors(1)), "stands in it twice");
         refuseManifest(
                 m -> m.getTensorsBuilder(1).getDataBuilder().setBytes(16),
                 "claims 16 bytes, its shape and type give 16384");
