@@ -55,9 +55,8 @@ final class GatewayTls {
                         context.trustManager(tls.trust(PeerRule.MEMBER))
                                 .clientAuth(ClientAuth.OPTIONAL)
                                 .protocols(NodeTls.PROTOCOL)
-                                .sessionTimeout(
-                                        1)); // a resumed session would skip certificate
-                                             // verification
+                                // A resumed session would skip certificate verification.
+                                .sessionTimeout(1));
     }
 
     /**

@@ -193,8 +193,8 @@ public record ModelFolder(List<Path> models, List<Path> sidecars, List<Path> unf
         try (GgufFile file = GgufFile.open(OllamaStore.weights(path))) {
             return Sidecars.isSidecar(file.metadata());
         } catch (IOException e) {
-            return false; // A damaged model stays a candidate, so that another is not chosen in its
-                          // place.
+            // A damaged model stays a candidate, so that another is not chosen in its place.
+            return false;
         }
     }
 

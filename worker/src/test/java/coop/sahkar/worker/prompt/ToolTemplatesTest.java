@@ -79,10 +79,10 @@ final class ToolTemplatesTest {
                         rendered -> {
                             String text = rendered.text();
                             assertThat(text).contains("Finds trains.", VALUE, "the-result");
+                            // Channel formats are covered by HarmonyTranslatorTest.
                             if (template.reasoningTags()
                                     .filter(ReasoningTags::usesChannels)
-                                    .isEmpty()) { // channel formats need special tokens; see
-                                // HarmonyTranslatorTest
+                                    .isEmpty()) {
                                 assertThat(TemplateValues.parse(parsedArguments(template, text)))
                                         .isEqualTo(TemplateValues.parse(ARGUMENTS));
                             }

@@ -184,8 +184,8 @@ final class RegisterClient {
                                     called,
                                     returned);
                         },
-                        _ -> // The account has too many keys, but its tier may already have
-                                // changed.
+                        // Too many keys, but the tier may already have changed.
+                        _ ->
                                 add(
                                         Registers.tierRegister(account),
                                         new RegisterAction.Write(tier),
