@@ -153,7 +153,8 @@ class RollingUpgradeIT {
                                 "the rolling upgrade of a serving pool"));
         startPool(released);
         int level = machines.getFirst().group().getLevel();
-        assertThat(level).isLessThan(FeatureLevel.SUPPORTED);
+        // The latest release is at the current level; an upgrade from the one before raises it.
+        assertThat(level).isLessThanOrEqualTo(FeatureLevel.SUPPORTED);
         try (InferenceClient client = InferenceClient.connect(gateways().toArray(String[]::new))) {
             String model = publish(client);
             String key = find(KEY, run("keys", "create", "--account", "asha"));
