@@ -39,7 +39,7 @@ record AnthropicDialect(String key, int defaultMaxTokens) implements Dialect {
     }
 
     @Override
-    public ResponseParser newParser(String service) {
+    public Reading newParser(String service) {
         return new AnthropicResponseParser(service);
     }
 

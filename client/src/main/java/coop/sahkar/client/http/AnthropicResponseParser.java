@@ -11,7 +11,7 @@ import java.util.List;
 import java.util.Optional;
 
 /** Parses one response of Anthropic's Messages API. */
-final class AnthropicResponseParser implements Dialect.ResponseParser {
+final class AnthropicResponseParser implements Dialect.Reading {
     private final String service;
     private final ToolCallAccumulator toolCalls = new ToolCallAccumulator();
     private int promptTokens;
@@ -23,14 +23,12 @@ final class AnthropicResponseParser implements Dialect.ResponseParser {
     }
 
     @Override
-    public List<AnswerEvent> parseEvent(String name, String data)
-            throws MalformedResponseException {
+    public List<AnswerEvent> event(String name, String data) throws NotAnAnswer {
         Json event =
                 Json.parse(data)
                         .filter(Json::isObject)
-                        .orElseThrow(() ->
-                                new MalformedResponseException(
-                                        "sent an event that is not a JSON object"));
+                        .orElseThrow(
+                                () -> new NotAnAnswer("sent an event that is not a JSON object"));
         return switch (event.get("type").text()) {
             case "message_start" -> onMessageStart(event.get("message"));
             case "content_block_start" -> onBlockStart(event.get("content_block"));
@@ -40,7 +38,7 @@ final class AnthropicResponseParser implements Dialect.ResponseParser {
                 setStopReason(event.get("delta").get("stop_reason").text());
                 yield List.of(new AnswerEvent.Alive());
             }
-            case "message_stop" -> onEndOfStream();
+            case "message_stop" -> end();
             case "error" ->
                     List.of(
                             new AnswerEvent.Failed(
@@ -51,9 +49,9 @@ final class AnthropicResponseParser implements Dialect.ResponseParser {
     }
 
     @Override
-    public List<AnswerEvent> parseBody(Json body) throws MalformedResponseException {
+    public List<AnswerEvent> whole(Json body) throws NotAnAnswer {
         if (!body.get("type").text().equals("message")) {
-            throw new MalformedResponseException("sent JSON that contains no completion");
+            throw new NotAnAnswer("sent JSON that contains no completion");
         }
         List<AnswerEvent> events = new ArrayList<>(onMessageStart(body));
         for (Json block : body.get("content").elements()) {
@@ -62,11 +60,11 @@ final class AnthropicResponseParser implements Dialect.ResponseParser {
         }
         completionTokens = body.get("usage").get("output_tokens").integer();
         setStopReason(body.get("stop_reason").text());
-        return eventsOrFailure(events, onEndOfStream());
+        return wholeOr(events, end());
     }
 
     @Override
-    public List<AnswerEvent> onEndOfStream() {
+    public List<AnswerEvent> end() {
         Optional<FinishReason> reason = FinishReasons.parse(stopReason);
         if (reason.isEmpty()) {
             return List.of(FinishReasons.failure(service, stopReason));
@@ -94,14 +92,14 @@ final class AnthropicResponseParser implements Dialect.ResponseParser {
                                 List.of())));
     }
 
-    private List<AnswerEvent> onBlockStart(Json block) throws MalformedResponseException {
+    private List<AnswerEvent> onBlockStart(Json block) throws NotAnAnswer {
         if (block.get("type").text().equals("tool_use")) {
             toolCalls.startCall(block.get("id").text(), block.get("name").text());
         }
         return textEvents(block.get("text").text());
     }
 
-    private List<AnswerEvent> onBlockDelta(Json delta) throws MalformedResponseException {
+    private List<AnswerEvent> onBlockDelta(Json delta) throws NotAnAnswer {
         toolCalls.append(delta.get("partial_json").text());
         return textEvents(delta.get("text").text());
     }

@@ -21,7 +21,7 @@ final class BoundedLineReader {
     }
 
     /** Returns the next line without its terminator; null at the end of the stream. */
-    @Nullable String readLine() throws IOException, MalformedResponseException {
+    @Nullable String readLine() throws IOException, NotAnAnswer {
         ByteArrayOutputStream line = new ByteArrayOutputStream();
         while (true) {
             if (position == limit && !fill()) {
@@ -33,7 +33,7 @@ final class BoundedLineReader {
             }
             line.write(chunk, start, position - start);
             if (line.size() > ResponseLimits.MAX_LINE_BYTES) {
-                throw new MalformedResponseException(
+                throw new NotAnAnswer(
                         "sent a line of more than %s bytes"
                                 .formatted(ResponseLimits.MAX_LINE_BYTES));
             }
@@ -44,12 +44,12 @@ final class BoundedLineReader {
         }
     }
 
-    private boolean fill() throws IOException, MalformedResponseException {
+    private boolean fill() throws IOException, NotAnAnswer {
         position = 0;
         limit = Math.max(0, in.read(chunk));
         totalBytes += limit;
         if (totalBytes > ResponseLimits.MAX_STREAM_BYTES) {
-            throw new MalformedResponseException(
+            throw new NotAnAnswer(
                     "sent more than %s bytes in one response"
                             .formatted(ResponseLimits.MAX_STREAM_BYTES));
         }

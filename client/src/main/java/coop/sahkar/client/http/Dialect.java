@@ -19,32 +19,31 @@ interface Dialect {
     SortedMap<String, String> headers();
 
     /** Creates a parser for one response. */
-    ResponseParser newParser(String service);
+    Reading newParser(String service);
 
-    /** Parses one response. Not thread-safe. */
-    interface ResponseParser {
+    /** Parses one response. Not thread-safe. Implicitly public, so its released names must stay. */
+    interface Reading {
         /**
          * Parses one server-sent event.
          *
-         * @throws MalformedResponseException if it is malformed
+         * @throws NotAnAnswer if it is malformed
          */
-        List<AnswerEvent> parseEvent(String name, String data) throws MalformedResponseException;
+        List<AnswerEvent> event(String name, String data) throws NotAnAnswer;
 
         /**
          * Parses a non-streamed response.
          *
-         * @throws MalformedResponseException if it is malformed
+         * @throws NotAnAnswer if it is malformed
          */
-        List<AnswerEvent> parseBody(Json body) throws MalformedResponseException;
+        List<AnswerEvent> whole(Json body) throws NotAnAnswer;
 
         /**
          * Returns the final events for a stream that ends here; empty if they were already emitted.
          */
-        List<AnswerEvent> onEndOfStream();
+        List<AnswerEvent> end();
 
         /** Joins the events of a non-streamed response; if it failed, returns only the failure. */
-        default List<AnswerEvent> eventsOrFailure(
-                List<AnswerEvent> events, List<AnswerEvent> endEvents) {
+        default List<AnswerEvent> wholeOr(List<AnswerEvent> events, List<AnswerEvent> endEvents) {
             if (endEvents.stream().anyMatch(AnswerEvent.Failed.class::isInstance)) {
                 return endEvents;
             }

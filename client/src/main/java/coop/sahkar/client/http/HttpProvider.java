@@ -161,7 +161,7 @@ final class HttpProvider implements Provider {
                 }
                 return parseModelNames(StreamingExchange.readJson(body));
             }
-        } catch (MalformedResponseException e) {
+        } catch (NotAnAnswer e) {
             throw InferenceException.of(
                     Failure.of(FailureKind.BROKEN, "%s %s.".formatted(name, e.getMessage()), e));
         } catch (IOException e) {
@@ -174,7 +174,7 @@ final class HttpProvider implements Provider {
         }
     }
 
-    private static List<String> parseModelNames(Json body) throws MalformedResponseException {
+    private static List<String> parseModelNames(Json body) throws NotAnAnswer {
         // Most providers wrap the list in an object; Together sends a bare array.
         Json list = body.get("data").isPresent() ? body.get("data") : body;
         List<String> names =
@@ -183,7 +183,7 @@ final class HttpProvider implements Provider {
                         .filter(n -> !n.isEmpty())
                         .toList();
         if (names.isEmpty() && !(list.value() instanceof List)) {
-            throw new MalformedResponseException("sent JSON that is not a model list");
+            throw new NotAnAnswer("sent JSON that is not a model list");
         }
         return names;
     }

@@ -53,7 +53,7 @@ record OpenAiDialect(
     }
 
     @Override
-    public ResponseParser newParser(String service) {
+    public Reading newParser(String service) {
         return new OpenAiResponseParser(service);
     }
 

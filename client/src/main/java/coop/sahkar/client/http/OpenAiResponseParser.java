@@ -12,7 +12,7 @@ import java.util.List;
 import java.util.Optional;
 
 /** Parses one OpenAI-format response: chat or raw completion, streamed or not. */
-final class OpenAiResponseParser implements Dialect.ResponseParser {
+final class OpenAiResponseParser implements Dialect.Reading {
     private final String service;
     private final ToolCallAccumulator calls = new ToolCallAccumulator();
     private boolean started;
@@ -27,17 +27,15 @@ final class OpenAiResponseParser implements Dialect.ResponseParser {
     }
 
     @Override
-    public List<AnswerEvent> parseEvent(String name, String data)
-            throws MalformedResponseException {
+    public List<AnswerEvent> event(String name, String data) throws NotAnAnswer {
         if (data.strip().equals("[DONE]")) {
-            return onEndOfStream();
+            return end();
         }
         Json chunk =
                 Json.parse(data)
                         .filter(Json::isObject)
-                        .orElseThrow(() ->
-                                new MalformedResponseException(
-                                        "sent an event that is not a JSON object"));
+                        .orElseThrow(
+                                () -> new NotAnAnswer("sent an event that is not a JSON object"));
         Json error = chunk.get("error");
         if (error.isPresent() || name.equals("error")) {
             Json errorJson = error.isPresent() ? error : chunk;
@@ -58,7 +56,7 @@ final class OpenAiResponseParser implements Dialect.ResponseParser {
     }
 
     @Override
-    public List<AnswerEvent> parseBody(Json body) throws MalformedResponseException {
+    public List<AnswerEvent> whole(Json body) throws NotAnAnswer {
         if (body.get("error").isPresent()) {
             return List.of(
                     new AnswerEvent.Failed(
@@ -66,17 +64,17 @@ final class OpenAiResponseParser implements Dialect.ResponseParser {
         }
         Json choice = body.get("choices").get(0);
         if (!choice.isObject()) {
-            throw new MalformedResponseException("sent JSON that contains no completion");
+            throw new NotAnAnswer("sent JSON that contains no completion");
         }
         List<AnswerEvent> events = new ArrayList<>();
         emitStarted(body, events);
         readUsage(body);
         readChoice(choice, choice.get("message"), events);
-        return eventsOrFailure(events, onEndOfStream());
+        return wholeOr(events, end());
     }
 
     private void readChoice(Json choice, Json message, List<AnswerEvent> events)
-            throws MalformedResponseException {
+            throws NotAnAnswer {
         calls.add(message.get("tool_calls"));
         readReasoning(message);
         String refusal = message.get("refusal").text();
@@ -96,7 +94,7 @@ final class OpenAiResponseParser implements Dialect.ResponseParser {
     }
 
     @Override
-    public List<AnswerEvent> onEndOfStream() {
+    public List<AnswerEvent> end() {
         Optional<FinishReason> reason = FinishReasons.parse(finishReason);
         if (reason.isEmpty()) {
             return List.of(FinishReasons.failure(service, finishReason));

@@ -35,7 +35,7 @@ final class StreamingExchange implements Answer {
     private final HttpClient client;
     private final HttpRequest request;
     private final String service;
-    private final Dialect.ResponseParser parser;
+    private final Dialect.Reading parser;
     private final Time time;
     private final TimedQueue<AnswerEvent> events;
     private final Thread thread;
@@ -53,7 +53,7 @@ final class StreamingExchange implements Answer {
             HttpClient client,
             HttpRequest request,
             String service,
-            Dialect.ResponseParser parser,
+            Dialect.Reading parser,
             Time time,
             Consumer<StreamingExchange> onDone) {
         this.onDone = onDone;
@@ -111,7 +111,7 @@ final class StreamingExchange implements Answer {
                     read(response, in);
                 }
             }
-        } catch (MalformedResponseException e) {
+        } catch (NotAnAnswer e) {
             fail(Failure.of(FailureKind.BROKEN, "%s %s.".formatted(service, e.getMessage()), e));
         } catch (HttpConnectTimeoutException e) {
             fail(
@@ -142,7 +142,7 @@ final class StreamingExchange implements Answer {
     }
 
     private void read(HttpResponse<InputStream> response, InputStream body)
-            throws IOException, InterruptedException, MalformedResponseException {
+            throws IOException, InterruptedException, NotAnAnswer {
         var headers = response.headers();
         if (response.statusCode() != 200) {
             String text =
@@ -161,42 +161,42 @@ final class StreamingExchange implements Answer {
         }
         String type = headers.firstValue("content-type").orElse("").toLowerCase(Locale.ROOT);
         if (type.startsWith("application/json")) {
-            putAll(parser.parseBody(readJson(body)));
+            putAll(parser.whole(readJson(body)));
         } else if (type.isEmpty() || type.startsWith("text/event-stream")) {
             readStream(body);
         } else {
-            throw new MalformedResponseException(
+            throw new NotAnAnswer(
                     "responded with the unexpected content type %s; check the base URL"
                             .formatted(ErrorResponses.sanitize(type)));
         }
     }
 
     private void readStream(InputStream body)
-            throws IOException, InterruptedException, MalformedResponseException {
-        SseReader sse = new SseReader(new BoundedLineReader(body));
+            throws IOException, InterruptedException, NotAnAnswer {
+        Sse sse = new Sse(new BoundedLineReader(body));
         while (!finished) {
-            SseReader.Frame frame = sse.next();
+            Sse.Frame frame = sse.next();
             if (frame == null) {
-                putAll(parser.onEndOfStream());
+                putAll(parser.end());
                 return;
             }
-            if (frame instanceof SseReader.Frame.Event event) {
-                putAll(parser.parseEvent(event.name(), event.data()));
+            if (frame instanceof Sse.Frame.Event event) {
+                putAll(parser.event(event.name(), event.data()));
             } else {
                 put(new AnswerEvent.Alive());
             }
         }
     }
 
-    static Json readJson(InputStream body) throws IOException, MalformedResponseException {
+    static Json readJson(InputStream body) throws IOException, NotAnAnswer {
         byte[] bytes = body.readNBytes(ResponseLimits.MAX_BODY_BYTES + 1);
         if (bytes.length > ResponseLimits.MAX_BODY_BYTES) {
-            throw new MalformedResponseException(
+            throw new NotAnAnswer(
                     "sent a response body of more than %s bytes"
                             .formatted(ResponseLimits.MAX_BODY_BYTES));
         }
         return Json.parse(new String(bytes, StandardCharsets.UTF_8))
-                .orElseThrow(() -> new MalformedResponseException("sent invalid JSON"));
+                .orElseThrow(() -> new NotAnAnswer("sent invalid JSON"));
     }
 
     private void putAll(List<AnswerEvent> batch) throws InterruptedException {

@@ -46,7 +46,7 @@ final class ToolCallAccumulator {
     private final List<PartialCall> calls = new ArrayList<>();
 
     /** Adds deltas in OpenAI's format. */
-    void add(Json toolCalls) throws MalformedResponseException {
+    void add(Json toolCalls) throws NotAnAnswer {
         for (Json delta : toolCalls.elements()) {
             Json function = delta.get("function");
             String id = delta.get("id").text();
@@ -66,8 +66,7 @@ final class ToolCallAccumulator {
         }
     }
 
-    private PartialCall findOrStart(Json index, String id, String name)
-            throws MalformedResponseException {
+    private PartialCall findOrStart(Json index, String id, String name) throws NotAnAnswer {
         for (int i = calls.size() - 1; i >= 0; i--) {
             PartialCall call = calls.get(i);
             if (!index.isPresent() || call.index == index.integer()) {
@@ -77,9 +76,9 @@ final class ToolCallAccumulator {
         return startCall(index.integer());
     }
 
-    private PartialCall startCall(int index) throws MalformedResponseException {
+    private PartialCall startCall(int index) throws NotAnAnswer {
         if (calls.size() >= ResponseLimits.MAX_TOOL_CALLS) {
-            throw new MalformedResponseException(
+            throw new NotAnAnswer(
                     "requested more than %s tool calls".formatted(ResponseLimits.MAX_TOOL_CALLS));
         }
         PartialCall call = new PartialCall(index);
@@ -88,24 +87,22 @@ final class ToolCallAccumulator {
     }
 
     /** Starts a call whose arguments follow. */
-    void startCall(String id, String name) throws MalformedResponseException {
+    void startCall(String id, String name) throws NotAnAnswer {
         PartialCall call = startCall(calls.size());
         call.id = id;
         call.name = name;
     }
 
     /** Appends to the arguments of the last call. */
-    void append(String arguments) throws MalformedResponseException {
+    void append(String arguments) throws NotAnAnswer {
         if (!calls.isEmpty()) {
             append(calls.get(calls.size() - 1), arguments);
         }
     }
 
-    private static void append(PartialCall call, String arguments)
-            throws MalformedResponseException {
+    private static void append(PartialCall call, String arguments) throws NotAnAnswer {
         if (call.arguments.length() + arguments.length() > ResponseLimits.MAX_EVENT_CHARS) {
-            throw new MalformedResponseException(
-                    "requested a tool call whose arguments are too long");
+            throw new NotAnAnswer("requested a tool call whose arguments are too long");
         }
         call.arguments.append(arguments);
     }

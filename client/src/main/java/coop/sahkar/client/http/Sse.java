@@ -4,7 +4,7 @@ import java.io.IOException;
 import org.jspecify.annotations.Nullable;
 
 /** Parses server-sent events from a stream of lines. */
-final class SseReader {
+final class Sse {
     /** An event or a comment. */
     sealed interface Frame {
         /** An event; its name is empty when none was given. */
@@ -16,7 +16,7 @@ final class SseReader {
 
     private final BoundedLineReader lines;
 
-    SseReader(BoundedLineReader lines) {
+    Sse(BoundedLineReader lines) {
         this.lines = lines;
     }
 
@@ -24,7 +24,7 @@ final class SseReader {
      * Returns the next frame; null at the end of the stream. A trailing event without data is
      * dropped.
      */
-    @Nullable Frame next() throws IOException, MalformedResponseException {
+    @Nullable Frame next() throws IOException, NotAnAnswer {
         StringBuilder data = new StringBuilder();
         String name = "";
         boolean hasData = false;
@@ -43,14 +43,14 @@ final class SseReader {
                 data.append(hasData ? "\n" : "").append(value(line, "data:"));
                 hasData = true;
                 if (data.length() > ResponseLimits.MAX_EVENT_CHARS) {
-                    throw new MalformedResponseException(
+                    throw new NotAnAnswer(
                             "sent an event of more than %s characters"
                                     .formatted(ResponseLimits.MAX_EVENT_CHARS));
                 }
             } else if (line.startsWith("event:")) {
                 name = value(line, "event:");
             } else if (line.startsWith("{") || line.startsWith("<")) {
-                throw new MalformedResponseException("sent lines that are not server-sent events");
+                throw new NotAnAnswer("sent lines that are not server-sent events");
             }
         }
         // Some services leave out the blank line after the last event.

@@ -4,10 +4,10 @@ package coop.sahkar.client.http;
  * Thrown when a provider's response is malformed. The message is a predicate to follow the
  * provider's name, such as "sent invalid JSON".
  */
-final class MalformedResponseException extends Exception {
+final class NotAnAnswer extends Exception {
     private static final long serialVersionUID = 1;
 
-    MalformedResponseException(String message) {
+    NotAnAnswer(String message) {
         super(message);
     }
 }
