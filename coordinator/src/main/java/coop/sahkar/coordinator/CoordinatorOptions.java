@@ -3,6 +3,7 @@ package coop.sahkar.coordinator;
 import coop.sahkar.governance.Policy;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -37,56 +38,73 @@ public record CoordinatorOptions(
 
     /** Returns options for a single coordinator on loopback, with a free Raft port. */
     public static CoordinatorOptions single(String id, Path dataDirectory) {
-        return new CoordinatorOptions(
-                id, dataDirectory, "127.0.0.1", 0, null, List.of(), null, 30_000);
+        return new Builder(id, dataDirectory).build();
     }
 
     public CoordinatorOptions withPolicy(Policy newPolicy) {
-        return new CoordinatorOptions(
-                id,
-                dataDirectory,
-                raftHost,
-                raftPort,
-                joinAddress,
-                advertised,
-                newPolicy,
-                startTimeoutMillis);
+        return with(b -> b.policy = newPolicy);
     }
 
     public CoordinatorOptions withRaft(String host, int port) {
-        return new CoordinatorOptions(
-                id, dataDirectory, host, port, joinAddress, advertised, policy, startTimeoutMillis);
+        return with(b -> {
+            b.raftHost = host;
+            b.raftPort = port;
+        });
     }
 
     /** Returns a copy with the gateway addresses that are advertised to workers. */
     public CoordinatorOptions withAdvertised(List<String> gateways) {
-        return new CoordinatorOptions(
-                id,
-                dataDirectory,
-                raftHost,
-                raftPort,
-                joinAddress,
-                gateways,
-                policy,
-                startTimeoutMillis);
+        return with(b -> b.advertised = gateways);
     }
 
     /** Returns a copy that joins this gateway's pool at first start. */
     public CoordinatorOptions withJoinAddress(String gateway) {
-        return new CoordinatorOptions(
-                id,
-                dataDirectory,
-                raftHost,
-                raftPort,
-                gateway,
-                advertised,
-                policy,
-                startTimeoutMillis);
+        return with(b -> b.joinAddress = gateway);
     }
 
     /** Returns a copy with the given timeout for leader election. */
     public CoordinatorOptions withStartTimeout(int millis) {
-        return new CoordinatorOptions(
-                id, dataDirectory, raftHost, raftPort, joinAddress, advertised, policy, millis);
+        return with(b -> b.startTimeoutMillis = millis);
+    }
+
+    private CoordinatorOptions with(Consumer<Builder> change) {
+        Builder builder = new Builder(id, dataDirectory);
+        builder.raftHost = raftHost;
+        builder.raftPort = raftPort;
+        builder.joinAddress = joinAddress;
+        builder.advertised = advertised;
+        builder.policy = policy;
+        builder.startTimeoutMillis = startTimeoutMillis;
+        change.accept(builder);
+        return builder.build();
+    }
+
+    /** The components by name, with their defaults. */
+    private static final class Builder {
+        final String id;
+        final Path dataDirectory;
+        String raftHost = "127.0.0.1";
+        int raftPort;
+        @Nullable String joinAddress;
+        List<String> advertised = List.of();
+        @Nullable Policy policy;
+        int startTimeoutMillis = 30_000;
+
+        Builder(String id, Path dataDirectory) {
+            this.id = id;
+            this.dataDirectory = dataDirectory;
+        }
+
+        CoordinatorOptions build() {
+            return new CoordinatorOptions(
+                    id,
+                    dataDirectory,
+                    raftHost,
+                    raftPort,
+                    joinAddress,
+                    advertised,
+                    policy,
+                    startTimeoutMillis);
+        }
     }
 }

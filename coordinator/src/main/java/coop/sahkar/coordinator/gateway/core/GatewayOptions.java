@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.gateway.core;
 import coop.sahkar.coordinator.page.PageVisibility;
 import java.util.List;
 import java.util.Map;
+import java.util.function.Consumer;
 
 /**
  * The configuration of a gateway.
@@ -37,43 +38,62 @@ public record GatewayOptions(
 
     /** Returns the defaults: loopback, the default port, any CORS origin, routes exposed. */
     public static GatewayOptions defaults() {
-        return new GatewayOptions(
-                "127.0.0.1",
-                DEFAULT_PORT,
-                List.of(ANY_ORIGIN),
-                true,
-                GatewayTimeouts.DEFAULT,
-                Map.of(),
-                PageVisibility.POOL);
+        return new Builder().build();
     }
 
     public GatewayOptions withAddress(String newHost, int newPort) {
-        return new GatewayOptions(
-                newHost, newPort, corsOrigins, exposeRoutes, timeouts, aliases, visitorVisibility);
+        return with(b -> {
+            b.host = newHost;
+            b.port = newPort;
+        });
     }
 
     public GatewayOptions withCors(List<String> origins) {
-        return new GatewayOptions(
-                host, port, origins, exposeRoutes, timeouts, aliases, visitorVisibility);
+        return with(b -> b.corsOrigins = origins);
     }
 
     public GatewayOptions withTimeouts(GatewayTimeouts newTimeouts) {
-        return new GatewayOptions(
-                host, port, corsOrigins, exposeRoutes, newTimeouts, aliases, visitorVisibility);
+        return with(b -> b.timeouts = newTimeouts);
     }
 
     public GatewayOptions withExposeRoutes(boolean expose) {
-        return new GatewayOptions(
-                host, port, corsOrigins, expose, timeouts, aliases, visitorVisibility);
+        return with(b -> b.exposeRoutes = expose);
     }
 
     public GatewayOptions withAliases(Map<String, String> newAliases) {
-        return new GatewayOptions(
-                host, port, corsOrigins, exposeRoutes, timeouts, newAliases, visitorVisibility);
+        return with(b -> b.aliases = newAliases);
     }
 
     public GatewayOptions withVisitorVisibility(PageVisibility visibility) {
-        return new GatewayOptions(
-                host, port, corsOrigins, exposeRoutes, timeouts, aliases, visibility);
+        return with(b -> b.visitorVisibility = visibility);
+    }
+
+    private GatewayOptions with(Consumer<Builder> change) {
+        Builder builder = new Builder();
+        builder.host = host;
+        builder.port = port;
+        builder.corsOrigins = corsOrigins;
+        builder.exposeRoutes = exposeRoutes;
+        builder.timeouts = timeouts;
+        builder.aliases = aliases;
+        builder.visitorVisibility = visitorVisibility;
+        change.accept(builder);
+        return builder.build();
+    }
+
+    /** The components by name, with their defaults. */
+    private static final class Builder {
+        String host = "127.0.0.1";
+        int port = DEFAULT_PORT;
+        List<String> corsOrigins = List.of(ANY_ORIGIN);
+        boolean exposeRoutes = true;
+        GatewayTimeouts timeouts = GatewayTimeouts.DEFAULT;
+        Map<String, String> aliases = Map.of();
+        PageVisibility visitorVisibility = PageVisibility.POOL;
+
+        GatewayOptions build() {
+            return new GatewayOptions(
+                    host, port, corsOrigins, exposeRoutes, timeouts, aliases, visitorVisibility);
+        }
     }
 }
