@@ -13,11 +13,14 @@ import java.util.function.Consumer;
  * unassigned. If the coordinators take too long or are unreachable, the sessions are migrated
  * anyway.
  */
-final class WorkerDrain {
+public final class WorkerDrain {
+    /** The default of {@code --drain-timeout}. */
+    public static final int DEFAULT_TIMEOUT_SECONDS = 60;
+
     /**
      * The end of the timeout is reserved for migrating sessions off shards that are still assigned.
      */
-    static final long MIGRATION_RESERVE_MILLIS = 10_000;
+    public static final long MIGRATION_RESERVE_MILLIS = 10_000;
 
     private static final long POLL_MILLIS = 100;
 

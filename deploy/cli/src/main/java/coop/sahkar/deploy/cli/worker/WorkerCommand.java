@@ -23,6 +23,7 @@ import coop.sahkar.deploy.cli.support.VersionCommand;
 import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.JoinToken;
+import coop.sahkar.worker.agent.WorkerDrain;
 import coop.sahkar.worker.agent.WorkerNode;
 import coop.sahkar.worker.agent.config.GpuOffload;
 import coop.sahkar.worker.agent.config.Machine;
@@ -177,12 +178,12 @@ public final class WorkerCommand extends Subcommand {
             names = "--drain-timeout",
             paramLabel = "SECONDS",
             converter = TimeSpan.Seconds.class,
-            defaultValue = "60",
+            defaultValue = "" + WorkerDrain.DEFAULT_TIMEOUT_SECONDS,
             description = {
                 "Maximum time to drain after Ctrl-C or 'sahkar drain'. Sessions still running then are cut off and rerouted to other workers. 0 exits immediately.",
                 "Default: ${DEFAULT-VALUE}."
             })
-    private int drainSeconds = 60;
+    private int drainSeconds = WorkerDrain.DEFAULT_TIMEOUT_SECONDS;
 
     @Option(
             names = "--speed",

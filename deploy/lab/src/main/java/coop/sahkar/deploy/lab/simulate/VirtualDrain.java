@@ -1,17 +1,13 @@
 package coop.sahkar.deploy.lab.simulate;
 
+import coop.sahkar.worker.agent.WorkerDrain;
+
 /**
  * The graceful shutdown of a simulated worker, following the rules of the real worker. It keeps
  * serving each shard while the pool assigns it, and exits with its last shard or on timeout.
  */
 final class VirtualDrain {
-    /** The longest wait for sessions to migrate, like {@code --drain-timeout}. */
-    private static final long DRAIN_TIMEOUT_MILLIS = 60_000;
-
-    /**
-     * The end of the timeout is reserved for migrating sessions off shards that are still assigned.
-     */
-    private static final long MIGRATION_RESERVE_MILLIS = 10_000;
+    private static final long DRAIN_TIMEOUT_MILLIS = WorkerDrain.DEFAULT_TIMEOUT_SECONDS * 1000L;
 
     private static final long TICK_MILLIS = 500;
 
@@ -46,7 +42,8 @@ final class VirtualDrain {
             finish();
             return;
         }
-        boolean mayWait = elapsedMillis < DRAIN_TIMEOUT_MILLIS - MIGRATION_RESERVE_MILLIS;
+        boolean mayWait =
+                elapsedMillis < DRAIN_TIMEOUT_MILLIS - WorkerDrain.MIGRATION_RESERVE_MILLIS;
         if (!shardsReleased && !(mayWait && worker.control().isAttached())) {
             shardsReleased = true;
             worker.releaseAllShards();
