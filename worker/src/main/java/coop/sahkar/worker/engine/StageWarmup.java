@@ -33,9 +33,7 @@ import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.util.ArrayList;
 import java.util.Arrays;
-import java.util.Collections;
 import java.util.List;
-import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
@@ -56,18 +54,7 @@ public final class StageWarmup {
     private static final int DECODE_STEPS = 24;
     private static final int EPOCH = 1;
     private static final Sampling SAMPLING =
-            new Sampling(
-                    0.8f,
-                    40,
-                    0.95f,
-                    0,
-                    1,
-                    1,
-                    0,
-                    0,
-                    0,
-                    Collections.unmodifiableSortedMap(new TreeMap<>()),
-                    1);
+            Sampling.builder().temperature(0.8f).topK(40).topP(0.95f).seed(1).build();
 
     private final StageShape shape;
     private final @Nullable Vocabulary vocabulary;

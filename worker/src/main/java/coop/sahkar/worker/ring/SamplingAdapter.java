@@ -20,25 +20,29 @@ public final class SamplingAdapter {
 
     /** Converts from protobuf and fills in defaults for unset fields. Does not validate. */
     public static Sampling fromWire(SamplingMessage wire) {
-        return new Sampling(
-                wire.getTemperature(),
-                wire.getTopK(),
-                oneIfUnset(wire.getTopP()),
-                wire.getMinP(),
-                oneIfUnset(wire.getTypicalP()),
-                oneIfUnset(wire.getRepetitionPenalty()),
-                wire.getFrequencyPenalty(),
-                wire.getPresencePenalty(),
-                wire.getPenaltyWindow() == 0 ? WHOLE_SESSION : wire.getPenaltyWindow(),
-                new TreeMap<>(wire.getLogitBiasMap()),
-                wire.getSeed(),
-                wire.getChances(),
-                wire.getGrammar(),
-                wire.getGrammarFrom(),
-                wire.getEmbedding(),
-                new Sampling.Forced(wire.getForcedFrom(), List.copyOf(wire.getForcedList())),
-                new Sampling.Stop(List.copyOf(wire.getStopTokensList()), wire.getMinTokens()),
-                fromWire(wire.getExtended()));
+        return Sampling.builder()
+                .temperature(wire.getTemperature())
+                .topK(wire.getTopK())
+                .topP(oneIfUnset(wire.getTopP()))
+                .minP(wire.getMinP())
+                .typicalP(oneIfUnset(wire.getTypicalP()))
+                .repetitionPenalty(oneIfUnset(wire.getRepetitionPenalty()))
+                .frequencyPenalty(wire.getFrequencyPenalty())
+                .presencePenalty(wire.getPresencePenalty())
+                .penaltyWindow(
+                        wire.getPenaltyWindow() == 0 ? WHOLE_SESSION : wire.getPenaltyWindow())
+                .logitBias(new TreeMap<>(wire.getLogitBiasMap()))
+                .seed(wire.getSeed())
+                .logprobs(wire.getChances())
+                .grammar(wire.getGrammar())
+                .grammarFrom(wire.getGrammarFrom())
+                .embedding(wire.getEmbedding())
+                .forced(
+                        new Sampling.Forced(
+                                wire.getForcedFrom(), List.copyOf(wire.getForcedList())))
+                .stop(new Sampling.Stop(List.copyOf(wire.getStopTokensList()), wire.getMinTokens()))
+                .extended(fromWire(wire.getExtended()))
+                .build();
     }
 
     private static Sampling.Extended fromWire(ExtendedSamplingMessage wire) {

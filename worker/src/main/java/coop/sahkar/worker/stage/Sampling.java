@@ -1,5 +1,6 @@
 package coop.sahkar.worker.stage;
 
+import java.util.Collections;
 import java.util.List;
 import java.util.OptionalInt;
 import java.util.SortedMap;
@@ -107,95 +108,173 @@ public record Sampling(
         return position < (long) grammarFrom + stop.minTokens;
     }
 
-    /** Creates parameters without forced tokens, custom stop conditions or extended samplers. */
-    public Sampling(
-            float temperature,
-            int topK,
-            float topP,
-            float minP,
-            float typicalP,
-            float repetitionPenalty,
-            float frequencyPenalty,
-            float presencePenalty,
-            int penaltyWindow,
-            SortedMap<Integer, Float> logitBias,
-            long seed,
-            int logprobs,
-            String grammar,
-            int grammarFrom,
-            boolean embedding) {
-        this(
-                temperature,
-                topK,
-                topP,
-                minP,
-                typicalP,
-                repetitionPenalty,
-                frequencyPenalty,
-                presencePenalty,
-                penaltyWindow,
-                logitBias,
-                seed,
-                logprobs,
-                grammar,
-                grammarFrom,
-                embedding,
-                Forced.NONE,
-                Stop.MODEL_DEFAULT,
-                Extended.OFF);
-    }
-
-    /** Creates parameters without logprobs or a grammar. */
-    public Sampling(
-            float temperature,
-            int topK,
-            float topP,
-            float minP,
-            float typicalP,
-            float repetitionPenalty,
-            float frequencyPenalty,
-            float presencePenalty,
-            int penaltyWindow,
-            SortedMap<Integer, Float> logitBias,
-            long seed) {
-        this(
-                temperature,
-                topK,
-                topP,
-                minP,
-                typicalP,
-                repetitionPenalty,
-                frequencyPenalty,
-                presencePenalty,
-                penaltyWindow,
-                logitBias,
-                seed,
-                0,
-                "",
-                0,
-                false);
-    }
-
     /** Returns a copy whose grammar and forced tokens, if any, start at the given position. */
     public Sampling startingAt(int position) {
-        return new Sampling(
-                temperature,
-                topK,
-                topP,
-                minP,
-                typicalP,
-                repetitionPenalty,
-                frequencyPenalty,
-                presencePenalty,
-                penaltyWindow,
-                logitBias,
-                seed,
-                logprobs,
-                grammar,
-                position,
-                embedding,
-                new Forced(position, forced.tokens()),
-                stop,
-                extended);
+        return toBuilder()
+                .grammarFrom(position)
+                .forced(new Forced(position, forced.tokens()))
+                .build();
+    }
+
+    public static Builder builder() {
+        return new Builder();
+    }
+
+    public Builder toBuilder() {
+        return builder()
+                .temperature(temperature)
+                .topK(topK)
+                .topP(topP)
+                .minP(minP)
+                .typicalP(typicalP)
+                .repetitionPenalty(repetitionPenalty)
+                .frequencyPenalty(frequencyPenalty)
+                .presencePenalty(presencePenalty)
+                .penaltyWindow(penaltyWindow)
+                .logitBias(logitBias)
+                .seed(seed)
+                .logprobs(logprobs)
+                .grammar(grammar)
+                .grammarFrom(grammarFrom)
+                .embedding(embedding)
+                .forced(forced)
+                .stop(stop)
+                .extended(extended);
+    }
+
+    /** Starts from greedy sampling, with every filter and penalty off. */
+    public static final class Builder {
+        private float temperature;
+        private int topK;
+        private float topP = 1;
+        private float minP;
+        private float typicalP = 1;
+        private float repetitionPenalty = 1;
+        private float frequencyPenalty;
+        private float presencePenalty;
+        private int penaltyWindow = -1;
+        private SortedMap<Integer, Float> logitBias = Collections.emptySortedMap();
+        private long seed;
+        private int logprobs;
+        private String grammar = "";
+        private int grammarFrom;
+        private boolean embedding;
+        private Forced forced = Forced.NONE;
+        private Stop stop = Stop.MODEL_DEFAULT;
+        private Extended extended = Extended.OFF;
+
+        private Builder() {}
+
+        public Builder temperature(float value) {
+            temperature = value;
+            return this;
+        }
+
+        public Builder topK(int value) {
+            topK = value;
+            return this;
+        }
+
+        public Builder topP(float value) {
+            topP = value;
+            return this;
+        }
+
+        public Builder minP(float value) {
+            minP = value;
+            return this;
+        }
+
+        public Builder typicalP(float value) {
+            typicalP = value;
+            return this;
+        }
+
+        public Builder repetitionPenalty(float value) {
+            repetitionPenalty = value;
+            return this;
+        }
+
+        public Builder frequencyPenalty(float value) {
+            frequencyPenalty = value;
+            return this;
+        }
+
+        public Builder presencePenalty(float value) {
+            presencePenalty = value;
+            return this;
+        }
+
+        public Builder penaltyWindow(int value) {
+            penaltyWindow = value;
+            return this;
+        }
+
+        public Builder logitBias(SortedMap<Integer, Float> value) {
+            logitBias = value;
+            return this;
+        }
+
+        public Builder seed(long value) {
+            seed = value;
+            return this;
+        }
+
+        public Builder logprobs(int value) {
+            logprobs = value;
+            return this;
+        }
+
+        public Builder grammar(String value) {
+            grammar = value;
+            return this;
+        }
+
+        public Builder grammarFrom(int value) {
+            grammarFrom = value;
+            return this;
+        }
+
+        public Builder embedding(boolean value) {
+            embedding = value;
+            return this;
+        }
+
+        public Builder forced(Forced value) {
+            forced = value;
+            return this;
+        }
+
+        public Builder stop(Stop value) {
+            stop = value;
+            return this;
+        }
+
+        public Builder extended(Extended value) {
+            extended = value;
+            return this;
+        }
+
+        public Sampling build() {
+            return new Sampling(
+                    temperature,
+                    topK,
+                    topP,
+                    minP,
+                    typicalP,
+                    repetitionPenalty,
+                    frequencyPenalty,
+                    presencePenalty,
+                    penaltyWindow,
+                    logitBias,
+                    seed,
+                    logprobs,
+                    grammar,
+                    grammarFrom,
+                    embedding,
+                    forced,
+                    stop,
+                    extended);
+        }
     }
 }

@@ -40,7 +40,6 @@ import java.security.KeyPair;
 import java.security.KeyPairGenerator;
 import java.util.Arrays;
 import java.util.List;
-import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 
@@ -154,7 +153,7 @@ public final class RingWarmup {
         head.engine.start(
                 new GenerationStart(
                         admitted.ticket(),
-                        new Sampling(0, 0, 1, 0, 1, 1, 0, 0, 0, new TreeMap<>(), number),
+                        Sampling.builder().seed(number).build(),
                         prompt,
                         new int[0],
                         GENERATION_TOKENS,

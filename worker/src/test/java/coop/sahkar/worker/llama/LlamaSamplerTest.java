@@ -11,7 +11,6 @@ import coop.sahkar.worker.stage.TokenSampler;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;
-import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.function.UnaryOperator;
 import java.util.stream.IntStream;
@@ -37,115 +36,40 @@ class LlamaSamplerTest {
         return TestModels.libraries();
     }
 
-    /**
-     * An immutable builder for {@link Sampling}; {@code PLAIN} is plain sampling at temperature 1.
-     */
-    private record Parameters(
-            float temperature,
-            int topK,
-            float topP,
-            float minP,
-            float typicalP,
-            float repetition,
-            float frequency,
-            float presence,
-            int window,
-            SortedMap<Integer, Float> bias,
-            long seed) {
+    /** Variations of {@code PLAIN}, which is plain sampling at temperature 1. */
+    private record Parameters(Sampling sampling) {
         static final Parameters PLAIN =
-                new Parameters(1, 0, 1, 0, 1, 1, 0, 0, 64, new TreeMap<>(), 42);
+                of(Sampling.builder().temperature(1).penaltyWindow(64).seed(42));
 
-        Sampling sampling() {
-            return new Sampling(
-                    temperature,
-                    topK,
-                    topP,
-                    minP,
-                    typicalP,
-                    repetition,
-                    frequency,
-                    presence,
-                    window,
-                    bias,
-                    seed);
+        static Parameters of(Sampling.Builder builder) {
+            return new Parameters(builder.build());
         }
 
         Parameters temperature(float value) {
-            return new Parameters(
-                    value,
-                    topK,
-                    topP,
-                    minP,
-                    typicalP,
-                    repetition,
-                    frequency,
-                    presence,
-                    window,
-                    bias,
-                    seed);
+            return of(sampling.toBuilder().temperature(value));
         }
 
         Parameters filters(int k, float p, float min, float typical) {
-            return new Parameters(
-                    temperature,
-                    k,
-                    p,
-                    min,
-                    typical,
-                    repetition,
-                    frequency,
-                    presence,
-                    window,
-                    bias,
-                    seed);
+            return of(sampling.toBuilder().topK(k).topP(p).minP(min).typicalP(typical));
         }
 
-        Parameters penalties(
-                float repeat, float frequencyPenalty, float presencePenalty, int last) {
-            return new Parameters(
-                    temperature,
-                    topK,
-                    topP,
-                    minP,
-                    typicalP,
-                    repeat,
-                    frequencyPenalty,
-                    presencePenalty,
-                    last,
-                    bias,
-                    seed);
+        Parameters penalties(float repetition, float frequency, float presence, int window) {
+            return of(
+                    sampling.toBuilder()
+                            .repetitionPenalty(repetition)
+                            .frequencyPenalty(frequency)
+                            .presencePenalty(presence)
+                            .penaltyWindow(window));
         }
 
         Parameters bias(int token, float value) {
-            TreeMap<Integer, Float> more = new TreeMap<>(bias);
+            TreeMap<Integer, Float> more = new TreeMap<>(sampling.logitBias());
             more.put(token, value);
-            return new Parameters(
-                    temperature,
-                    topK,
-                    topP,
-                    minP,
-                    typicalP,
-                    repetition,
-                    frequency,
-                    presence,
-                    window,
-                    more,
-                    seed);
+            return of(sampling.toBuilder().logitBias(more));
         }
 
         Parameters seed(long value) {
-            return new Parameters(
-                    temperature,
-                    topK,
-                    topP,
-                    minP,
-                    typicalP,
-                    repetition,
-                    frequency,
-                    presence,
-                    window,
-                    bias,
-                    value);
+            return of(sampling.toBuilder().seed(value));
         }
     }
 

@@ -15,7 +15,6 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.Random;
-import java.util.TreeMap;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
@@ -41,22 +40,14 @@ class TokenGrammarTest {
     }
 
     private static Sampling sampling(String grammar, float temperature, long seed) {
-        return new Sampling(
-                temperature,
-                0,
-                0.95f,
-                0,
-                0.9f,
-                1,
-                0,
-                0,
-                -1,
-                new TreeMap<>(),
-                seed,
-                0,
-                grammar,
-                PROMPT,
-                false);
+        return Sampling.builder()
+                .temperature(temperature)
+                .topP(0.95f)
+                .typicalP(0.9f)
+                .seed(seed)
+                .grammar(grammar)
+                .grammarFrom(PROMPT)
+                .build();
     }
 
     private TokenSampler sampler(LlamaLibrary library, LlamaModel model, Sampling sampling) {

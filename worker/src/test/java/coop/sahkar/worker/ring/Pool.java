@@ -25,7 +25,6 @@ import java.security.KeyPairGenerator;
 import java.security.NoSuchAlgorithmException;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.TreeMap;
 import java.util.function.Function;
 
 /** Workers on loopback that share one ticket key and each hold two layers of one model. */
@@ -34,7 +33,7 @@ final class Pool implements AutoCloseable {
     static final int WIDTH = 16;
     static final int COMPUTED_MICROS = 1_234;
     static final int VOCABULARY = 100;
-    static final Sampling GREEDY = new Sampling(0, 0, 1, 0, 1, 1, 0, 0, -1, new TreeMap<>(), 7);
+    static final Sampling GREEDY = Sampling.builder().seed(7).build();
 
     final KeyPair keys;
     private final Function<String, Transport> transports;

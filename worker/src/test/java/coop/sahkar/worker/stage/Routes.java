@@ -11,7 +11,6 @@ import coop.sahkar.worker.prompt.TextAssembler;
 import coop.sahkar.worker.warmup.LetterVocabulary;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.TreeMap;
 
 /** Creates routes, tickets, sampling parameters and generations for tests. */
 public final class Routes {
@@ -50,7 +49,7 @@ public final class Routes {
     }
 
     public static Sampling sampling(long seed) {
-        return new Sampling(1, 0, 1, 0, 1, 1, 0, 0, -1, new TreeMap<>(), seed);
+        return Sampling.builder().temperature(1).seed(seed).build();
     }
 
     public static GenerationStart start(

@@ -22,7 +22,7 @@ public record FetchPolicy(
         int tooSlowFactor) {
 
     /** Defaults for home connections: four parallel pieces, a 20 s stall timeout, five failures. */
-    public static final FetchPolicy DEFAULT = new FetchPolicy(4, 20_000, 5, 500, 15_000, 3000, 4);
+    public static final FetchPolicy DEFAULT = builder().build();
 
     public FetchPolicy {
         if (parallelism < 1
@@ -40,5 +40,68 @@ public record FetchPolicy(
     public long backoffMillis(int failures) {
         int doublings = Math.min(failures - 1, 20);
         return Math.min(maxBackoffMillis, (long) firstBackoffMillis << doublings);
+    }
+
+    public static Builder builder() {
+        return new Builder();
+    }
+
+    /** Overrides individual defaults. */
+    public static final class Builder {
+        private int parallelism = 4;
+        private int stallMillis = 20_000;
+        private int maxFailuresPerSource = 5;
+        private int firstBackoffMillis = 500;
+        private int maxBackoffMillis = 15_000;
+        private int speedCheckAfterMillis = 3000;
+        private int tooSlowFactor = 4;
+
+        private Builder() {}
+
+        public Builder parallelism(int value) {
+            parallelism = value;
+            return this;
+        }
+
+        public Builder stallMillis(int value) {
+            stallMillis = value;
+            return this;
+        }
+
+        public Builder maxFailuresPerSource(int value) {
+            maxFailuresPerSource = value;
+            return this;
+        }
+
+        public Builder firstBackoffMillis(int value) {
+            firstBackoffMillis = value;
+            return this;
+        }
+
+        public Builder maxBackoffMillis(int value) {
+            maxBackoffMillis = value;
+            return this;
+        }
+
+        public Builder speedCheckAfterMillis(int value) {
+            speedCheckAfterMillis = value;
+            return this;
+        }
+
+        public Builder tooSlowFactor(int value) {
+            tooSlowFactor = value;
+            return this;
+        }
+
+        public FetchPolicy build() {
+            return new FetchPolicy(
+                    parallelism,
+                    stallMillis,
+                    maxFailuresPerSource,
+                    firstBackoffMillis,
+                    maxBackoffMillis,
+                    speedCheckAfterMillis,
+                    tooSlowFactor);
+        }
     }
 }

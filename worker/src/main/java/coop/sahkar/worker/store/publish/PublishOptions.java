@@ -5,6 +5,7 @@ import coop.sahkar.proto.tls.Transport;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.util.List;
+import java.util.function.Consumer;
 
 /**
  * Options for publishing a model.
@@ -43,108 +44,87 @@ public record PublishOptions(
 
     /** Returns options that serve on loopback, with the default name and split. */
     public static PublishOptions local(List<String> coordinators, Time time) {
-        return new PublishOptions(
-                "",
-                "",
-                coordinators,
-                KEEP_MIN_STAGES,
-                List.of(),
-                true,
-                new InetSocketAddress(InetAddress.getLoopbackAddress(), 0),
-                "127.0.0.1",
-                Math.max(1, Runtime.getRuntime().availableProcessors() / 2),
-                Transport.OPEN,
-                time);
+        return new Builder(coordinators, time).build();
     }
 
     public PublishOptions withName(String newName) {
-        return new PublishOptions(
-                newName,
-                chatTemplate,
-                coordinators,
-                minStages,
-                sources,
-                serve,
-                bind,
-                advertisedHost,
-                threads,
-                transport,
-                time);
+        return with(b -> b.name = newName);
     }
 
     public PublishOptions withChatTemplate(String newChatTemplate) {
-        return new PublishOptions(
-                name,
-                newChatTemplate,
-                coordinators,
-                minStages,
-                sources,
-                serve,
-                bind,
-                advertisedHost,
-                threads,
-                transport,
-                time);
+        return with(b -> b.chatTemplate = newChatTemplate);
     }
 
     public PublishOptions withMinStages(int newMinStages) {
-        return new PublishOptions(
-                name,
-                chatTemplate,
-                coordinators,
-                newMinStages,
-                sources,
-                serve,
-                bind,
-                advertisedHost,
-                threads,
-                transport,
-                time);
+        return with(b -> b.minStages = newMinStages);
     }
 
     /** Returns a copy with other sources; {@code alsoServe} makes this process a source too. */
     public PublishOptions withSources(List<String> newSources, boolean alsoServe) {
-        return new PublishOptions(
-                name,
-                chatTemplate,
-                coordinators,
-                minStages,
-                newSources,
-                alsoServe,
-                bind,
-                advertisedHost,
-                threads,
-                transport,
-                time);
+        return with(b -> {
+            b.sources = newSources;
+            b.serve = alsoServe;
+        });
     }
 
     public PublishOptions withBind(InetSocketAddress newBind, String newAdvertisedHost) {
-        return new PublishOptions(
-                name,
-                chatTemplate,
-                coordinators,
-                minStages,
-                sources,
-                serve,
-                newBind,
-                newAdvertisedHost,
-                threads,
-                transport,
-                time);
+        return with(b -> {
+            b.bind = newBind;
+            b.advertisedHost = newAdvertisedHost;
+        });
     }
 
     public PublishOptions withTransport(Transport newTransport) {
-        return new PublishOptions(
-                name,
-                chatTemplate,
-                coordinators,
-                minStages,
-                sources,
-                serve,
-                bind,
-                advertisedHost,
-                threads,
-                newTransport,
-                time);
+        return with(b -> b.transport = newTransport);
+    }
+
+    private PublishOptions with(Consumer<Builder> change) {
+        Builder builder = new Builder(coordinators, time);
+        builder.name = name;
+        builder.chatTemplate = chatTemplate;
+        builder.minStages = minStages;
+        builder.sources = sources;
+        builder.serve = serve;
+        builder.bind = bind;
+        builder.advertisedHost = advertisedHost;
+        builder.threads = threads;
+        builder.transport = transport;
+        change.accept(builder);
+        return builder.build();
+    }
+
+    /** The components by name, with their defaults. */
+    private static final class Builder {
+        String name = "";
+        String chatTemplate = "";
+        final List<String> coordinators;
+        int minStages = KEEP_MIN_STAGES;
+        List<String> sources = List.of();
+        boolean serve = true;
+        InetSocketAddress bind = new InetSocketAddress(InetAddress.getLoopbackAddress(), 0);
+        String advertisedHost = "127.0.0.1";
+        int threads = Math.max(1, Runtime.getRuntime().availableProcessors() / 2);
+        Transport transport = Transport.OPEN;
+        final Time time;
+
+        Builder(List<String> coordinators, Time time) {
+            this.coordinators = coordinators;
+            this.time = time;
+        }
+
+        PublishOptions build() {
+            return new PublishOptions(
+                    name,
+                    chatTemplate,
+                    coordinators,
+                    minStages,
+                    sources,
+                    serve,
+                    bind,
+                    advertisedHost,
+                    threads,
+                    transport,
+                    time);
+        }
     }
 }

@@ -34,7 +34,12 @@ import java.util.concurrent.atomic.AtomicLong;
 public final class RemoteModel implements ModelOrigin {
     /** Suits hours of reading over a home connection: retries an unresponsive hub for minutes. */
     private static final FetchPolicy FETCH_POLICY =
-            new FetchPolicy(4, 30_000, 20, 500, 30_000, 300_000, 4);
+            FetchPolicy.builder()
+                    .stallMillis(30_000)
+                    .maxFailuresPerSource(20)
+                    .maxBackoffMillis(30_000)
+                    .speedCheckAfterMillis(300_000)
+                    .build();
 
     private final HubModel hubModel;
     private final PieceFetcher fetcher;

@@ -29,7 +29,13 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 class TensorStoreTest {
-    private static final FetchPolicy QUICK = new FetchPolicy(3, 20_000, 3, 1, 5, 3000, 4);
+    private static final FetchPolicy QUICK =
+            FetchPolicy.builder()
+                    .parallelism(3)
+                    .maxFailuresPerSource(3)
+                    .firstBackoffMillis(1)
+                    .maxBackoffMillis(5)
+                    .build();
     private static final StoredKey KEY = StoredKey.shard(Pieces.MODEL, new Span(0, 2));
     private static final long AMPLE = 1L << 30;
 

@@ -48,7 +48,13 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 class PieceFetcherTest {
-    private static final FetchPolicy QUICK = new FetchPolicy(2, 20_000, 3, 1, 5, 3_000, 4);
+    private static final FetchPolicy QUICK =
+            FetchPolicy.builder()
+                    .parallelism(2)
+                    .maxFailuresPerSource(3)
+                    .firstBackoffMillis(1)
+                    .maxBackoffMillis(5)
+                    .build();
     private static final StoredKey KEY = StoredKey.keyValues(Pieces.MODEL);
     private static final Pattern RANGE = Pattern.compile("bytes=(\\d+)-(\\d+)");
 

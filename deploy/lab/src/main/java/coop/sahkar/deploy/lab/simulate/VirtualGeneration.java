@@ -34,7 +34,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.SequencedMap;
-import java.util.TreeMap;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
@@ -240,7 +239,7 @@ final class VirtualGeneration {
     }
 
     private static Sampling sampling(long seed) {
-        return new Sampling(1, 0, 1, 0, 1, 1, 0, 0, -1, new TreeMap<>(), seed);
+        return Sampling.builder().temperature(1).seed(seed).build();
     }
 
     /** Checks the tokens that a head has committed against the expected output. */

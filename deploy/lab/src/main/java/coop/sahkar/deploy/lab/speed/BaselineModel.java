@@ -14,7 +14,6 @@ import coop.sahkar.worker.stage.TokenSampler;
 import java.lang.foreign.Arena;
 import java.nio.file.Path;
 import java.util.Arrays;
-import java.util.TreeMap;
 
 /**
  * The benchmark baseline: the same library running the whole model in this process, without
@@ -24,7 +23,7 @@ final class BaselineModel implements AutoCloseable {
     /** The same batch size as a stage, so that both do the same arithmetic. */
     static final int BATCH_ROWS = 128;
 
-    static final Sampling GREEDY = new Sampling(0, 0, 1, 0, 1, 1, 0, 0, 0, new TreeMap<>(), 0);
+    static final Sampling GREEDY = Sampling.builder().build();
 
     private final LlamaModel model;
     private final LlamaStage stage;
