@@ -277,8 +277,8 @@ public final class WorkerNode implements AutoCloseable {
     }
 
     private RingOptions ringOptions(String workerId) {
-        RingOptions defaults = RingOptions.defaults(workerId);
-        return options.codecs().isEmpty() ? defaults : defaults.withCodecs(options.codecs());
+        RingOptions.Builder ring = RingOptions.builder(workerId);
+        return (options.codecs().isEmpty() ? ring : ring.codecs(options.codecs())).build();
     }
 
     /** Returns 0 if the GPUs cannot compute. */

@@ -93,39 +93,77 @@ public record RingOptions(
 
     /** Returns the defaults: F32 on loopback, where bandwidth is cheap, and F16 over a network. */
     public static RingOptions defaults(String workerId) {
-        return new RingOptions(
-                workerId,
-                List.of(HiddenCodec.F32, HiddenCodec.F16),
-                REMOTE_CODECS,
-                5_000,
-                10_000,
-                5_000,
-                4_096,
-                128L * 1024 * 1024,
-                1_024,
-                4_096,
-                30 * 60_000L);
+        return builder(workerId).build();
     }
 
-    /** Returns a copy that offers {@code codecs} to every peer. */
-    public RingOptions withCodecs(List<HiddenCodec> codecs) {
-        return new RingOptions(
-                workerId,
-                codecs,
-                codecs,
-                connectTimeoutMillis,
-                keepAliveMillis,
-                keepAliveTimeoutMillis,
-                maxQueuedMessages,
-                maxQueuedBytes,
-                maxLinks,
-                maxSessions,
-                sessionIdleMillis);
+    public static Builder builder(String workerId) {
+        return new Builder(workerId);
     }
 
     private static void require(boolean condition, String message) {
         if (!condition) {
             throw new IllegalArgumentException(message);
+        }
+    }
+
+    /** Builds the options by name; every setting has a default. */
+    public static final class Builder {
+        private final String workerId;
+        private List<HiddenCodec> loopbackCodecs = List.of(HiddenCodec.F32, HiddenCodec.F16);
+        private List<HiddenCodec> remoteCodecs = REMOTE_CODECS;
+        private int connectTimeoutMillis = 5_000;
+        private int keepAliveMillis = 10_000;
+        private int keepAliveTimeoutMillis = 5_000;
+        private int maxQueuedMessages = 4_096;
+        private long maxQueuedBytes = 128L * 1024 * 1024;
+        private int maxLinks = 1_024;
+        private int maxSessions = 4_096;
+        private long sessionIdleMillis = 30 * 60_000L;
+
+        private Builder(String workerId) {
+            this.workerId = workerId;
+        }
+
+        /** Offers these codecs on every link, loopback or not. */
+        public Builder codecs(List<HiddenCodec> value) {
+            loopbackCodecs = value;
+            remoteCodecs = value;
+            return this;
+        }
+
+        public Builder connectTimeoutMillis(int value) {
+            connectTimeoutMillis = value;
+            return this;
+        }
+
+        public Builder maxLinks(int value) {
+            maxLinks = value;
+            return this;
+        }
+
+        public Builder maxSessions(int value) {
+            maxSessions = value;
+            return this;
+        }
+
+        public Builder sessionIdleMillis(long value) {
+            sessionIdleMillis = value;
+            return this;
+        }
+
+        public RingOptions build() {
+            return new RingOptions(
+                    workerId,
+                    loopbackCodecs,
+                    remoteCodecs,
+                    connectTimeoutMillis,
+                    keepAliveMillis,
+                    keepAliveTimeoutMillis,
+                    maxQueuedMessages,
+                    maxQueuedBytes,
+                    maxLinks,
+                    maxSessions,
+                    sessionIdleMillis);
         }
     }
 }

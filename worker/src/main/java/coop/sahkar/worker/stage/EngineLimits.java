@@ -38,8 +38,7 @@ public record EngineLimits(
     public static final long ORPHAN_MILLIS = 15_000;
 
     /** The limits used in production. */
-    public static final EngineLimits DEFAULT =
-            new EngineLimits(4096, 4096, 4L << 20, 60_000, 20_000, 2_000, 1_000, 10_000);
+    public static final EngineLimits DEFAULT = builder().build();
 
     /** On a slow stage, the idle timeout is at least this many batch durations. */
     private static final int IDLE_BATCHES = 32;
@@ -58,26 +57,8 @@ public record EngineLimits(
         }
     }
 
-    /** Creates limits with a timeout factor of 1. */
-    public EngineLimits(
-            int mailboxMessages,
-            int mailboxRows,
-            long replayBytes,
-            long idleMillis,
-            long stallMillis,
-            long resendRetryMillis,
-            int retryAfterMillis,
-            long closeTimeoutMillis) {
-        this(
-                mailboxMessages,
-                mailboxRows,
-                replayBytes,
-                idleMillis,
-                stallMillis,
-                resendRetryMillis,
-                retryAfterMillis,
-                closeTimeoutMillis,
-                1);
+    public static Builder builder() {
+        return new Builder();
     }
 
     public EngineLimits withTimeoutFactor(int factor) {
@@ -106,5 +87,68 @@ public record EngineLimits(
     public long idleTimeoutNanos(long batchNanos) {
         return scaleTimeout(
                 Math.max(TimeUnit.MILLISECONDS.toNanos(idleMillis), IDLE_BATCHES * batchNanos));
+    }
+
+    /** Builds the limits by name; every setting has a default. */
+    public static final class Builder {
+        private int mailboxMessages = 4096;
+        private int mailboxRows = 4096;
+        private long replayBytes = 4L << 20;
+        private long idleMillis = 60_000;
+        private long stallMillis = 20_000;
+        private long resendRetryMillis = 2_000;
+        private int retryAfterMillis = 1_000;
+        private long closeTimeoutMillis = 10_000;
+        private int timeoutFactor = 1;
+
+        private Builder() {}
+
+        public Builder mailboxMessages(int value) {
+            mailboxMessages = value;
+            return this;
+        }
+
+        public Builder mailboxRows(int value) {
+            mailboxRows = value;
+            return this;
+        }
+
+        public Builder replayBytes(long value) {
+            replayBytes = value;
+            return this;
+        }
+
+        public Builder idleMillis(long value) {
+            idleMillis = value;
+            return this;
+        }
+
+        public Builder resendRetryMillis(long value) {
+            resendRetryMillis = value;
+            return this;
+        }
+
+        public Builder retryAfterMillis(int value) {
+            retryAfterMillis = value;
+            return this;
+        }
+
+        public Builder closeTimeoutMillis(long value) {
+            closeTimeoutMillis = value;
+            return this;
+        }
+
+        public EngineLimits build() {
+            return new EngineLimits(
+                    mailboxMessages,
+                    mailboxRows,
+                    replayBytes,
+                    idleMillis,
+                    stallMillis,
+                    resendRetryMillis,
+                    retryAfterMillis,
+                    closeTimeoutMillis,
+                    timeoutFactor);
+        }
     }
 }

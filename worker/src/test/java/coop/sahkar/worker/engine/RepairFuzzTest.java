@@ -78,7 +78,14 @@ class RepairFuzzTest {
         random = new Random(seed);
         route = Routes.even(2 + random.nextInt(4));
         long replayBytes = RingFuzzTest.oneOf(random, 500, 100_000);
-        EngineLimits limits = new EngineLimits(100, 1000, replayBytes, 60_000, 20_000, 2000, 1, 1);
+        EngineLimits limits =
+                EngineLimits.builder()
+                        .mailboxMessages(100)
+                        .mailboxRows(1000)
+                        .replayBytes(replayBytes)
+                        .retryAfterMillis(1)
+                        .closeTimeoutMillis(1)
+                        .build();
         int rows = 1 + random.nextInt(9);
         BatchPolicy policy = new BatchPolicy(rows, Math.ceilDiv(rows, 2), 1, 4, rows / 2);
         ring = new RingSimulation(seed, limits, policy);

@@ -106,7 +106,13 @@ class StageEngineTest {
     }
 
     private static EngineLimits smallMailboxLimits() {
-        return new EngineLimits(4, 10, 1 << 20, 60_000, 20_000, 2000, 1, 5000);
+        return EngineLimits.builder()
+                .mailboxMessages(4)
+                .mailboxRows(10)
+                .replayBytes(1 << 20)
+                .retryAfterMillis(1)
+                .closeTimeoutMillis(5000)
+                .build();
     }
 
     private StageEngine ring(int count, EngineLimits limits) {

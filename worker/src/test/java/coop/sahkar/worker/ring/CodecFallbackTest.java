@@ -38,7 +38,7 @@ final class CodecFallbackTest {
     private static Pool poolWithOnlyF16() throws Exception {
         return new Pool(
                 2,
-                id -> RingOptions.defaults(id).withCodecs(List.of(HiddenCodec.F16)),
+                id -> RingOptions.builder(id).codecs(List.of(HiddenCodec.F16)).build(),
                 TestDefaults.TIME);
     }
 

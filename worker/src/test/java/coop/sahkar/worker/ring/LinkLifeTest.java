@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.ProtocolVersions;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
@@ -57,19 +56,13 @@ final class LinkLifeTest {
 
     /** With sessions that outlast every link timeout. */
     private static RingOptions options(String id, int connectTimeoutMillis) {
-        List<HiddenCodec> codecs = DEFAULTS.remoteCodecs();
-        return new RingOptions(
-                id,
-                codecs,
-                codecs,
-                connectTimeoutMillis,
-                DEFAULTS.keepAliveMillis(),
-                DEFAULTS.keepAliveTimeoutMillis(),
-                4_096,
-                1 << 27,
-                8,
-                8,
-                Duration.ofDays(1).toMillis());
+        return RingOptions.builder(id)
+                .codecs(RingOptions.REMOTE_CODECS)
+                .connectTimeoutMillis(connectTimeoutMillis)
+                .maxLinks(8)
+                .maxSessions(8)
+                .sessionIdleMillis(Duration.ofDays(1).toMillis())
+                .build();
     }
 
     /** Returns when the worker's network thread has handled all earlier bytes and tasks. */

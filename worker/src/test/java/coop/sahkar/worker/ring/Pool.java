@@ -100,8 +100,7 @@ final class Pool implements AutoCloseable {
 
     /** The defaults, with the codecs that separate machines negotiate. */
     static RingOptions options(String id) {
-        RingOptions defaults = RingOptions.defaults(id);
-        return defaults.withCodecs(defaults.remoteCodecs());
+        return RingOptions.builder(id).codecs(RingOptions.REMOTE_CODECS).build();
     }
 
     Worker start(RingOptions options, int index, int count, int port, List<BindableService> more)

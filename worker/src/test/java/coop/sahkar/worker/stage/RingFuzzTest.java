@@ -92,7 +92,16 @@ public class RingFuzzTest {
 
     private static RingSimulation ring(int seed, Random random) {
         long replayBytes = oneOf(random, 200, 100_000);
-        EngineLimits limits = new EngineLimits(100, 1000, replayBytes, 30_000, 20_000, 200, 1, 1);
+        EngineLimits limits =
+                EngineLimits.builder()
+                        .mailboxMessages(100)
+                        .mailboxRows(1000)
+                        .replayBytes(replayBytes)
+                        .idleMillis(30_000)
+                        .resendRetryMillis(200)
+                        .retryAfterMillis(1)
+                        .closeTimeoutMillis(1)
+                        .build();
         return new RingSimulation(seed, limits, policy(1 + random.nextInt(9)));
     }
 

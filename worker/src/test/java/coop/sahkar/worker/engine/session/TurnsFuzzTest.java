@@ -419,7 +419,15 @@ class TurnsFuzzTest {
 
     private static RingSimulation ring(int seed, long logBytes) {
         EngineLimits limits =
-                new EngineLimits(100, 1000, 1 + 2 * logBytes, 30_000, 20_000, 200, 1, 1);
+                EngineLimits.builder()
+                        .mailboxMessages(100)
+                        .mailboxRows(1000)
+                        .replayBytes(1 + 2 * logBytes)
+                        .idleMillis(30_000)
+                        .resendRetryMillis(200)
+                        .retryAfterMillis(1)
+                        .closeTimeoutMillis(1)
+                        .build();
         return new RingSimulation(seed, limits, new BatchPolicy(8, 4, 2, 4, 3))
                 .logs(logBytes, 0, 160);
     }
