@@ -157,16 +157,7 @@ public record Scenario(
 
     /** The workers' engine limits: the defaults, with a shorter timeout for abandoned sessions. */
     EngineLimits engineLimits() {
-        EngineLimits defaults = EngineLimits.DEFAULT;
-        return new EngineLimits(
-                defaults.mailboxMessages(),
-                defaults.mailboxRows(),
-                defaults.replayBytes(),
-                IDLE_MILLIS,
-                defaults.stallMillis(),
-                defaults.resendRetryMillis(),
-                defaults.retryAfterMillis(),
-                defaults.closeTimeoutMillis());
+        return EngineLimits.builder().idleMillis(IDLE_MILLIS).build();
     }
 
     boolean checksEveryEvent() {
