@@ -73,6 +73,8 @@
         <!-- What Jackson 3 needs; others would bring an older one. -->
         <jackson-annotations.version>2.22</jackson-annotations.version>
         <bouncycastle.version>1.87</bouncycastle.version>
+        <acme4j.version>4.0.0</acme4j.version>
+        <zxing.version>3.5.4</zxing.version>
         <micrometer.version>1.17.2</micrometer.version>
         <opentelemetry.version>1.62.0</opentelemetry.version>
         <guava.version>33.6.0-jre</guava.version>
@@ -259,6 +261,21 @@
                 <groupId>org.bouncycastle</groupId>
                 <artifactId>bcpkix-jdk18on</artifactId>
                 <version>${bouncycastle.version}</version>
+            </dependency>
+            <dependency>
+                <groupId>org.bouncycastle</groupId>
+                <artifactId>bcprov-jdk18on</artifactId>
+                <version>${bouncycastle.version}</version>
+            </dependency>
+            <dependency>
+                <groupId>org.shredzone.acme4j</groupId>
+                <artifactId>acme4j-client</artifactId>
+                <version>${acme4j.version}</version>
+            </dependency>
+            <dependency>
+                <groupId>com.google.zxing</groupId>
+                <artifactId>core</artifactId>
+                <version>${zxing.version}</version>
             </dependency>
             <dependency>
                 <groupId>io.opentelemetry</groupId>

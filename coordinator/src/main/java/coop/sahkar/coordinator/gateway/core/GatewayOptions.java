@@ -4,6 +4,7 @@ import coop.sahkar.coordinator.page.PageVisibility;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The configuration of a gateway.
@@ -15,6 +16,7 @@ import java.util.function.Consumer;
  * @param timeouts the generation timeouts
  * @param aliases maps alias patterns to models of the pool; {@code *} is a wildcard
  * @param visitorVisibility what callers without an API key may see of the pool
+ * @param publicAddress the pool's public name; null if it has none
  */
 public record GatewayOptions(
         String host,
@@ -23,7 +25,8 @@ public record GatewayOptions(
         boolean exposeRoutes,
         GatewayTimeouts timeouts,
         Map<String, String> aliases,
-        PageVisibility visitorVisibility) {
+        PageVisibility visitorVisibility,
+        @Nullable PublicAddress publicAddress) {
     public static final int DEFAULT_PORT = 7311;
 
     /** The CORS wildcard. */
@@ -68,6 +71,19 @@ public record GatewayOptions(
         return with(b -> b.visitorVisibility = visibility);
     }
 
+    public GatewayOptions withPublicAddress(@Nullable PublicAddress address) {
+        return with(b -> b.publicAddress = address);
+    }
+
+    /** Returns the URL to give to people: the public name, or else the advertised address. */
+    public String baseUrl(GatewayPool pool) {
+        if (publicAddress != null) {
+            return publicAddress.url();
+        }
+        String scheme = pool.transport().tls().isPresent() ? "https://" : "http://";
+        return scheme + pool.coordinators().stream().findFirst().orElse(host + ":" + port);
+    }
+
     private GatewayOptions with(Consumer<Builder> change) {
         Builder builder = new Builder();
         builder.host = host;
@@ -77,6 +93,7 @@ public record GatewayOptions(
         builder.timeouts = timeouts;
         builder.aliases = aliases;
         builder.visitorVisibility = visitorVisibility;
+        builder.publicAddress = publicAddress;
         change.accept(builder);
         return builder.build();
     }
@@ -90,10 +107,18 @@ public record GatewayOptions(
         GatewayTimeouts timeouts = GatewayTimeouts.DEFAULT;
         Map<String, String> aliases = Map.of();
         PageVisibility visitorVisibility = PageVisibility.POOL;
+        @Nullable PublicAddress publicAddress;
 
         GatewayOptions build() {
             return new GatewayOptions(
-                    host, port, corsOrigins, exposeRoutes, timeouts, aliases, visitorVisibility);
+                    host,
+                    port,
+                    corsOrigins,
+                    exposeRoutes,
+                    timeouts,
+                    aliases,
+                    visitorVisibility,
+                    publicAddress);
         }
     }
 }
