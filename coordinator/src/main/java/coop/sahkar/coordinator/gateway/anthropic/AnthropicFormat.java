@@ -7,6 +7,7 @@ import coop.sahkar.coordinator.gateway.completion.ApiFormat;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.OutputParser;
 import coop.sahkar.coordinator.gateway.http.AnthropicErrors;
+import coop.sahkar.coordinator.gateway.http.ServerSentEvents;
 import coop.sahkar.proto.CallRules;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.v1.Delta;
@@ -64,7 +65,8 @@ final class AnthropicFormat implements ApiFormat {
     @Override
     public HttpData ping(String reason) {
         String comment = reason.isEmpty() ? "" : ": " + reason.replaceAll("\\s+", " ") + "\n";
-        return HttpData.ofUtf8(comment + "event: ping\ndata: {\"type\": \"ping\"}\n\n");
+        HttpData ping = ServerSentEvents.namedEvent("ping", "{\"type\": \"ping\"}");
+        return HttpData.ofUtf8(comment + ping.toStringUtf8());
     }
 
     /** Sends {@code message_start} once the prompt length is known. */
@@ -172,6 +174,6 @@ final class AnthropicFormat implements ApiFormat {
 
     private static HttpData event(ObjectNode event) {
         String type = event.get("type").stringValue();
-        return HttpData.ofUtf8("event: " + type + "\ndata: " + Json.write(event) + "\n\n");
+        return ServerSentEvents.namedEvent(type, Json.write(event));
     }
 }

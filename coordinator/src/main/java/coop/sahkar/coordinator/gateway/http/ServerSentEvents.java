@@ -18,4 +18,14 @@ public final class ServerSentEvents {
         System.arraycopy(EVENT_END, 0, frame, DATA_PREFIX.length + body.length, EVENT_END.length);
         return HttpData.wrap(frame);
     }
+
+    /** Frames JSON as a server-sent event. */
+    public static HttpData event(String json) {
+        return event(json.getBytes(StandardCharsets.UTF_8));
+    }
+
+    /** Frames JSON as a server-sent event with an {@code event} field. */
+    public static HttpData namedEvent(String name, String json) {
+        return HttpData.ofUtf8("event: " + name + "\ndata: " + json + "\n\n");
+    }
 }

@@ -10,6 +10,7 @@ import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
+import coop.sahkar.coordinator.gateway.http.ServerSentEvents;
 import coop.sahkar.coordinator.gateway.openai.Logprobs;
 import coop.sahkar.coordinator.gateway.request.OpenAiRequest;
 import coop.sahkar.proto.Problem;
@@ -233,6 +234,6 @@ final class LlamaServerFormat implements ApiFormat {
     }
 
     private static HttpData event(ObjectNode json) {
-        return HttpData.ofUtf8("data: " + Json.write(json) + "\n\n");
+        return ServerSentEvents.event(Json.write(json));
     }
 }

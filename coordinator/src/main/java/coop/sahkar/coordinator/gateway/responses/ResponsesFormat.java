@@ -8,6 +8,7 @@ import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.coordinator.gateway.core.OutputParser;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
+import coop.sahkar.coordinator.gateway.http.ServerSentEvents;
 import coop.sahkar.proto.CallRules;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.v1.Delta;
@@ -220,6 +221,6 @@ final class ResponsesFormat implements ApiFormat {
         event.put("type", type);
         event.put("sequence_number", sequence++);
         fields.properties().forEach(field -> event.set(field.getKey(), field.getValue()));
-        return HttpData.ofUtf8("event: " + type + "\ndata: " + Json.write(event) + "\n\n");
+        return ServerSentEvents.namedEvent(type, Json.write(event));
     }
 }
