@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.accounts;
 
-import coop.sahkar.coordinator.common.Sha256;
+import coop.sahkar.proto.Sha256;
 import java.nio.charset.StandardCharsets;
 import java.security.MessageDigest;
 import java.util.HexFormat;

@@ -1,11 +1,11 @@
 package coop.sahkar.coordinator.control;
 
 import coop.sahkar.coordinator.common.CoordinatorException;
-import coop.sahkar.coordinator.common.Sha256;
 import coop.sahkar.coordinator.routing.TicketSealer;
 import coop.sahkar.coordinator.state.Encoded;
 import coop.sahkar.coordinator.state.TicketKeyRecord;
 import coop.sahkar.proto.SealedTicket;
+import coop.sahkar.proto.Sha256;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Tickets;
 import coop.sahkar.proto.tls.PrivateFiles;

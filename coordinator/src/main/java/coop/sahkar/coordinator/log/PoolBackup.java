@@ -1,7 +1,7 @@
 package coop.sahkar.coordinator.log;
 
-import coop.sahkar.coordinator.common.Sha256;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.proto.Sha256;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;

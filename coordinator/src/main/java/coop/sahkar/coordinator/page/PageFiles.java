@@ -1,7 +1,7 @@
 package coop.sahkar.coordinator.page;
 
 import com.linecorp.armeria.common.HttpData;
-import coop.sahkar.coordinator.common.Sha256;
+import coop.sahkar.proto.Sha256;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.InputStream;

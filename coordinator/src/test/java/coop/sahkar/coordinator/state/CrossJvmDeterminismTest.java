@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.log.SnapshotCodec;
 import coop.sahkar.coordinator.state.command.TransitionPropertyTest;
+import coop.sahkar.proto.Sha256;
 import coop.sahkar.testing.TestDefaults;
 import java.io.BufferedInputStream;
 import java.io.ByteArrayInputStream;
@@ -15,10 +16,7 @@ import java.nio.charset.Charset;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
 import java.util.ArrayList;
-import java.util.HexFormat;
 import java.util.List;
 import java.util.Locale;
 import java.util.TimeZone;
@@ -167,10 +165,6 @@ class CrossJvmDeterminismTest {
                         TransitionPropertyTest.replay(restored, log.subList(middle, log.size())));
         byte[] replayed = SnapshotCodec.write(TransitionPropertyTest.replay(PoolState.EMPTY, log));
         assertThat(resumed).isEqualTo(replayed);
-        try {
-            return HexFormat.of().formatHex(MessageDigest.getInstance("SHA-256").digest(replayed));
-        } catch (NoSuchAlgorithmException e) {
-            throw new IllegalStateException(e);
-        }
+        return Sha256.hexOf(replayed);
     }
 }

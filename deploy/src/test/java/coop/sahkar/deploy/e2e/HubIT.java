@@ -3,6 +3,7 @@ package coop.sahkar.deploy.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import coop.sahkar.proto.Sha256;
 import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.testing.SystemStage;
 import coop.sahkar.worker.gguf.Architecture;
@@ -128,7 +129,7 @@ class HubIT {
     }
 
     private static String digest(Path file) throws Exception {
-        MessageDigest digest = MessageDigest.getInstance("SHA-256");
+        MessageDigest digest = Sha256.newDigest();
         try (InputStream in = new DigestInputStream(Files.newInputStream(file), digest)) {
             in.transferTo(OutputStream.nullOutputStream());
         }

@@ -7,6 +7,7 @@ import com.microsoft.playwright.Page;
 import com.microsoft.playwright.options.ColorScheme;
 import coop.sahkar.client.ModelInfo;
 import coop.sahkar.coordinator.accounts.HostKey;
+import coop.sahkar.proto.Sha256;
 import coop.sahkar.testing.SystemStage;
 import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.gguf.ProgressListener;
@@ -15,8 +16,6 @@ import coop.sahkar.worker.gguf.synthetic.RandomModel;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.security.MessageDigest;
-import java.util.HexFormat;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -29,11 +28,7 @@ class PublishPageIT {
     void stopsAndRetriesAHubModelAndThenPublishesAFile() throws Exception {
         Path large = model("hub/large-Q8_0.gguf", 1);
         Path small = model("models/small-Q8_0.gguf", 2);
-        String digest =
-                HexFormat.of()
-                        .formatHex(
-                                MessageDigest.getInstance("SHA-256")
-                                        .digest(Files.readAllBytes(large)));
+        String digest = Sha256.hexOf(Files.readAllBytes(large));
         try (Chromium chromium = Chromium.start();
                 LocalHub hub = new LocalHub(large, digest, Files.size(large) / 2);
                 TestPool pool = TestPool.start(scratch).withWorkers("2G", hub.environment())) {

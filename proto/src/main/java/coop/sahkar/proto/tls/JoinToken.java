@@ -3,10 +3,10 @@ package coop.sahkar.proto.tls;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.Sha256;
 import coop.sahkar.proto.v1.JoinTokenContent;
 import java.security.GeneralSecurityException;
 import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
 import java.security.cert.X509Certificate;
 import java.util.Base64;
 import java.util.List;
@@ -115,11 +115,7 @@ public record JoinToken(List<String> coordinators, byte[] fingerprint, byte[] se
 
     /** The SHA-256 of a secret, which is stored in place of the secret. */
     public static byte[] hash(byte[] secret) {
-        try {
-            return MessageDigest.getInstance("SHA-256").digest(secret);
-        } catch (NoSuchAlgorithmException e) {
-            throw new IllegalStateException("SHA-256 is unavailable in this JVM", e);
-        }
+        return Sha256.newDigest().digest(secret);
     }
 
     /** Omits the secret, so it is safe to log. */

@@ -1,5 +1,6 @@
 package coop.sahkar.proto.tls;
 
+import coop.sahkar.proto.Sha256;
 import java.security.GeneralSecurityException;
 import java.security.MessageDigest;
 import java.security.cert.CertificateException;
@@ -20,7 +21,7 @@ final class PinnedTrustManager extends ChainOnlyTrustManager {
     }
 
     static byte[] fingerprint(X509Certificate authority) throws GeneralSecurityException {
-        return MessageDigest.getInstance("SHA-256").digest(authority.getEncoded());
+        return Sha256.newDigest().digest(authority.getEncoded());
     }
 
     private void check(X509Certificate[] chain) throws CertificateException {

@@ -1,6 +1,6 @@
 package coop.sahkar.worker.gguf;
 
-import coop.sahkar.worker.common.Sha256;
+import coop.sahkar.proto.Sha256;
 import java.io.IOException;
 import java.security.MessageDigest;
 import java.util.ArrayList;

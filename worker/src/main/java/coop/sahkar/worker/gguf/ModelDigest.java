@@ -1,6 +1,6 @@
 package coop.sahkar.worker.gguf;
 
-import coop.sahkar.worker.common.Sha256;
+import coop.sahkar.proto.Sha256;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.security.MessageDigest;

@@ -1,6 +1,6 @@
 package coop.sahkar.worker.llama;
 
-import coop.sahkar.worker.common.Sha256;
+import coop.sahkar.proto.Sha256;
 import coop.sahkar.worker.stage.StageException;
 import java.io.IOException;
 import java.io.InputStream;

@@ -1,11 +1,11 @@
 package coop.sahkar.coordinator.gateway.completion;
 
 import com.google.protobuf.InvalidProtocolBufferException;
-import coop.sahkar.coordinator.common.Sha256;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.GatewayPool;
 import coop.sahkar.coordinator.gateway.generation.ResumePoints;
 import coop.sahkar.proto.SealedTicket;
+import coop.sahkar.proto.Sha256;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Tickets;
 import coop.sahkar.proto.v1.Resume;

@@ -1,6 +1,6 @@
 package coop.sahkar.worker.store.disk;
 
-import coop.sahkar.worker.common.Sha256;
+import coop.sahkar.proto.Sha256;
 import coop.sahkar.worker.store.piece.Cancellation;
 import coop.sahkar.worker.store.piece.Digests;
 import coop.sahkar.worker.store.piece.FetchProgress;

@@ -1,6 +1,6 @@
 package coop.sahkar.worker.store.fetch;
 
-import coop.sahkar.worker.common.Sha256;
+import coop.sahkar.proto.Sha256;
 import coop.sahkar.worker.gguf.GgufTensor;
 import coop.sahkar.worker.gguf.TensorScan;
 import coop.sahkar.worker.gguf.TensorSummary;

@@ -3,11 +3,11 @@ package coop.sahkar.worker.store.publish;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import coop.sahkar.proto.Sha256;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.testing.TestDefaults;
-import coop.sahkar.worker.common.Sha256;
 import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.gguf.GgufFile;
 import coop.sahkar.worker.gguf.ManifestBuilder;

@@ -1,4 +1,4 @@
-package coop.sahkar.coordinator.common;
+package coop.sahkar.proto;
 
 import java.security.MessageDigest;
 import java.security.NoSuchAlgorithmException;
@@ -14,6 +14,11 @@ public final class Sha256 {
         } catch (NoSuchAlgorithmException e) {
             throw new IllegalStateException("every JVM must support SHA-256", e);
         }
+    }
+
+    /** Completes and resets the digest, and returns the hash in lower-case hex. */
+    public static String hex(MessageDigest digest) {
+        return HexFormat.of().formatHex(digest.digest());
     }
 
     /** Returns the hash of the bytes in lower-case hex. */
