@@ -15,6 +15,13 @@ import java.util.stream.Collectors;
  * such messages in the errors that they report.
  */
 public final class NetworkErrors {
+    /**
+     * Regular expression for a TLS alert that rejects a certificate. The JDK exposes a peer's alert
+     * only in the exception's message.
+     */
+    public static final String CERTIFICATE_ALERT =
+            "Received fatal alert: (?:\\w*certificate\\w*|unknown_ca)";
+
     /** Longer text is truncated, which bounds the time spent matching what a peer sent. */
     private static final int MAX_CHARS = 16_384;
 
@@ -48,9 +55,7 @@ public final class NetworkErrors {
                     rule("(?<=Connection refused): [\\w.-]*/[^\\s)]+", ""),
                     rule("\\(\\w+_\\w+\\) (?=Received fatal alert)", ""),
                     rule("\\((?:\\w+_)*certificate(?:_\\w+)*\\) ", ""),
-                    rule(
-                            "Received fatal alert: (?:\\w*certificate\\w*|unknown_ca)",
-                            "the peer rejected this node's certificate"),
+                    rule(CERTIFICATE_ALERT, "the peer rejected this node's certificate"),
                     rule("Received fatal alert: \\w+", TLS_FAILED),
                     rule("(?<=outside its validity period): " + REST, ""),
                     rule(

@@ -1,5 +1,6 @@
 package coop.sahkar.proto.tls;
 
+import coop.sahkar.proto.NetworkErrors;
 import java.security.cert.CertificateException;
 import java.util.regex.Pattern;
 import javax.net.ssl.SSLException;
@@ -8,10 +9,8 @@ import org.jspecify.annotations.Nullable;
 /** Tells a rejected certificate from other reasons why a TLS connection fails. */
 public final class TlsFailures {
     private static final int MAX_CAUSES = 16;
-
-    /** The JDK exposes a peer's alert only in the exception's message. */
     private static final Pattern CERTIFICATE_ALERT =
-            Pattern.compile("Received fatal alert: (\\w*certificate|unknown_ca)");
+            Pattern.compile(NetworkErrors.CERTIFICATE_ALERT);
 
     private TlsFailures() {}
 
