@@ -75,6 +75,15 @@ final class CommandGroups {
                                     entry("version", VersionCommand.class),
                                     entry("help", HelpCommand.class))));
 
+    /** Summaries for library commands, whose descriptions do not start with one. */
+    private static final Map<String, String> SUMMARIES =
+            Map.of("help", "Show the help of a command.");
+
+    /** Searches the class path once, and only if a built-in command is not enough. */
+    private static final class AllGroups {
+        static final List<Group> LIST = loadGroups();
+    }
+
     private CommandGroups() {}
 
     /** Finds a command of this module without searching the class path for others. */
@@ -84,29 +93,28 @@ final class CommandGroups {
 
     /** Every command by name, in help order. */
     static Map<String, Class<?>> all() {
-        return byName(groups());
+        return byName(AllGroups.LIST);
     }
 
     /** Renders the command list of {@code sahkar --help}, one line per command. */
     static String render(Help help) {
         StringBuilder text = new StringBuilder();
-        for (Group group : groups()) {
+        for (Group group : AllGroups.LIST) {
             text.append("%n%s:%n".formatted(group.heading()));
             for (String name : byName(List.of(group)).keySet()) {
                 Help command = help.subcommands().get(name);
                 if (command != null) {
-                    String summary =
-                            name.equals("help")
-                                    ? "Show the help of a command."
-                                    : command.commandSpec().usageMessage().description()[0];
-                    text.append("  %-12s %s%n".formatted(name, summary));
+                    String description = command.commandSpec().usageMessage().description()[0];
+                    text.append(
+                            "  %-12s %s%n"
+                                    .formatted(name, SUMMARIES.getOrDefault(name, description)));
                 }
             }
         }
         return text.toString();
     }
 
-    private static List<Group> groups() {
+    private static List<Group> loadGroups() {
         List<Group> groups = new ArrayList<>(BUILT_IN);
         for (CommandProvider provider : ServiceLoader.load(CommandProvider.class)) {
             // "Other" stays last.
@@ -114,7 +122,7 @@ final class CommandGroups {
                     groups.size() - 1,
                     new Group(provider.heading(), List.copyOf(provider.commands().entrySet())));
         }
-        return groups;
+        return List.copyOf(groups);
     }
 
     private static Map<String, Class<?>> byName(List<Group> groups) {
