@@ -37,7 +37,8 @@ import org.jspecify.annotations.Nullable;
  * LOADED    still assigned                   SERVING    Serve
  * SERVING   unassigned                       DRAINING   Drain
  * DRAINING  Tick: idle, or drain timeout     DRAINED
- * any       Failed                           FAILED     Unregister (if loaded), Release
+ * FAILED    Failed                           FAILED
+ * any other Failed                           FAILED     Unregister (if loaded), Release
  * FETCHING  unassigned                       (none)     Discard
  * FETCHED   unassigned                       (none)     Discard
  * FAILED    unassigned, or backoff expired   (none)     Discard
@@ -422,6 +423,10 @@ public final class ShardStateMachine {
     }
 
     private void fail(Shard shard, String reason, long nowMillis) {
+        if (shard.phase == ShardPhase.FAILED) {
+            // Releasing a failed shard stops its stage, which reports that as another failure.
+            return;
+        }
         int failures = consecutiveFailures.merge(shard.instance.key(), 1, Integer::sum);
         shard.transitionTo(ShardPhase.FAILED);
         shard.failure = reason;

@@ -124,6 +124,16 @@ class ShardStateMachineTest {
     }
 
     @Test
+    void aSecondFailureChangesNeitherTheReasonNorTheBackoff() {
+        Instance shard = startServing(A);
+        handle(new Failed(shard, "the cause"));
+        long retryAtMillis = machine.nextDeadlineMillis();
+        assertThat(handle(new Failed(shard, "the stage stopped"))).isEmpty();
+        assertThat(machine.shards()).extracting(Snapshot::failure).containsExactly("the cause");
+        assertThat(machine.nextDeadlineMillis()).isEqualTo(retryAtMillis);
+    }
+
+    @Test
     void aLeavingHostStartsNothingAndHasNoDrainTimeout() {
         Instance shard = startServing(A);
         assertThat(handle(new Leave())).containsExactly(new MigrateSessions(shard));
