@@ -1,6 +1,5 @@
 package coop.sahkar.worker.agent.host;
 
-import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -12,30 +11,41 @@ import org.slf4j.LoggerFactory;
 final class LoadedWeights {
     private static final Logger LOG = LoggerFactory.getLogger(LoadedWeights.class);
 
-    private final AtomicReference<StageLoader.@Nullable Loaded> loaded = new AtomicReference<>();
+    private volatile StageLoader.@Nullable Loaded loaded;
+    private volatile boolean freeRequested;
 
-    void set(StageLoader.Loaded weights) {
-        loaded.set(weights);
+    synchronized void set(StageLoader.Loaded weights) {
+        loaded = weights;
     }
 
     /** Returns the weights; null before loading and after {@link #free}. */
     StageLoader.@Nullable Loaded get() {
-        return loaded.get();
+        return freeRequested ? null : loaded;
     }
 
     /**
-     * Frees the weights, if any. Their stage must already be closed.
+     * Frees the weights, if any. If their stage is still loading or computing, {@link
+     * #onStageClosed} frees them later.
      *
      * @param name used in log messages
      */
-    void free(String name) {
-        StageLoader.Loaded weights = loaded.getAndSet(null);
+    synchronized void free(String name) {
+        freeRequested = true;
+        StageLoader.Loaded weights = loaded;
         if (weights != null) {
             try {
                 weights.close();
+                loaded = null;
             } catch (IllegalStateException e) {
                 LOG.warn("{} is still in use and stays in memory: {}", name, e);
             }
+        }
+    }
+
+    /** Completes a {@link #free} that was called before the stage had closed. */
+    synchronized void onStageClosed(String name) {
+        if (freeRequested) {
+            free(name);
         }
     }
 }

@@ -291,9 +291,15 @@ public final class ShardHost implements AutoCloseable {
             case LOADING -> {}
             case SERVING -> postEvent(new ShardStateMachine.Loaded(shard.instance));
             case DRAINING -> post(this::tick); // an idle shard is drained at once
-            case FAILED -> postFailure(shard, reason);
-            case STOPPED -> postFailure(shard, "the stage's thread stopped unexpectedly");
+            case FAILED -> onEngineEnded(shard, reason);
+            case STOPPED -> onEngineEnded(shard, "the stage's thread stopped unexpectedly");
         }
+    }
+
+    private void onEngineEnded(HostedShard shard, String reason) {
+        // A release that timed out waiting for this thread could not free the weights.
+        shard.weights.onStageClosed(shard.key().description());
+        postFailure(shard, reason);
     }
 
     private void serve(HostedShard shard) {
