@@ -41,16 +41,18 @@ public final class PageFiles {
     private static final int DIGEST_BYTES = 8;
 
     private static final String[] APP_FILES = {
-        "answer.js",
+        "api.js",
         "app.js",
-        "asking.js",
         "chart.js",
         "chat.js",
         "chats.js",
+        "completion.js",
         "composer.js",
-        "deeds.js",
+        "contributors.js",
         "findings.js",
         "formulas.js",
+        "governance.js",
+        "i18n.js",
         "join.js",
         "keys.js",
         "lib.js",
@@ -60,16 +62,14 @@ public final class PageFiles {
         "models.js",
         "operate.js",
         "page.css",
+        "policy.js",
         "pool.js",
         "proposal.js",
+        "requests.js",
+        "response.js",
         "ring.js",
-        "rules.js",
-        "server.js",
-        "shelf.js",
-        "texts.js",
-        "thanks.js",
-        "together.js",
-        "words.js",
+        "sidebar.js",
+        "translations.js",
     };
 
     private static final String NPM = "org.webjars.npm";

@@ -1,15 +1,15 @@
 // Entry point: the page header, routing, and the subscription to pool state.
 
+import { ApiError, getApiKey, getJson, isValidKey, setApiKey, streamEvents } from "./api.js";
 import { ChatPage } from "./chat.js";
 import { chats } from "./chats.js";
+import { TogetherPage } from "./governance.js";
+import { getLanguage, setLanguage, t } from "./i18n.js";
 import { JoinPage } from "./join.js";
 import { focusOnMount, h, render, useEffect, useState } from "./lib.js";
 import { OperatePage } from "./operate.js";
 import { PoolPage } from "./pool.js";
-import { ApiError, getApiKey, getJson, isValidKey, setApiKey, streamEvents } from "./server.js";
-import { getLanguage, setLanguage, t } from "./texts.js";
-import { TogetherPage } from "./together.js";
-import { LANGUAGES } from "./words.js";
+import { LANGUAGES } from "./translations.js";
 
 /** @typedef {"chat" | "pool" | "join" | "together" | "operate"} Page */
 
@@ -70,7 +70,7 @@ function usePool(enabled) {
 /** The account of this browser's API key; null without a valid key. */
 function useAccount() {
   const [account, setAccount] = useState(
-    /** @type {import("./together.js").Account | null} */ (null),
+    /** @type {import("./governance.js").Account | null} */ (null),
   );
   useEffect(() => {
     const refresh = () =>

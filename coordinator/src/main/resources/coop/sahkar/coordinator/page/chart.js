@@ -1,7 +1,7 @@
 // A bar chart of usage over time.
 
+import { t } from "./i18n.js";
 import { h } from "./lib.js";
-import { t } from "./texts.js";
 
 const WIDTH = 600;
 const HEIGHT = 110;

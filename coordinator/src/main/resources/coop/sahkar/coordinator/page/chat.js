@@ -1,13 +1,13 @@
 // The chat page.
 
-import { requestCompletion } from "./asking.js";
+import { ApiError, getJson } from "./api.js";
 import { activeRequests, chats, newId } from "./chats.js";
+import { requestCompletion } from "./completion.js";
 import { Composer } from "./composer.js";
+import { bidiIsolate, formatNumber, getLanguage, t } from "./i18n.js";
 import { h, useEffect, useLayoutEffect, useMemo, useRef, useState } from "./lib.js";
 import { ChatMessage } from "./message.js";
-import { ApiError, getJson } from "./server.js";
-import { ChatList } from "./shelf.js";
-import { bidiIsolate, formatNumber, getLanguage, t } from "./texts.js";
+import { ChatList } from "./sidebar.js";
 
 /** @typedef {import("./chats.js").Chat} Chat */
 /** @typedef {{ id: string, name: string, ready: boolean }} Model */

@@ -1,7 +1,7 @@
 // The message input box.
 
+import { t } from "./i18n.js";
 import { h, useEffect, useLayoutEffect, useRef, useState } from "./lib.js";
-import { t } from "./texts.js";
 
 const INPUT_ID = "write";
 const DRAFT_STORAGE_KEY = "sahkar.unsent";

@@ -1,10 +1,6 @@
 // Problems that need an operator, most urgent first: those derived from pool state, and those that
 // the coordinator detects on its own machine.
 
-import { useFetch } from "./deeds.js";
-import { Command } from "./join.js";
-import { h, useMemo } from "./lib.js";
-import { replicationMessages } from "./pool.js";
 import {
   bidiIsolate,
   formatBytes,
@@ -14,10 +10,14 @@ import {
   getLanguage,
   t,
   textForCode,
-} from "./texts.js";
+} from "./i18n.js";
+import { Command } from "./join.js";
+import { h, useMemo } from "./lib.js";
+import { replicationMessages } from "./pool.js";
+import { useFetch } from "./requests.js";
 
 /** @typedef {import("./pool.js").Pool} Pool */
-/** @typedef {import("./texts.js").TextKey} TextKey */
+/** @typedef {import("./i18n.js").TextKey} TextKey */
 
 const URGENCIES = /** @type {const} */ (["now", "soon", "later"]);
 const POLL_MILLIS = 60_000;

@@ -1,9 +1,9 @@
 // The page that shows the commands for contributing a computer to the pool.
 
-import { useAction } from "./deeds.js";
+import { sendJson } from "./api.js";
+import { copyToClipboard, formatBytes, formatDuration, t } from "./i18n.js";
 import { h, useState } from "./lib.js";
-import { sendJson } from "./server.js";
-import { copyToClipboard, formatBytes, formatDuration, t } from "./texts.js";
+import { useAction } from "./requests.js";
 
 /** @typedef {"linux" | "macos" | "windows"} System */
 
@@ -82,7 +82,7 @@ function JoinTokenStep() {
 }
 
 /**
- * @param {{ account: import("./together.js").Account | null,
+ * @param {{ account: import("./governance.js").Account | null,
  *     pool: import("./pool.js").Pool | null }} props
  */
 export function JoinPage({ account, pool }) {

@@ -1,10 +1,10 @@
 // Creates, lists and revokes API keys.
 
-import { ConfirmButton, useAction, useFetch } from "./deeds.js";
+import { sendJson } from "./api.js";
+import { bidiIsolate, formatTime, t } from "./i18n.js";
 import { Command } from "./join.js";
 import { h, useState } from "./lib.js";
-import { sendJson } from "./server.js";
-import { bidiIsolate, formatTime, t } from "./texts.js";
+import { ConfirmButton, useAction, useFetch } from "./requests.js";
 
 /**
  * @typedef {object} Key

@@ -1,9 +1,9 @@
 // The pool's machines, paginated because there may be ten thousand.
 
-import { useFetch } from "./deeds.js";
+import { formatBytes, formatLayers, formatNumber, formatPercent, formatTime, t } from "./i18n.js";
 import { h, useState } from "./lib.js";
+import { useFetch } from "./requests.js";
 import { renderMachineName } from "./ring.js";
-import { formatBytes, formatLayers, formatNumber, formatPercent, formatTime, t } from "./texts.js";
 
 const PAGE_SIZE = 25;
 const POLL_MILLIS = 10_000;

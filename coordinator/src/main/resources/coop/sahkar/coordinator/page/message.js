@@ -1,12 +1,12 @@
 // One chat message and its actions.
 
-import { Answer } from "./answer.js";
 import { isSendKey } from "./composer.js";
-import { renderApiError } from "./deeds.js";
+import { copyToClipboard, formatNumber, t } from "./i18n.js";
 import { focusOnMount, h, useLayoutEffect, useMemo, useRef, useState } from "./lib.js";
 import { escapeBidiControls } from "./markdown.js";
+import { renderApiError } from "./requests.js";
+import { Answer } from "./response.js";
 import { Ring } from "./ring.js";
-import { copyToClipboard, formatNumber, t } from "./texts.js";
 
 /** @typedef {import("./chats.js").Message} Message */
 

@@ -1,9 +1,9 @@
 // Model management for operators: publishing and withdrawing.
 
-import { ConfirmButton, useAction, useFetch } from "./deeds.js";
+import { sendJson } from "./api.js";
+import { formatBytes, formatPercent, formatTime, t } from "./i18n.js";
 import { h, useEffect, useState } from "./lib.js";
-import { sendJson } from "./server.js";
-import { formatBytes, formatPercent, formatTime, t } from "./texts.js";
+import { ConfirmButton, useAction, useFetch } from "./requests.js";
 
 /** @typedef {import("./pool.js").Model} Model */
 

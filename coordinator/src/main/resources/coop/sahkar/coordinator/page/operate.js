@@ -1,16 +1,16 @@
 // The operator page. Everything on it requires an operator's API key.
 
-import { ConfirmButton, useAction, useFetch } from "./deeds.js";
+import { apiFetch, sendJson } from "./api.js";
 import { Findings } from "./findings.js";
+import { AccountStatus } from "./governance.js";
+import { t } from "./i18n.js";
 import { Command } from "./join.js";
 import { Keys } from "./keys.js";
 import { h, useState } from "./lib.js";
 import { Machines } from "./machines.js";
 import { Models } from "./models.js";
-import { RulesForm } from "./rules.js";
-import { apiFetch, sendJson } from "./server.js";
-import { t } from "./texts.js";
-import { AccountStatus } from "./together.js";
+import { RulesForm } from "./policy.js";
+import { ConfirmButton, useAction, useFetch } from "./requests.js";
 
 function PolicyEditor() {
   const policy = useFetch("v1/policy/settings");
@@ -98,7 +98,7 @@ function Backup() {
   );
 }
 
-/** @param {{ account: import("./together.js").Account | null, pool: import("./pool.js").Pool | null }} props */
+/** @param {{ account: import("./governance.js").Account | null, pool: import("./pool.js").Pool | null }} props */
 export function OperatePage({ account, pool }) {
   const isOperator = account?.role === "operator";
   return h(

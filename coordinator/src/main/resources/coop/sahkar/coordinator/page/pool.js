@@ -1,8 +1,6 @@
 // The page that shows the current state of the pool.
 
 import { Chart } from "./chart.js";
-import { h, useState } from "./lib.js";
-import { Machines } from "./machines.js";
 import {
   bidiIsolate,
   formatBytes,
@@ -10,7 +8,9 @@ import {
   formatMachineCount,
   formatTime,
   t,
-} from "./texts.js";
+} from "./i18n.js";
+import { h, useState } from "./lib.js";
+import { Machines } from "./machines.js";
 
 /**
  * A range of layers, [first, end), that are all held by the same number of machines.
@@ -40,7 +40,7 @@ import {
  * @property {{ known: number, present: number, failing: number, unreachable: number,
  *     excluded: number, lent_bytes: number }} machines
  * @property {Model[]} models
- * @property {{ at: number, what: import("./texts.js").TextKey, machines: string[], count: number }[]} events
+ * @property {{ at: number, what: import("./i18n.js").TextKey, machines: string[], count: number }[]} events
  * @property {[number, number, number][]} hour
  * @property {[number, number, number][]} day
  */

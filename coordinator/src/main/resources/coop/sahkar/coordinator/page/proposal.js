@@ -1,10 +1,10 @@
 // A proposed policy change, either open for voting or decided.
 
-import { useAction } from "./deeds.js";
+import { sendJson } from "./api.js";
+import { bidiIsolate, formatNumber, formatTime, t } from "./i18n.js";
 import { h } from "./lib.js";
-import { ruleName, ruleValue } from "./rules.js";
-import { sendJson } from "./server.js";
-import { bidiIsolate, formatNumber, formatTime, t } from "./texts.js";
+import { ruleName, ruleValue } from "./policy.js";
+import { useAction } from "./requests.js";
 
 /**
  * @typedef {object} ProposalData
@@ -95,7 +95,7 @@ function VoteButtons({ proposal, again }) {
 }
 
 /**
- * @param {{ proposal: ProposalData, account: import("./together.js").Account | null,
+ * @param {{ proposal: ProposalData, account: import("./governance.js").Account | null,
  *     again: () => void }} props
  */
 export function Proposal({ proposal, account, again }) {

@@ -1,7 +1,7 @@
 // Shows the machines that generate a response, as the ring that each token travels around.
 
+import { bidiIsolate, formatLayers, formatMachineCount, t } from "./i18n.js";
 import { h } from "./lib.js";
-import { bidiIsolate, formatLayers, formatMachineCount, t } from "./texts.js";
 
 /** @typedef {import("./chats.js").Message} Message */
 

@@ -19,7 +19,7 @@ class FindingTypeTest {
     void theBrowserPagesHaveATextForEveryFindingOnACoordinatorsMachine() throws Exception {
         String pageTexts;
         try (InputStream stream =
-                Objects.requireNonNull(PageFiles.class.getResourceAsStream("words.js"))) {
+                Objects.requireNonNull(PageFiles.class.getResourceAsStream("translations.js"))) {
             pageTexts = new String(stream.readAllBytes(), StandardCharsets.UTF_8);
         }
         Set<FindingType> shown = EnumSet.complementOf(EnumSet.copyOf(REASON_ONLY));

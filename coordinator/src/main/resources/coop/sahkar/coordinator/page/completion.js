@@ -1,9 +1,9 @@
 // Requests a chat completion and streams it into its chat. The stream continues while the user
 // views another page or chat.
 
+import { ApiError, streamEvents } from "./api.js";
 import { activeRequests, chats, titleOf } from "./chats.js";
-import { ApiError, streamEvents } from "./server.js";
-import { formatPercent, t } from "./texts.js";
+import { formatPercent, t } from "./i18n.js";
 
 /** The minimum time between renders, however fast deltas arrive. */
 const RENDER_INTERVAL_MILLIS = 40;

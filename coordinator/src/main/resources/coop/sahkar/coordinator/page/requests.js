@@ -1,8 +1,8 @@
 // Hooks and components for API requests: loading, progress, errors and confirmation.
 
+import { ApiError, getJson } from "./api.js";
+import { t, textForCode } from "./i18n.js";
 import { focusOnMount, h, useEffect, useState } from "./lib.js";
-import { ApiError, getJson } from "./server.js";
-import { t, textForCode } from "./texts.js";
 
 /**
  * Renders an API error: a localized text if there is one for its code, and the coordinator's more

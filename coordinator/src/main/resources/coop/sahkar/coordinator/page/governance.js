@@ -1,12 +1,12 @@
 // The governance page: proposals, the pool's policy, and contributors.
 
-import { useAction, useFetch } from "./deeds.js";
+import { sendJson, setApiKey } from "./api.js";
+import { Thanks } from "./contributors.js";
+import { bidiIsolate, formatNumber, t } from "./i18n.js";
 import { h } from "./lib.js";
+import { RulesForm, ruleValue, tierName } from "./policy.js";
 import { Proposal } from "./proposal.js";
-import { RulesForm, ruleValue, tierName } from "./rules.js";
-import { sendJson, setApiKey } from "./server.js";
-import { bidiIsolate, formatNumber, t } from "./texts.js";
-import { Thanks } from "./thanks.js";
+import { useAction, useFetch } from "./requests.js";
 
 /**
  * The account of this browser's API key.
@@ -22,7 +22,7 @@ const MAX_DECIDED_SHOWN = 10;
 
 /**
  * Shows the current account, or asks for an API key with the text `wanted`.
- * @param {{ account: Account | null, wanted: import("./texts.js").TextKey }} props
+ * @param {{ account: Account | null, wanted: import("./i18n.js").TextKey }} props
  */
 export function AccountStatus({ account, wanted }) {
   if (!account?.account) {
@@ -58,7 +58,7 @@ export function AccountStatus({ account, wanted }) {
   );
 }
 
-/** Describes each tier's limits in one sentence. @param {import("./rules.js").Settings} settings */
+/** Describes each tier's limits in one sentence. @param {import("./policy.js").Settings} settings */
 function describeTierLimits(settings) {
   /** @type {Map<string, string[]>} */
   const tiers = new Map();
@@ -68,7 +68,7 @@ function describeTierLimits(settings) {
       const tierLimits = tiers.get(tier) ?? [];
       tiers.set(tier, tierLimits);
       if (value !== "0") {
-        const textKey = /** @type {import("./texts.js").TextKey} */ (`rule_tiers_${limit}`);
+        const textKey = /** @type {import("./i18n.js").TextKey} */ (`rule_tiers_${limit}`);
         tierLimits.push(t("limit", { value: ruleValue(name, value), limit: t(textKey) }));
       }
     }
@@ -78,7 +78,7 @@ function describeTierLimits(settings) {
   );
 }
 
-/** @param {{ settings: import("./rules.js").Settings }} props */
+/** @param {{ settings: import("./policy.js").Settings }} props */
 function PolicySummary({ settings }) {
   const value = (/** @type {string} */ name) => ruleValue(name, settings[name]);
   return h(

@@ -1,6 +1,6 @@
 // Localization and formatting.
 
-import { LANGUAGES, TEXTS } from "./words.js";
+import { LANGUAGES, TEXTS } from "./translations.js";
 
 /** @typedef {keyof typeof TEXTS} TextKey */
 /** @typedef {keyof typeof LANGUAGES} Language */

@@ -2,8 +2,8 @@
 
 import { chats } from "./chats.js";
 import { focusComposer } from "./composer.js";
+import { formatTime, t } from "./i18n.js";
 import { focusOnMount, h, useRef, useState } from "./lib.js";
-import { formatTime, t } from "./texts.js";
 
 /** The search box appears when there are more chats than this. */
 const SEARCH_THRESHOLD = 7;

@@ -2,6 +2,7 @@
 // re-rendered for each delta, so an update costs the same however long the response is.
 
 import { typeset } from "./formulas.js";
+import { copyToClipboard, t } from "./i18n.js";
 import { h, loadHighlighter, useEffect, useLayoutEffect, useRef } from "./lib.js";
 import {
   escapeBidiControls,
@@ -10,7 +11,6 @@ import {
   renderBlocks,
   sanitize,
 } from "./markdown.js";
-import { copyToClipboard, t } from "./texts.js";
 
 const MAX_HIGHLIGHT_CHARS = 20_000;
 

@@ -1,9 +1,9 @@
 // The list of contributors, and the ledger of one account.
 
-import { useFetch } from "./deeds.js";
+import { bidiIsolate, formatCredits, formatRoundedCredits, formatTime, t } from "./i18n.js";
 import { h, useEffect, useState } from "./lib.js";
 import { Pagination } from "./machines.js";
-import { bidiIsolate, formatCredits, formatRoundedCredits, formatTime, t } from "./texts.js";
+import { useFetch } from "./requests.js";
 
 /**
  * @typedef {object} Balance
@@ -83,7 +83,7 @@ function AccountStatement({ name }) {
   );
 }
 
-/** @param {{ account: import("./together.js").Account | null }} props */
+/** @param {{ account: import("./governance.js").Account | null }} props */
 export function Thanks({ account }) {
   const [first, setFirst] = useState(0);
   const [name, setName] = useState("");

@@ -1,10 +1,10 @@
 // Display names and values for the pool's policy settings, and a form for editing them.
 
+import { bidiIsolate, formatBytes, formatDuration, formatNumber, t } from "./i18n.js";
 import { h, useState } from "./lib.js";
-import { bidiIsolate, formatBytes, formatDuration, formatNumber, t } from "./texts.js";
-import { TEXTS } from "./words.js";
+import { TEXTS } from "./translations.js";
 
-/** @typedef {import("./texts.js").TextKey} TextKey */
+/** @typedef {import("./i18n.js").TextKey} TextKey */
 /** @typedef {Record<string, string>} Settings */
 
 /** @param {string} textKey @param {string} fallback */
