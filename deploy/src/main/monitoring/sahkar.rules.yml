@@ -129,4 +129,4 @@ groups:
           summary: A worker was excluded from the pool within the last day.
           description: >-
             'sahkar workers -c HOST:PORT' says which and why; mostly its memory or its graphics card is faulty. Tell its
-            donor, and let it in again with 'sahkar workers readmit NAME' when that is mended.
+            donor, and let it in again with 'sahkar workers readmit NAME' when that is fixed.

@@ -3,7 +3,7 @@
 import { ApiError, getApiKey, getJson, isValidKey, setApiKey, streamEvents } from "./api.js";
 import { ChatPage } from "./chat.js";
 import { chats } from "./chats.js";
-import { TogetherPage } from "./governance.js";
+import { GovernancePage } from "./governance.js";
 import { getLanguage, setLanguage, t } from "./i18n.js";
 import { JoinPage } from "./join.js";
 import { focusOnMount, h, render, useEffect, useState } from "./lib.js";
@@ -24,7 +24,7 @@ function currentPage() {
 }
 
 /**
- * Subscribes to pool state while `enabled`. Returns `away: true` if the coordinator is unreachable.
+ * Subscribes to pool state while `enabled`. Returns `unreachable: true` if the coordinator is unreachable.
  * @param {boolean} enabled
  */
 function usePool(enabled) {
@@ -46,7 +46,7 @@ function usePool(enabled) {
         });
       } catch (error) {
         if (error instanceof ApiError && error.status === 401) {
-          dispatchEvent(new Event("sahkar-key"));
+          dispatchEvent(new Event("sahkar-key-required"));
           return;
         }
         setUnreachable(!controller.signal.aborted);
@@ -64,7 +64,7 @@ function usePool(enabled) {
       controller.abort();
     };
   }, [enabled, attempt]);
-  return { pool, away: enabled && unreachable };
+  return { pool, unreachable: enabled && unreachable };
 }
 
 /** The account of this browser's API key; null without a valid key. */
@@ -89,8 +89,8 @@ function ApiKeyPrompt() {
   const [invalid, setInvalid] = useState(false);
   useEffect(() => {
     const show = () => setVisible(true);
-    addEventListener("sahkar-key", show);
-    return () => removeEventListener("sahkar-key", show);
+    addEventListener("sahkar-key-required", show);
+    return () => removeEventListener("sahkar-key-required", show);
   }, []);
   const submitKey = async (/** @type {string} */ text) => {
     const valid = text === "" || (await isValidKey(text));
@@ -107,13 +107,13 @@ function ApiKeyPrompt() {
   return h(
     "form",
     {
-      class: "keydesk",
+      class: "key-prompt",
       onSubmit: (/** @type {any} */ event) => {
         event.preventDefault();
         submitKey(event.target.elements.key.value.trim());
       },
     },
-    h("p", {}, t("keyAsked"), " ", t("keyKept")),
+    h("p", {}, t("keyRequired"), " ", t("keyStored")),
     h("input", {
       ref: focusOnMount,
       name: "key",
@@ -123,9 +123,9 @@ function ApiKeyPrompt() {
       placeholder: t("keyLabel"),
       defaultValue: getApiKey(),
     }),
-    h("button", { class: "main" }, t("keyUse")),
+    h("button", { class: "primary" }, t("keyUse")),
     h("button", { type: "button", onClick: () => setVisible(false) }, t("cancel")),
-    invalid && h("p", { class: "problem", role: "alert" }, t("keyUnknown")),
+    invalid && h("p", { class: "error", role: "alert" }, t("keyInvalid")),
   );
 }
 
@@ -143,7 +143,7 @@ function skipToContent(event) {
 function App() {
   const [page, setPage] = useState(currentPage);
   const [, setLanguageState] = useState(getLanguage);
-  const { pool, away } = usePool(page !== "chat" && page !== "together");
+  const { pool, unreachable } = usePool(page !== "chat" && page !== "together");
   const account = useAccount();
   useEffect(() => {
     const onPopState = () => setPage(currentPage());
@@ -203,12 +203,12 @@ function App() {
         ),
       ),
     ),
-    away && h("p", { class: "problem away", role: "status" }, t("away")),
+    unreachable && h("p", { class: "error offline", role: "status" }, t("coordinatorOffline")),
     h(ApiKeyPrompt, {}),
     h(ChatPage, { hidden: page !== "chat" }),
     page === "pool" && h(PoolPage, { pool }),
     page === "join" && h(JoinPage, { account, pool }),
-    page === "together" && h(TogetherPage, { account }),
+    page === "together" && h(GovernancePage, { account }),
     page === "operate" && h(OperatePage, { account, pool }),
   ];
 }

@@ -6,13 +6,13 @@ import { h } from "./lib.js";
 const WIDTH = 600;
 const HEIGHT = 110;
 
-/** @param {{ sums: [requests: number, tokens: number, waiting: number][] }} props */
-export function Chart({ sums }) {
-  const requests = sums.reduce((sum, bucket) => sum + bucket[0], 0);
-  const tokens = sums.reduce((sum, bucket) => sum + bucket[1], 0);
-  const waiting = Math.max(...sums.map((bucket) => bucket[2]), 0);
-  const maxTokens = Math.max(...sums.map((bucket) => bucket[1]), 1);
-  const step = WIDTH / sums.length;
+/** @param {{ buckets: [requests: number, tokens: number, waiting: number][] }} props */
+export function Chart({ buckets }) {
+  const requests = buckets.reduce((sum, bucket) => sum + bucket[0], 0);
+  const tokens = buckets.reduce((sum, bucket) => sum + bucket[1], 0);
+  const waiting = Math.max(...buckets.map((bucket) => bucket[2]), 0);
+  const maxTokens = Math.max(...buckets.map((bucket) => bucket[1]), 1);
+  const step = WIDTH / buckets.length;
   return h(
     "figure",
     { class: "chart" },
@@ -20,11 +20,11 @@ export function Chart({ sums }) {
       h(
         "svg",
         { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: "none", "aria-hidden": "true" },
-        sums.map((bucket, index) => {
+        buckets.map((bucket, index) => {
           const height = bucket[1] === 0 ? 1 : Math.max(2, (bucket[1] / maxTokens) * HEIGHT);
           return h("rect", {
             key: index,
-            class: bucket[2] > 0 ? "waited" : undefined,
+            class: bucket[2] > 0 ? "queued" : undefined,
             x: index * step + step * 0.12,
             width: step * 0.76,
             y: HEIGHT - height,
@@ -32,6 +32,6 @@ export function Chart({ sums }) {
           });
         }),
       ),
-    h("figcaption", {}, t("used", { requests, tokens, waiting })),
+    h("figcaption", {}, t("usageSummary", { requests, tokens, waiting })),
   );
 }

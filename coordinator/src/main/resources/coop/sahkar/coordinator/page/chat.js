@@ -21,7 +21,7 @@ const MESSAGES_PER_PAGE = 40;
 const BOTTOM_THRESHOLD_PIXELS = 60;
 
 /**
- * Polls for the models that are ready (null until loaded). `away` is true if the coordinator is
+ * Polls for the models that are ready (null until loaded). `unreachable` is true if the coordinator is
  * unreachable.
  */
 function useModels() {
@@ -36,7 +36,7 @@ function useModels() {
       } catch (error) {
         setUnreachable(!(error instanceof ApiError));
         if (error instanceof ApiError && error.status === 401) {
-          dispatchEvent(new Event("sahkar-key"));
+          dispatchEvent(new Event("sahkar-key-required"));
         }
       }
     };
@@ -51,7 +51,7 @@ function useModels() {
       removeEventListener("sahkar-key-set", refresh);
     };
   }, [unreachable]);
-  return { models, away: unreachable };
+  return { models, unreachable };
 }
 
 /**
@@ -83,7 +83,6 @@ function isNearBottom() {
 
 /**
  * Follows new text while the user is at the bottom, and keeps the position if they scrolled up.
- * Returns `away` (the user scrolled up) and `end` (scrolls to the bottom).
  * @param {unknown} content a value that changes whenever the page may have grown
  * @param {string} id the chat id
  * @param {boolean} hidden whether another page is shown; the position is restored on return
@@ -131,7 +130,7 @@ function useAutoScroll(content, id, hidden) {
       scrollToBottom();
     }
   }, [content]);
-  return { away: scrolledUp, end: scrollToBottom };
+  return { scrolledUp, scrollToBottom };
 }
 
 /** The introduction shown before the first message, mainly about who can read the chat. */
@@ -140,22 +139,22 @@ function Welcome() {
   return h(
     "div",
     { class: "welcome" },
-    h("h1", {}, t("hello")),
+    h("h1", {}, t("welcome")),
     h(
       "p",
       {},
-      t("readers", { host: location.host }),
-      !isSecureContext && !local && ` ${t("open")}`,
+      t("privacyNotice", { host: location.host }),
+      !isSecureContext && !local && ` ${t("unencrypted")}`,
     ),
-    chats.kept && h("p", { class: "quiet" }, t("keptHere")),
+    chats.persistent && h("p", { class: "muted" }, t("storedLocally")),
   );
 }
 
-/** @param {{ models: Model[], model: string, chat: Chat, change: (chat: Partial<Chat>) => void }} props */
-function ChatSettings({ models, model, chat, change }) {
+/** @param {{ models: Model[], model: string, chat: Chat, onChange: (chat: Partial<Chat>) => void }} props */
+function ChatSettings({ models, model, chat, onChange }) {
   return h(
     "div",
-    { class: "setup" },
+    { class: "chat-settings" },
     models.length > 0 &&
       h(
         "label",
@@ -166,7 +165,7 @@ function ChatSettings({ models, model, chat, change }) {
           "select",
           {
             value: model,
-            onChange: (/** @type {any} */ event) => change({ model: event.target.value }),
+            onChange: (/** @type {any} */ event) => onChange({ model: event.target.value }),
           },
           models.map((candidate) =>
             h("option", { value: candidate.id, key: candidate.id }, candidate.id),
@@ -181,10 +180,10 @@ function ChatSettings({ models, model, chat, change }) {
         h("input", {
           type: "checkbox",
           checked: chat.quick,
-          onChange: (/** @type {any} */ event) => change({ quick: event.target.checked }),
+          onChange: (/** @type {any} */ event) => onChange({ quick: event.target.checked }),
         }),
         " ",
-        t("quick"),
+        t("disableReasoning"),
       ),
     h(
       "details",
@@ -196,7 +195,7 @@ function ChatSettings({ models, model, chat, change }) {
         rows: 2,
         dir: "auto",
         value: chat.system,
-        onInput: (/** @type {any} */ event) => change({ system: event.target.value }),
+        onInput: (/** @type {any} */ event) => onChange({ system: event.target.value }),
       }),
     ),
   );
@@ -212,7 +211,7 @@ export function ChatPage({ hidden }) {
   const [, setRevision] = useState(0);
   const [draft, setDraft] = useState(newChat);
   const [selectedId, selectChat] = useSelectedChat();
-  const { models, away: unreachable } = useModels();
+  const { models, unreachable } = useModels();
   useEffect(() => {
     const listener = () => setRevision((count) => count + 1);
     chats.listeners.add(listener);
@@ -234,7 +233,7 @@ export function ChatPage({ hidden }) {
     () => Math.max(0, chat.messages.length - visibleCount),
     [chat.id, visibleCount],
   );
-  const { away: scrolledUp, end: scrollToBottom } = useAutoScroll(chat.messages, chat.id, hidden);
+  const { scrolledUp, scrollToBottom } = useAutoScroll(chat.messages, chat.id, hidden);
   useEffect(() => {
     const showAll = () => setExpanded({ id: chat.id, count: chat.messages.length });
     addEventListener("beforeprint", showAll);
@@ -265,16 +264,16 @@ export function ChatPage({ hidden }) {
   Object.assign(actions.current, {
     edit: (/** @type {number} */ index, /** @type {string} */ text) =>
       submit([...chat.messages.slice(0, index), { role: "user", text }]),
-    again: (/** @type {number} */ index) => submit(chat.messages.slice(0, index)),
-    more: () => sendMessage(t("goOn")),
+    regenerate: (/** @type {number} */ index) => submit(chat.messages.slice(0, index)),
+    continueResponse: () => sendMessage(t("continue")),
   });
 
   return h(
     "div",
-    { class: "talk", hidden },
+    { class: "chat-page", hidden },
     h(ChatList, {
-      chosen: chat.id,
-      choose: (id) => {
+      selectedId: chat.id,
+      onSelect: (id) => {
         selectChat(id, true);
         if (id === null) {
           setDraft({ ...newChat(), model: chat.model, quick: chat.quick });
@@ -286,17 +285,17 @@ export function ChatPage({ hidden }) {
       { id: hidden ? undefined : "content" },
       chat.messages.length === 0
         ? h(Welcome, {})
-        : h("h1", { class: "unseen", dir: "auto" }, chat.title || t("untitled")),
-      h(ChatSettings, { models: readyModels, model, chat, change: updateChat }),
+        : h("h1", { class: "visually-hidden", dir: "auto" }, chat.title || t("untitled")),
+      h(ChatSettings, { models: readyModels, model, chat, onChange: updateChat }),
       chat.model && model && chat.model !== model && chat.messages.length > 0
-        ? h("p", { class: "note" }, t("modelGone", { model: bidiIsolate(model) }))
+        ? h("p", { class: "note" }, t("modelUnavailable", { model: bidiIsolate(model) }))
         : null,
       hiddenCount > 0 &&
         h(
           "button",
           {
             type: "button",
-            class: "newest",
+            class: "jump",
             onClick: () => setExpanded({ id: chat.id, count: visibleCount + MESSAGES_PER_PAGE }),
           },
           `↑ ${t("earlier")} (${formatNumber(hiddenCount)})`,
@@ -310,10 +309,10 @@ export function ChatPage({ hidden }) {
           return h(ChatMessage, {
             key: `${chat.id} ${index}`,
             message,
-            number: index,
+            index,
             idle: !activeRequest,
             last,
-            doing: last && activeRequest ? activeRequest.doing : null,
+            status: last && activeRequest ? activeRequest.status : null,
             actions: actions.current,
             language: getLanguage(),
           });
@@ -323,28 +322,31 @@ export function ChatPage({ hidden }) {
       // completion is.
       h(
         "p",
-        { class: "unseen", role: "status" },
-        !activeRequest && chat.messages.length > 0 && !chat.messages.at(-1)?.ended && t("answered"),
+        { class: "visually-hidden", role: "status" },
+        !activeRequest &&
+          chat.messages.length > 0 &&
+          !chat.messages.at(-1)?.ended &&
+          t("responseComplete"),
       ),
       h(
         "div",
-        { class: "foot" },
+        { class: "chat-footer" },
         scrolledUp &&
           chat.messages.length > 0 &&
           h(
             "button",
-            { type: "button", class: "newest", onClick: scrollToBottom },
-            `↓ ${t("newest")}`,
+            { type: "button", class: "jump", onClick: scrollToBottom },
+            `↓ ${t("jumpToLatest")}`,
           ),
-        unreachable && h("p", { class: "problem", role: "status" }, t("away")),
+        unreachable && h("p", { class: "error", role: "status" }, t("coordinatorOffline")),
         !unreachable &&
           models?.length === 0 &&
-          h("p", { class: "problem", role: "status" }, t("noModel")),
+          h("p", { class: "error", role: "status" }, t("noModel")),
         h(Composer, {
           busy: activeRequest !== undefined,
           ready: model !== "",
-          send: sendMessage,
-          stop: () => activeRequest?.stop.abort(),
+          onSend: sendMessage,
+          onStop: () => activeRequest?.controller.abort(),
         }),
       ),
     ),

@@ -1,5 +1,5 @@
 // The user's chats. They are stored in this browser's IndexedDB and leave it only when the user
-// exports them to a file.
+// exports them to a file. The field names of Chat and Message are part of both formats.
 
 /**
  * A pipeline stage: a machine and its range of layers, [first, end).
@@ -69,8 +69,8 @@ function newestFirst(a, b) {
 }
 
 /**
- * Requests in flight, by chat id. `doing` is the status text shown to the user.
- * @type {Map<string, { stop: AbortController, doing: string }>}
+ * Requests in flight, by chat id. `status` is the status text shown to the user.
+ * @type {Map<string, { controller: AbortController, status: string }>}
  */
 export const activeRequests = new Map();
 
@@ -79,38 +79,37 @@ class ChatStore {
     /** Newest first. The array is replaced, never mutated. @type {Chat[]} */
     this.all = [];
     /** Whether chats are being persisted. */
-    this.kept = true;
+    this.persistent = true;
     /** @type {Set<() => void>} */
     this.listeners = new Set();
     /** @type {Set<string>} */
     this.unsaved = new Set();
     /** @type {ReturnType<typeof setTimeout> | undefined} */
-    this.later = undefined;
+    this.saveTimer = undefined;
     /** @type {IDBDatabase | undefined} */
-    this.base = undefined;
+    this.database = undefined;
     /** Notifies this browser's other tabs of changed chats. @type {BroadcastChannel | undefined} */
-    this.tabs = undefined;
+    this.channel = undefined;
   }
 
   async load() {
     try {
-      this.base = await openDatabase();
-      const store = this.base.transaction("chats").objectStore("chats");
+      this.database = await openDatabase();
+      const store = this.database.transaction("chats").objectStore("chats");
       const stored = /** @type {Chat[]} */ (await awaitRequest(store.getAll()));
       this.all = stored
         .map((chat) => ({ ...chat, changed: pastTimeOrNow(chat.changed) }))
         .sort(newestFirst);
-      this.tabs = new BroadcastChannel("sahkar-chats");
-      this.tabs.onmessage = (event) => this.follow(event.data);
+      this.channel = new BroadcastChannel("sahkar-chats");
+      this.channel.onmessage = (event) => this.applyRemoteChanges(event.data);
     } catch {
-      this.kept = false;
+      this.persistent = false;
     }
     addEventListener("pagehide", () => this.save());
-    this.tell();
+    this.notifyListeners();
   }
 
-  /** Notifies the listeners. */
-  tell() {
+  notifyListeners() {
     for (const listener of this.listeners) {
       listener();
     }
@@ -131,18 +130,18 @@ class ChatStore {
   put(chat) {
     this.replace(chat);
     this.unsaved.add(chat.id);
-    this.saveSoon();
-    this.tell();
+    this.scheduleSave();
+    this.notifyListeners();
   }
 
   /** @param {string} id */
   remove(id) {
     this.all = this.all.filter((chat) => chat.id !== id);
     this.unsaved.delete(id);
-    this.base?.transaction("chats", "readwrite").objectStore("chats").delete(id);
-    this.tabs?.postMessage({ removed: id });
-    this.saveSoon(); // retries chats that did not fit in storage before
-    this.tell();
+    this.database?.transaction("chats", "readwrite").objectStore("chats").delete(id);
+    this.channel?.postMessage({ removed: id });
+    this.scheduleSave(); // retries chats that did not fit in storage before
+    this.notifyListeners();
   }
 
   /**
@@ -150,40 +149,40 @@ class ChatStore {
    * reloads written chats, except those that this tab is modifying.
    * @param {{ removed?: string, written?: string[] }} changes
    */
-  async follow({ removed, written = [] }) {
+  async applyRemoteChanges({ removed, written = [] }) {
     if (removed && this.get(removed)) {
       this.remove(removed);
     }
-    const store = this.base?.transaction("chats").objectStore("chats");
+    const store = this.database?.transaction("chats").objectStore("chats");
     const found = await Promise.all(written.map((id) => store && awaitRequest(store.get(id))));
     for (const chat of found) {
       if (chat && !activeRequests.has(chat.id) && !this.unsaved.has(chat.id)) {
         this.replace(chat);
       }
     }
-    this.tell();
+    this.notifyListeners();
   }
 
-  saveSoon() {
-    this.later ??= setTimeout(() => this.save(), SAVE_DELAY_MILLIS);
+  scheduleSave() {
+    this.saveTimer ??= setTimeout(() => this.save(), SAVE_DELAY_MILLIS);
   }
 
   save() {
-    clearTimeout(this.later);
-    this.later = undefined;
+    clearTimeout(this.saveTimer);
+    this.saveTimer = undefined;
     const ids = [...this.unsaved];
     this.unsaved.clear();
-    if (this.base && ids.length > 0) {
-      const transaction = this.base.transaction("chats", "readwrite");
+    if (this.database && ids.length > 0) {
+      const transaction = this.database.transaction("chats", "readwrite");
       transaction.oncomplete = () => {
-        this.tabs?.postMessage({ written: ids });
-        this.keep(true);
+        this.channel?.postMessage({ written: ids });
+        this.setPersistent(true);
       };
       transaction.onabort = () => {
         for (const id of ids) {
           this.unsaved.add(id);
         }
-        this.keep(false); // the disk is full
+        this.setPersistent(false); // the disk is full
       };
       for (const id of ids) {
         const chat = this.get(id);
@@ -195,16 +194,16 @@ class ChatStore {
     }
   }
 
-  /** Records whether chats are being persisted. @param {boolean} persistent */
-  keep(persistent) {
-    if (this.kept !== persistent) {
-      this.kept = persistent;
-      this.tell();
+  /** @param {boolean} persistent */
+  setPersistent(persistent) {
+    if (this.persistent !== persistent) {
+      this.persistent = persistent;
+      this.notifyListeners();
     }
   }
 
   /** Serializes all chats for export. */
-  exported() {
+  export() {
     return JSON.stringify({ format: FORMAT, chats: this.all }, null, 1);
   }
 

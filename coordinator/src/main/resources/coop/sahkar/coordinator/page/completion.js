@@ -46,16 +46,16 @@ class ResponseStream {
   /** @param {string} id the chat id @param {AbortController} controller */
   constructor(id, controller) {
     this.id = id;
-    this.stop = controller;
+    this.controller = controller;
     /** @type {Message} */
     this.message = { role: "assistant", text: "", thought: "", ended: "open" };
-    this.firstMillis = 0;
+    this.firstTokenMillis = 0;
     /** @type {ReturnType<typeof setTimeout> | undefined} */
-    this.later = undefined;
+    this.flushTimer = undefined;
   }
 
   /** Handles one server-sent event. @param {string} data */
-  hear(data) {
+  onEvent(data) {
     if (data === "[DONE]") {
       if (this.message.ended === "open") {
         this.message.ended = undefined;
@@ -67,16 +67,16 @@ class ResponseStream {
       throw new ApiError(0, event.error);
     }
     if (event.object === "sahkar.progress") {
-      this.progress(event);
+      this.onProgress(event);
     }
     const choice = event.choices?.[0];
     const delta = choice?.delta ?? {};
     const { message } = this;
     if (delta.content || delta.reasoning_content) {
-      this.firstMillis ||= performance.now();
+      this.firstTokenMillis ||= performance.now();
       message.text += delta.content ?? "";
       message.thought += delta.reasoning_content ?? "";
-      this.doing(delta.content ? "" : t("thinking"));
+      this.setStatus(delta.content ? "" : t("thinking"));
     }
     if (choice?.finish_reason === "length") {
       message.ended = "length";
@@ -84,49 +84,49 @@ class ResponseStream {
     if (event.usage) {
       message.tokens = event.usage.completion_tokens;
     }
-    message.millis = this.firstMillis ? performance.now() - this.firstMillis : 0;
-    this.show(false);
+    message.millis = this.firstTokenMillis ? performance.now() - this.firstTokenMillis : 0;
+    this.flush(false);
   }
 
   /** @param {any} event */
-  progress(event) {
+  onProgress(event) {
     if (event.state === "waiting") {
-      this.doing(t("waiting", { place: event.place }));
+      this.setStatus(t("queued", { position: event.place }));
     } else if (event.state === "reading") {
-      this.doing(t("reading", { percent: formatPercent(event.done, event.total) }));
+      this.setStatus(t("prefill", { percent: formatPercent(event.done, event.total) }));
     } else if (event.state === "mending") {
-      this.doing(t("mending"));
+      this.setStatus(t("recovering"));
     } else if (event.route) {
       const lost = replacedMachines(this.message.route ?? [], event.route);
       this.message.lost = [...(this.message.lost ?? []), ...lost];
       this.message.route = event.route;
-      this.doing(this.message.text ? "" : t("beginning"));
-      this.show(true);
+      this.setStatus(this.message.text ? "" : t("awaitingFirstToken"));
+      this.flush(true);
     }
   }
 
   /** Sets the status text shown below the response. @param {string} status */
-  doing(status) {
+  setStatus(status) {
     const entry = activeRequests.get(this.id);
-    if (entry && entry.doing !== status) {
-      entry.doing = status;
-      this.show(true);
+    if (entry && entry.status !== status) {
+      entry.status = status;
+      this.flush(true);
     }
   }
 
   /** Writes the response into the chat store, at once or throttled. @param {boolean} immediately */
-  show(immediately) {
+  flush(immediately) {
     if (!immediately) {
-      this.later ??= setTimeout(() => this.show(true), RENDER_INTERVAL_MILLIS);
+      this.flushTimer ??= setTimeout(() => this.flush(true), RENDER_INTERVAL_MILLIS);
     } else {
-      clearTimeout(this.later);
-      this.later = undefined;
+      clearTimeout(this.flushTimer);
+      this.flushTimer = undefined;
       const chat = chats.get(this.id);
       if (chat) {
         const messages = [...chat.messages.slice(0, -1), { ...this.message }];
         chats.put({ ...chat, messages, changed: Date.now() });
       } else {
-        this.stop.abort(); // the chat was deleted
+        this.controller.abort(); // the chat was deleted
       }
     }
   }
@@ -145,7 +145,7 @@ export async function requestCompletion(id, model) {
   const controller = new AbortController();
   const stream = new ResponseStream(id, controller);
   const apiMessages = toApiMessages(chat.messages);
-  activeRequests.set(id, { stop: controller, doing: t("sending") });
+  activeRequests.set(id, { controller, status: t("sending") });
   chats.put({
     ...chat,
     model,
@@ -170,7 +170,7 @@ export async function requestCompletion(id, model) {
           stream_options: { include_usage: true },
         }),
       },
-      (data) => stream.hear(data),
+      (data) => stream.onEvent(data),
     );
   } catch (error) {
     const { message } = stream;
@@ -180,11 +180,11 @@ export async function requestCompletion(id, model) {
       message.problem = error.message;
       message.code = error.code;
       if (error.status === 401) {
-        dispatchEvent(new Event("sahkar-key"));
+        dispatchEvent(new Event("sahkar-key-required"));
       }
     }
   } finally {
     activeRequests.delete(id);
-    stream.show(true);
+    stream.flush(true);
   }
 }

@@ -3,7 +3,7 @@
 import { t } from "./i18n.js";
 import { h, useEffect, useLayoutEffect, useRef, useState } from "./lib.js";
 
-const INPUT_ID = "write";
+const INPUT_ID = "message-input";
 const DRAFT_STORAGE_KEY = "sahkar.unsent";
 
 function isTouchScreen() {
@@ -52,9 +52,9 @@ export function isSendKey(event) {
 }
 
 /**
- * @param {{ busy: boolean, ready: boolean, send: (text: string) => void, stop: () => void }} props
+ * @param {{ busy: boolean, ready: boolean, onSend: (text: string) => void, onStop: () => void }} props
  */
-export function Composer({ busy, ready, send, stop }) {
+export function Composer({ busy, ready, onSend, onStop }) {
   const [text, setTextState] = useState(loadDraft);
   const setText = (/** @type {string} */ newText) => {
     setTextState(newText);
@@ -83,13 +83,13 @@ export function Composer({ busy, ready, send, stop }) {
     if (!text.trim()) {
       field.current?.focus();
     } else if (!busy && ready) {
-      send(text.trim());
+      onSend(text.trim());
       setText("");
     }
   };
   const onStopClick = (/** @type {Event} */ event) => {
     event.preventDefault(); // by the time of the default action, this is the Send button
-    stop();
+    onStop();
   };
   return h(
     "form",
@@ -105,8 +105,8 @@ export function Composer({ busy, ready, send, stop }) {
       id: INPUT_ID,
       rows: 1,
       dir: "auto",
-      "aria-label": t("write"),
-      placeholder: t("write"),
+      "aria-label": t("messageLabel"),
+      placeholder: t("messageLabel"),
       value: text,
       onInput: (/** @type {any} */ event) => setText(event.target.value),
       onKeyDown: (/** @type {KeyboardEvent} */ event) => {
@@ -117,8 +117,12 @@ export function Composer({ busy, ready, send, stop }) {
       },
     }),
     busy
-      ? h("button", { type: "button", class: "main", ref: button, onClick: onStopClick }, t("stop"))
+      ? h(
+          "button",
+          { type: "button", class: "primary", ref: button, onClick: onStopClick },
+          t("stop"),
+        )
       : // Stays enabled without text; otherwise pressing "Stop" would lose keyboard focus.
-        h("button", { class: "main", disabled: !ready }, t("send")),
+        h("button", { class: "primary", disabled: !ready }, t("send")),
   );
 }

@@ -20,17 +20,17 @@ const ANONYMOUS_ACCOUNT = "commons";
 /** @param {string} account */
 function displayName(account) {
   return account === ANONYMOUS_ACCOUNT
-    ? t("commons")
+    ? t("anonymousAccount")
     : bidiIsolate(account.replace(/^worker\//, ""));
 }
 
 /** @param {{ name: string }} props */
 function AccountStatement({ name }) {
-  const { value, problem } = useFetch(`v1/ledger?${new URLSearchParams({ account: name })}`);
+  const { value, error } = useFetch(`v1/ledger?${new URLSearchParams({ account: name })}`);
   /** @type {Balance | undefined} */
   const balance = value?.data[0];
   if (!balance) {
-    return problem || (value && h("p", {}, t("noAccount", { name: bidiIsolate(name) })));
+    return error || (value && h("p", {}, t("noAccount", { name: bidiIsolate(name) })));
   }
   return h(
     "div",
@@ -40,8 +40,8 @@ function AccountStatement({ name }) {
       "dl",
       { class: "facts" },
       /** @type {const} */ ([
-        ["gave", balance.earned_micros],
-        ["took", balance.spent_micros],
+        ["earned", balance.earned_micros],
+        ["spent", balance.spent_micros],
         ["balance", balance.balance_micros],
       ]).map(([textKey, micros]) =>
         h("div", { key: textKey }, h("dt", {}, t(textKey)), h("dd", {}, formatCredits(micros))),
@@ -58,7 +58,7 @@ function AccountStatement({ name }) {
           h(
             "tr",
             {},
-            [t("when"), t("gave"), t("took")].map((title) =>
+            [t("when"), t("earned"), t("spent")].map((title) =>
               h("th", { scope: "col", key: title }, title),
             ),
           ),
@@ -74,8 +74,8 @@ function AccountStatement({ name }) {
                 "tr",
                 { key: index },
                 h("th", { scope: "row" }, formatTime(posting.at)),
-                h("td", { "data-label": t("gave") }, formatCredits(posting.earned_micros)),
-                h("td", { "data-label": t("took") }, formatCredits(posting.spent_micros)),
+                h("td", { "data-label": t("earned") }, formatCredits(posting.earned_micros)),
+                h("td", { "data-label": t("spent") }, formatCredits(posting.spent_micros)),
               ),
             ),
         ),
@@ -84,7 +84,7 @@ function AccountStatement({ name }) {
 }
 
 /** @param {{ account: import("./governance.js").Account | null }} props */
-export function Thanks({ account }) {
+export function Contributors({ account }) {
   const [first, setFirst] = useState(0);
   const [name, setName] = useState("");
   const ownAccount = account?.account ?? "";
@@ -94,16 +94,16 @@ export function Thanks({ account }) {
   const contributors = ledger.value?.data ?? [];
   return h(
     "section",
-    { "aria-labelledby": "thanks" },
-    h("h2", { id: "thanks" }, t("thanks")),
-    h("p", {}, t("thanksWhy")),
-    ledger.problem,
-    ledger.value && contributors.length === 0 && h("p", { class: "quiet" }, t("thanksNobody")),
+    { "aria-labelledby": "contributors" },
+    h("h2", { id: "contributors" }, t("contributors")),
+    h("p", {}, t("contributorsIntro")),
+    ledger.error,
+    ledger.value && contributors.length === 0 && h("p", { class: "muted" }, t("noContributors")),
     contributors.length > 0 &&
-      h("p", { class: "quiet" }, t(ownAccount ? "thanksList" : "thanksLabels")),
+      h("p", { class: "muted" }, t(ownAccount ? "contributorsList" : "contributorsAnonymized")),
     h(
       "ul",
-      { class: "givers" },
+      { class: "contributors" },
       contributors.map((contributor) =>
         h(
           "li",
@@ -114,7 +114,8 @@ export function Thanks({ account }) {
         ),
       ),
     ),
-    ledger.value && h(Pagination, { page: ledger.value, size: PAGE_SIZE, go: setFirst }),
+    ledger.value &&
+      h(Pagination, { page: ledger.value, pageSize: PAGE_SIZE, onNavigate: setFirst }),
     ownAccount && [
       h("h2", {}, t("statement")),
       h(
@@ -132,7 +133,7 @@ export function Thanks({ account }) {
           t("account"),
           h("input", { name: "account", defaultValue: ownAccount, key: ownAccount }),
         ),
-        h("button", {}, t("look")),
+        h("button", {}, t("show")),
       ),
       h(AccountStatement, { name: name || ownAccount, key: name || ownAccount }),
     ],

@@ -62,7 +62,7 @@ function formatValues({ values = {} }) {
 function localize(finding) {
   const values = formatValues(finding);
   const description = textForCode("finding", finding.code, values);
-  const remedy = textForCode("mend", finding.code, values) || finding.mend;
+  const remedy = textForCode("remedy", finding.code, values) || finding.mend;
   return description ? { ...finding, what: description, mend: remedy, where: undefined } : finding;
 }
 
@@ -85,7 +85,7 @@ function poolFindings(pool) {
     [failing, "soon", "machinesFailing", "sahkar workers"],
     [unreachable, "soon", "machinesUnreachable", "sahkar worker --advertise HOST"],
     [excluded, "later", "machinesExcluded", "sahkar workers readmit ID"],
-    [known - present, "later", "machinesAway", "sahkar workers forget ID"],
+    [known - present, "later", "machinesOffline", "sahkar workers forget ID"],
   ];
   for (const [count, urgency, textKey, remedy] of machineProblems) {
     if (count > 0) {
@@ -116,7 +116,7 @@ function machineFindings(response) {
         ...findings,
         {
           urgency: "soon",
-          what: t("clocksDiffer", { time: formatDuration(skewSeconds * 1000) }),
+          what: t("clockSkew", { time: formatDuration(skewSeconds * 1000) }),
           mend: "timedatectl set-ntp true",
         },
       ];
@@ -136,8 +136,8 @@ export function Findings({ pool }) {
     "section",
     { "aria-labelledby": "findings" },
     h("h2", { id: "findings" }, t("findings")),
-    response.problem,
-    findings.length === 0 && response.value && h("p", {}, t("fine")),
+    response.error,
+    findings.length === 0 && response.value && h("p", {}, t("noFindings")),
     h(
       "ul",
       { class: "findings" },
@@ -150,7 +150,7 @@ export function Findings({ pool }) {
         ),
       ),
     ),
-    h("p", { class: "quiet" }, t("findingsMore")),
+    h("p", { class: "muted" }, t("findingsMore")),
     h(Command, { command: "./sahkar doctor" }),
   );
 }

@@ -58,7 +58,7 @@ export const formulaExtensions = [
 function typesetFormula(typesetter, element) {
   const [, delimiter, formula] =
     /^(\$\$?|\\[([])([\s\S]*?)(?:\$\$?|\\[)\]])$/.exec(element.textContent ?? "") ?? [];
-  element.classList.add("set");
+  element.classList.add("typeset");
   if (!formula) {
     return;
   }
@@ -71,7 +71,7 @@ function typesetFormula(typesetter, element) {
   }
   element.replaceChildren(rendered);
   if (displayMode) {
-    element.classList.add("wide");
+    element.classList.add("scroll-x");
     element.tabIndex = 0;
   }
 }
@@ -85,7 +85,7 @@ let katex;
  */
 export async function typeset(container) {
   /** @type {NodeListOf<HTMLElement>} */
-  const elements = container.querySelectorAll(".formula:not(.set)");
+  const elements = container.querySelectorAll(".formula:not(.typeset)");
   if (elements.length > 0) {
     katex ??= await loadTypesetter();
     for (const formula of elements) {

@@ -1,10 +1,10 @@
 // The governance page: proposals, the pool's policy, and contributors.
 
 import { sendJson, setApiKey } from "./api.js";
-import { Thanks } from "./contributors.js";
+import { Contributors } from "./contributors.js";
 import { bidiIsolate, formatNumber, t } from "./i18n.js";
 import { h } from "./lib.js";
-import { RulesForm, ruleValue, tierName } from "./policy.js";
+import { PolicyForm, settingValue, tierName } from "./policy.js";
 import { Proposal } from "./proposal.js";
 import { useAction, useFetch } from "./requests.js";
 
@@ -21,29 +21,29 @@ const POLL_MILLIS = 15_000;
 const MAX_DECIDED_SHOWN = 10;
 
 /**
- * Shows the current account, or asks for an API key with the text `wanted`.
- * @param {{ account: Account | null, wanted: import("./i18n.js").TextKey }} props
+ * Shows the current account, or asks for an API key with the text `promptKey`.
+ * @param {{ account: Account | null, promptKey: import("./i18n.js").TextKey }} props
  */
-export function AccountStatus({ account, wanted }) {
+export function AccountStatus({ account, promptKey }) {
   if (!account?.account) {
     return h(
       "p",
-      { class: "who" },
-      t(wanted),
+      { class: "byline" },
+      t(promptKey),
       " ",
       h(
         "button",
-        { type: "button", onClick: () => dispatchEvent(new Event("sahkar-key")) },
-        t("keyShow"),
+        { type: "button", onClick: () => dispatchEvent(new Event("sahkar-key-required")) },
+        t("keyEnter"),
       ),
     );
   }
   return h(
     "p",
-    { class: "who" },
+    { class: "byline" },
     t("youAre", { name: bidiIsolate(account.account) }),
     " ",
-    account.role === "service" && `${t("youAreProgram")} `,
+    account.role === "service" && `${t("serviceKeyNote")} `,
     h(
       "button",
       {
@@ -53,7 +53,7 @@ export function AccountStatus({ account, wanted }) {
           dispatchEvent(new Event("sahkar-key-set"));
         },
       },
-      t("keyForget"),
+      t("keyRemove"),
     ),
   );
 }
@@ -69,7 +69,7 @@ function describeTierLimits(settings) {
       tiers.set(tier, tierLimits);
       if (value !== "0") {
         const textKey = /** @type {import("./i18n.js").TextKey} */ (`rule_tiers_${limit}`);
-        tierLimits.push(t("limit", { value: ruleValue(name, value), limit: t(textKey) }));
+        tierLimits.push(t("limit", { value: settingValue(name, value), limit: t(textKey) }));
       }
     }
   }
@@ -80,12 +80,12 @@ function describeTierLimits(settings) {
 
 /** @param {{ settings: import("./policy.js").Settings }} props */
 function PolicySummary({ settings }) {
-  const value = (/** @type {string} */ name) => ruleValue(name, settings[name]);
+  const value = (/** @type {string} */ name) => settingValue(name, settings[name]);
   return h(
     "ul",
-    { class: "plainly" },
+    { class: "policy-summary" },
     [
-      t(settings.anonymous === "on" ? "ruleAnybody" : "ruleKeys"),
+      t(settings.anonymous === "on" ? "ruleAnonymous" : "ruleKeys"),
       ...describeTierLimits(settings),
       t(settings["votes.members_decide"] === "on" ? "ruleMembers" : "ruleOperators"),
       t("ruleVotes", {
@@ -93,14 +93,14 @@ function PolicySummary({ settings }) {
         quorum: value("votes.quorum_percent"),
         approval: value("votes.approval_percent"),
       }),
-      t("ruleWritten"),
+      t("ruleNoLogging"),
       t("ruleNotice", { notice: value("pool.withdrawal_notice_seconds") }),
     ].map((sentence) => h("li", { key: sentence }, sentence)),
   );
 }
 
 /** @param {{ account: Account | null }} props */
-export function TogetherPage({ account }) {
+export function GovernancePage({ account }) {
   const proposals = useFetch("v1/proposals", POLL_MILLIS);
   const policy = useFetch("v1/policy/settings");
   const action = useAction();
@@ -109,38 +109,38 @@ export function TogetherPage({ account }) {
   const open = allProposals.filter((proposal) => proposal.outcome === "open");
   const decided = allProposals.filter((proposal) => proposal.outcome !== "open");
   const renderProposal = (/** @type {import("./proposal.js").ProposalData} */ proposal) =>
-    h(Proposal, { key: proposal.id, proposal, account, again: proposals.again });
+    h(Proposal, { key: proposal.id, proposal, account, onVoted: proposals.reload });
   return h(
     "main",
     { id: "content", class: "page" },
-    h("h1", {}, t("togetherTitle")),
-    h("p", { class: "lead" }, t("togetherWhy")),
-    h(AccountStatus, { account, wanted: "keyToVote" }),
-    proposals.problem,
+    h("h1", {}, t("governanceTitle")),
+    h("p", { class: "lead" }, t("governanceIntro")),
+    h(AccountStatus, { account, promptKey: "keyToVote" }),
+    proposals.error,
     h("h2", {}, t("openVotes")),
-    proposals.value && open.length === 0 && h("p", { class: "quiet" }, t("noVotes")),
+    proposals.value && open.length === 0 && h("p", { class: "muted" }, t("noVotes")),
     h("ul", { class: "cards" }, open.map(renderProposal)),
-    h("h2", {}, t("rules")),
-    policy.problem,
+    h("h2", {}, t("policySummary")),
+    policy.error,
     policy.value && [
       h(PolicySummary, { settings: policy.value.settings }),
       h(
         "details",
         {},
         h("summary", {}, t("allRules")),
-        h(RulesForm, {
+        h(PolicyForm, {
           settings: policy.value.settings,
-          button: "propose",
+          submitLabel: "propose",
           busy: action.busy,
-          reasons: true,
-          save: (changes, reason) =>
+          requireReason: true,
+          onSave: (changes, reason) =>
             action.run(async () => {
               await sendJson("POST", "v1/proposals", { why: reason, changes });
-              proposals.again();
+              proposals.reload();
               scrollTo({ top: 0 });
             }),
         }),
-        action.problem,
+        action.error,
       ),
     ],
     decided.length > 0 && h("h2", {}, t("decidedVotes")),
@@ -152,6 +152,6 @@ export function TogetherPage({ account }) {
         h("summary", {}, `${t("more")} (${formatNumber(decided.length - MAX_DECIDED_SHOWN)})`),
         h("ul", { class: "cards" }, decided.slice(MAX_DECIDED_SHOWN).map(renderProposal)),
       ),
-    h(Thanks, { account }),
+    h(Contributors, { account }),
   );
 }

@@ -61,7 +61,7 @@ export function t(textKey, values = {}) {
 /**
  * The localized text for a coordinator's code; empty if the coordinator's own message should be
  * shown.
- * @param {"refused" | "finding" | "mend"} kind an API error, a finding, or a finding's remedy
+ * @param {"error" | "finding" | "remedy"} kind an API error, a finding, or a finding's remedy
  * @param {string | null} [code]
  * @param {Record<string, string | number>} [values]
  */
@@ -134,7 +134,7 @@ export function formatCredits(micros) {
 /** @param {number} micros */
 export function formatRoundedCredits(micros) {
   const amount = formatNumber(Math.max(micros / 1e6, 0.01), { maximumSignificantDigits: 3 });
-  return t(micros < 1e4 ? "creditsFew" : "credits", { amount });
+  return t(micros < 1e4 ? "creditsUnder" : "credits", { amount });
 }
 
 /** @param {number} count */
@@ -156,7 +156,7 @@ export function bidiIsolate(name) {
  * @param {number} end exclusive
  */
 export function formatLayers(first, end) {
-  return end - first === 1 ? t("block", { first }) : t("blocks", { first, last: end - 1 });
+  return end - first === 1 ? t("layer", { first }) : t("layers", { first, last: end - 1 });
 }
 
 /**

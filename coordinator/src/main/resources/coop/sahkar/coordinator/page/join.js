@@ -75,9 +75,9 @@ function JoinTokenStep() {
       : h(
           "button",
           { type: "button", disabled: action.busy, onClick: createToken },
-          t("tokenMake"),
+          t("createToken"),
         ),
-    action.problem,
+    action.error,
   );
 }
 
@@ -94,12 +94,12 @@ export function JoinPage({ account, pool }) {
     "main",
     { id: "content", class: "page" },
     h("h1", {}, t("joinTitle")),
-    h("p", { class: "lead" }, t("joinWhy")),
+    h("p", { class: "lead" }, t("joinIntro")),
     /Android|iPhone|iPad/.test(navigator.userAgent) &&
-      h("p", { class: "who" }, t("joinPhone", { address: location.host + location.pathname })),
+      h("p", { class: "byline" }, t("joinPhone", { address: location.host + location.pathname })),
     h(
       "div",
-      { class: "choice", role: "group", "aria-label": t("yourSystem") },
+      { class: "toggle-group", role: "group", "aria-label": t("yourSystem") },
       Object.entries(SYSTEMS).map(([key, name]) =>
         h(
           "button",
@@ -130,7 +130,7 @@ export function JoinPage({ account, pool }) {
       { class: "steps" },
       system === "windows" &&
         h("li", {}, h("p", {}, t("stepWindows")), h(Command, { command: "wsl --install" })),
-      h("li", {}, h("p", {}, t("stepGet"))),
+      h("li", {}, h("p", {}, t("stepDownload"))),
       certificates &&
         (account?.invites ? h(JoinTokenStep, {}) : h("li", {}, h("p", {}, t("stepToken")))),
       h(
@@ -138,9 +138,9 @@ export function JoinPage({ account, pool }) {
         {},
         h("p", {}, t(local && !certificates ? "stepRunHere" : "stepRun")),
         h(Command, { command: workerCommand({ certificates, gigabytes, local }) }),
-        !certificates && !local && h("p", { class: "problem" }, t("openPool")),
+        !certificates && !local && h("p", { class: "error" }, t("unencryptedPool")),
       ),
-      h("li", {}, h("p", {}, t("stepSee"))),
+      h("li", {}, h("p", {}, t("stepVerify"))),
     ),
   );
 }

@@ -19,8 +19,8 @@ import { ConfirmButton, useAction, useFetch } from "./requests.js";
 
 const ROLES = /** @type {const} */ (["member", "service", "operator"]);
 
-/** `made` is called after a key has been created. @param {{ made: () => void }} props */
-function NewKeyForm({ made }) {
+/** @param {{ onCreated: () => void }} props */
+function NewKeyForm({ onCreated }) {
   const action = useAction();
   const [latest, setLatest] = useState(
     /** @type {{ account: string, secret: string } | null} */ (null),
@@ -34,14 +34,14 @@ function NewKeyForm({ made }) {
     );
     if (succeeded) {
       form.reset();
-      made();
+      onCreated();
     }
   };
   return [
     h(
       "form",
       { class: "fields", onSubmit: create },
-      h("label", {}, t("keyFor"), h("input", { name: "account", required: true, maxLength: 64 })),
+      h("label", {}, t("keyOwner"), h("input", { name: "account", required: true, maxLength: 64 })),
       h(
         "label",
         {},
@@ -53,9 +53,9 @@ function NewKeyForm({ made }) {
         ),
       ),
       h("label", {}, t("keyNote"), h("input", { name: "label", maxLength: 64 })),
-      h("button", { class: "main", disabled: action.busy }, t("keyNew")),
+      h("button", { class: "primary", disabled: action.busy }, t("keyNew")),
     ),
-    action.problem,
+    action.error,
     latest &&
       h(
         "div",
@@ -66,8 +66,8 @@ function NewKeyForm({ made }) {
   ];
 }
 
-/** @param {{ one: Key, busy: boolean, revoke: () => void }} props */
-function KeyRow({ one: apiKey, busy, revoke }) {
+/** @param {{ apiKey: Key, busy: boolean, onRevoke: () => void }} props */
+function KeyRow({ apiKey, busy, onRevoke }) {
   return h(
     "tr",
     {},
@@ -87,7 +87,7 @@ function KeyRow({ one: apiKey, busy, revoke }) {
             label: t("revoke"),
             name: t("revokeNamed", { who: apiKey.account, id: apiKey.id }),
             disabled: busy,
-            go: revoke,
+            onConfirm: onRevoke,
           })
         : h("small", {}, t("revoked", { when: formatTime(apiKey.revoked_at) })),
     ),
@@ -103,9 +103,9 @@ export function Keys() {
     "section",
     { "aria-labelledby": "keys" },
     h("h2", { id: "keys" }, t("keys")),
-    h(NewKeyForm, { made: keys.again }),
-    keys.problem,
-    action.problem,
+    h(NewKeyForm, { onCreated: keys.reload }),
+    keys.error,
+    action.error,
     apiKeys.length > 0 &&
       h(
         "table",
@@ -128,12 +128,12 @@ export function Keys() {
           apiKeys.map((apiKey) =>
             h(KeyRow, {
               key: apiKey.id,
-              one: apiKey,
+              apiKey,
               busy: action.busy,
-              revoke: () =>
+              onRevoke: () =>
                 action.run(async () => {
                   await sendJson("DELETE", `v1/keys/${apiKey.id}`);
-                  keys.again();
+                  keys.reload();
                 }),
             }),
           ),

@@ -37,21 +37,20 @@ function statusText(machine) {
   const downloading = machine.parts.filter((part) => part.state === "fetching");
   const done = downloading.reduce((sum, part) => sum + part.bytes_done, 0);
   const total = downloading.reduce((sum, part) => sum + part.bytes_total, 0);
-  return t(`doing_${machine.doing}`, { percent: formatPercent(done, total) });
+  return t(`status_${machine.doing}`, { percent: formatPercent(done, total) });
 }
 
 /**
- * @param {{ machine: Machine, act?: (machine: Machine) => import("./lib.js").Children }} props
- *     `act` renders the actions for the machine
+ * @param {{ machine: Machine, renderActions?: (machine: Machine) => import("./lib.js").Children }} props
  */
-function MachineRow({ machine, act }) {
+function MachineRow({ machine, renderActions }) {
   return h(
     "tr",
     { class: machine.doing },
     h("th", { scope: "row" }, renderMachineName(machine.machine)),
     h(
       "td",
-      { "data-label": t("does") },
+      { "data-label": t("status") },
       statusText(machine),
       machine.parts.map((part) =>
         h(
@@ -65,10 +64,10 @@ function MachineRow({ machine, act }) {
     ),
     h(
       "td",
-      { "data-label": t("lends") },
+      { "data-label": t("resources") },
       formatBytes(machine.memory_bytes),
       machine.card_bytes > 0 &&
-        h("small", {}, t("onCards", { size: formatBytes(machine.card_bytes) })),
+        h("small", {}, t("gpuMemory", { size: formatBytes(machine.card_bytes) })),
       h(
         "small",
         {},
@@ -91,16 +90,16 @@ function MachineRow({ machine, act }) {
       formatNumber(machine.load_percent / 100, { style: "percent" }),
     ),
     h("td", { "data-label": t("since") }, machine.since ? formatTime(machine.since) : ""),
-    act && h("td", {}, act(machine)),
+    renderActions && h("td", {}, renderActions(machine)),
   );
 }
 
 /**
  * Shows the visible range of a long list, with Previous and Next buttons.
- * @param {{ page: { total: number, first: number, data: unknown[] }, size: number,
- *     go: (first: number) => void }} props
+ * @param {{ page: { total: number, first: number, data: unknown[] }, pageSize: number,
+ *     onNavigate: (first: number) => void }} props
  */
-export function Pagination({ page, size: pageSize, go }) {
+export function Pagination({ page, pageSize, onNavigate }) {
   const { total, first } = page;
   const last = first + page.data.length;
   if (total <= pageSize) {
@@ -108,17 +107,21 @@ export function Pagination({ page, size: pageSize, go }) {
   }
   return h(
     "p",
-    { class: "pages" },
+    { class: "pagination" },
     h(
       "button",
-      { type: "button", disabled: first === 0, onClick: () => go(Math.max(0, first - pageSize)) },
-      t("before"),
+      {
+        type: "button",
+        disabled: first === 0,
+        onClick: () => onNavigate(Math.max(0, first - pageSize)),
+      },
+      t("previous"),
     ),
-    t("shown", { first: first + 1, last, total }),
+    t("pageRange", { first: first + 1, last, total }),
     h(
       "button",
-      { type: "button", disabled: last >= total, onClick: () => go(first + pageSize) },
-      t("after"),
+      { type: "button", disabled: last >= total, onClick: () => onNavigate(first + pageSize) },
+      t("next"),
     ),
   );
 }
@@ -133,23 +136,23 @@ function problemStates({ machines }) {
 }
 
 /**
- * @param {{ pool: import("./pool.js").Pool, done: number,
- *     act?: (machine: Machine) => import("./lib.js").Children }} props `act` renders the actions for
- *     a machine; `done` counts completed actions, and a change reloads the list
+ * @param {{ pool: import("./pool.js").Pool, revision: number,
+ *     renderActions?: (machine: Machine) => import("./lib.js").Children }} props a change of
+ *     `revision` reloads the list
  */
-export function Machines({ pool, done, act }) {
+export function Machines({ pool, revision, renderActions }) {
   const [first, setFirst] = useState(0);
-  const [filter, setFilter] = useState({ name: "", trouble: "" });
+  const [filter, setFilter] = useState({ name: "", state: "" });
   const states = problemStates(pool);
-  const selectedState = states.find((state) => state === filter.trouble);
+  const selectedState = states.find((state) => state === filter.state);
   const search = selectedState ?? filter.name;
   const applyFilter = (/** @type {Partial<typeof filter>} */ newFilter) => {
-    setFilter({ name: "", trouble: "", ...newFilter });
+    setFilter({ name: "", state: "", ...newFilter });
     setFirst(0);
   };
   const query = new URLSearchParams({ first: String(first), count: String(PAGE_SIZE), search });
   /** @type {{ total: number, first: number, data: Machine[] } | null} */
-  const page = useFetch(`v1/pool/machines?${query}`, POLL_MILLIS, done).value;
+  const page = useFetch(`v1/pool/machines?${query}`, POLL_MILLIS, revision).value;
   if (page === null) {
     return null;
   }
@@ -166,7 +169,7 @@ export function Machines({ pool, done, act }) {
     }),
     h(
       "div",
-      { class: "choice" },
+      { class: "toggle-group" },
       states.map((state) =>
         h(
           "button",
@@ -174,14 +177,14 @@ export function Machines({ pool, done, act }) {
             type: "button",
             key: state,
             "aria-pressed": state === selectedState,
-            onClick: () => applyFilter({ trouble: state === selectedState ? "" : state }),
+            onClick: () => applyFilter({ state: state === selectedState ? "" : state }),
           },
           t(`only_${state}`),
         ),
       ),
     ),
     page.data.length === 0
-      ? h("p", {}, search ? t("nobodyFound") : t("poolNobody"))
+      ? h("p", {}, search ? t("noMachineFound") : t("noMachines"))
       : h(
           "table",
           { class: "machines" },
@@ -191,18 +194,20 @@ export function Machines({ pool, done, act }) {
             h(
               "tr",
               {},
-              [t("machine"), t("does"), t("lends"), t("load"), t("since")].map((title) =>
+              [t("machine"), t("status"), t("resources"), t("load"), t("since")].map((title) =>
                 h("th", { scope: "col", key: title }, title),
               ),
-              act && h("td", {}),
+              renderActions && h("td", {}),
             ),
           ),
           h(
             "tbody",
             {},
-            page.data.map((machine) => h(MachineRow, { machine, act, key: machine.machine })),
+            page.data.map((machine) =>
+              h(MachineRow, { machine, renderActions, key: machine.machine }),
+            ),
           ),
         ),
-    h(Pagination, { page, size: PAGE_SIZE, go: setFirst }),
+    h(Pagination, { page, pageSize: PAGE_SIZE, onNavigate: setFirst }),
   );
 }

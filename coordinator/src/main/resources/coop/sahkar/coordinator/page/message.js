@@ -5,16 +5,16 @@ import { copyToClipboard, formatNumber, t } from "./i18n.js";
 import { focusOnMount, h, useLayoutEffect, useMemo, useRef, useState } from "./lib.js";
 import { escapeBidiControls } from "./markdown.js";
 import { renderApiError } from "./requests.js";
-import { Answer } from "./response.js";
+import { ResponseBody } from "./response.js";
 import { Ring } from "./ring.js";
 
 /** @typedef {import("./chats.js").Message} Message */
 
 /**
  * @typedef {object} Actions
- * @property {(number: number, text: string) => void} edit replaces a question and resubmits it
- * @property {(number: number) => void} again regenerates a response
- * @property {() => void} more asks the model to continue its last response
+ * @property {(index: number, text: string) => void} edit replaces a question and resubmits it
+ * @property {(index: number) => void} regenerate regenerates a response
+ * @property {() => void} continueResponse asks the model to continue its last response
  */
 
 /** Questions with more characters or lines are collapsed. */
@@ -22,20 +22,20 @@ const COLLAPSE_CHARS = 1_500;
 const COLLAPSE_LINES = 20;
 
 /**
- * `done` receives the edited text, or null if the edit is cancelled.
- * @param {{ text: string, done: (text: string | null) => void }} props
+ * `onDone` receives the edited text, or null if the edit is cancelled.
+ * @param {{ text: string, onDone: (text: string | null) => void }} props
  */
-function Editor({ text, done }) {
+function Editor({ text, onDone }) {
   const [draft, setDraft] = useState(text);
   const submit = (/** @type {Event} */ event) => {
     event.preventDefault();
-    done(draft.trim() || null);
+    onDone(draft.trim() || null);
   };
   return h(
     "form",
     { class: "editor", onSubmit: submit },
     h("textarea", {
-      "aria-label": t("write"),
+      "aria-label": t("messageLabel"),
       ref: focusOnMount,
       dir: "auto",
       rows: Math.min(12, text.split("\n").length + 1),
@@ -43,20 +43,20 @@ function Editor({ text, done }) {
       onInput: (/** @type {any} */ event) => setDraft(event.target.value),
       onKeyDown: (/** @type {KeyboardEvent} */ event) => {
         if (event.key === "Escape") {
-          done(null);
+          onDone(null);
         } else if (isSendKey(event)) {
           submit(event);
         }
       },
     }),
     h("small", {}, t("editNote")),
-    h("button", { type: "button", onClick: () => done(null) }, t("cancel")),
-    h("button", { class: "main" }, t("send")),
+    h("button", { type: "button", onClick: () => onDone(null) }, t("cancel")),
+    h("button", { class: "primary" }, t("send")),
   );
 }
 
-/** @param {{ message: Message, number: number, idle: boolean, actions: Actions }} props */
-function UserMessage({ message, number: index, idle, actions }) {
+/** @param {{ message: Message, index: number, idle: boolean, actions: Actions }} props */
+function UserMessage({ message, index, idle, actions }) {
   const [editing, setEditing] = useState(false);
   const [expanded, setExpanded] = useState(false);
   const wasEditing = useRef(false);
@@ -70,7 +70,7 @@ function UserMessage({ message, number: index, idle, actions }) {
   if (editing) {
     return h(Editor, {
       text: message.text,
-      done: (text) => {
+      onDone: (text) => {
         setEditing(false);
         if (text !== null) {
           actions.edit(index, text);
@@ -83,10 +83,10 @@ function UserMessage({ message, number: index, idle, actions }) {
     message.text.split("\n", COLLAPSE_LINES + 1).length > COLLAPSE_LINES;
   return h(
     "div",
-    { class: "question" },
+    { class: "user-message" },
     h(
       "div",
-      { class: long && !expanded ? "said folded" : "said", dir: "auto" },
+      { class: long && !expanded ? "message-text collapsed" : "message-text", dir: "auto" },
       escapeBidiControls(message.text),
     ),
     (idle || long) &&
@@ -97,7 +97,7 @@ function UserMessage({ message, number: index, idle, actions }) {
           h(
             "button",
             { type: "button", "aria-expanded": expanded, onClick: () => setExpanded(!expanded) },
-            t(expanded ? "lessText" : "wholeText"),
+            t(expanded ? "showLess" : "showAll"),
           ),
         idle &&
           h("button", { type: "button", ref: button, onClick: () => setEditing(true) }, t("edit")),
@@ -122,11 +122,15 @@ function renderFinishReason(message) {
     case "stopped":
       return h("p", { class: "note" }, t("stopped"));
     case "length":
-      return h("p", { class: "note" }, t("cutOff"));
+      return h("p", { class: "note" }, t("lengthLimit"));
     case "open":
       return h("p", { class: "note" }, t("unfinished"));
     case "broken":
-      return h("p", { class: "problem", role: "alert" }, t(message.text ? "broken" : "unreached"));
+      return h(
+        "p",
+        { class: "error", role: "alert" },
+        t(message.text ? "connectionLost" : "connectionFailed"),
+      );
     case "failed":
       return renderApiError(message.problem ?? "", message.code);
     default:
@@ -135,26 +139,26 @@ function renderFinishReason(message) {
 }
 
 /**
- * @param {{ message: Message, number: number, idle: boolean, last: boolean, doing: string | null,
+ * @param {{ message: Message, index: number, idle: boolean, last: boolean, status: string | null,
  *     actions: Actions }} props
  */
-function AssistantMessage({ message, number: index, idle, last, doing, actions }) {
-  const live = doing !== null;
+function AssistantMessage({ message, index, idle, last, status, actions }) {
+  const streaming = status !== null;
   return h(
     "div",
-    { class: "reply", "aria-busy": live },
+    { class: "reply", "aria-busy": streaming },
     message.thought &&
       h(
         "details",
-        { class: "thought" },
-        h("summary", {}, t("thoughts")),
-        h("div", { class: "said", dir: "auto" }, escapeBidiControls(message.thought)),
+        { class: "reasoning" },
+        h("summary", {}, t("reasoning")),
+        h("div", { class: "message-text", dir: "auto" }, escapeBidiControls(message.thought)),
       ),
-    h(Answer, { text: message.text, live }),
-    doing && h("p", { class: "doing", role: "status" }, doing),
-    !live && renderFinishReason(message),
-    h(Ring, { message, live }),
-    !live &&
+    h(ResponseBody, { text: message.text, streaming }),
+    status && h("p", { class: "progress-text", role: "status" }, status),
+    !streaming && renderFinishReason(message),
+    h(Ring, { message, streaming }),
+    !streaming &&
       h(
         "div",
         { class: "actions" },
@@ -172,24 +176,28 @@ function AssistantMessage({ message, number: index, idle, last, doing, actions }
           idle &&
           message.ended &&
           message.text &&
-          h("button", { type: "button", onClick: () => actions.more() }, t("goOn")),
+          h("button", { type: "button", onClick: () => actions.continueResponse() }, t("continue")),
         last &&
           idle &&
-          h("button", { type: "button", onClick: () => actions.again(index) }, t("again")),
+          h(
+            "button",
+            { type: "button", onClick: () => actions.regenerate(index) },
+            t("regenerate"),
+          ),
         renderSpeed(message),
       ),
   );
 }
 
 /**
- * Re-renders a message only when it changes, which in a long chat is only the last one. `number` is
- * its index, `idle` means that no request is running, and `doing` is the status text while the
+ * Re-renders a message only when it changes, which in a long chat is only the last one. `idle`
+ * means that no request is running, and `status` is the status text while the
  * message is streaming, or null.
- * @param {{ message: Message, number: number, idle: boolean, last: boolean, doing: string | null,
+ * @param {{ message: Message, index: number, idle: boolean, last: boolean, status: string | null,
  *     actions: Actions, language: string }} props
  */
 export function ChatMessage(props) {
-  const { message, number: index, idle, last, doing, language } = props;
+  const { message, index, idle, last, status, language } = props;
   return useMemo(
     () =>
       h(
@@ -197,9 +205,9 @@ export function ChatMessage(props) {
         { class: message.role },
         // Sighted users tell the speaker from the layout. Screen readers announce this heading and
         // use it to navigate between messages.
-        h("h2", { class: "unseen" }, t(message.role === "user" ? "youSaid" : "modelSaid")),
+        h("h2", { class: "visually-hidden" }, t(message.role === "user" ? "youSaid" : "modelSaid")),
         message.role === "user" ? h(UserMessage, props) : h(AssistantMessage, props),
       ),
-    [message, index, idle, last, doing, language],
+    [message, index, idle, last, status, language],
   );
 }

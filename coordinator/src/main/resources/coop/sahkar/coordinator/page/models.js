@@ -57,7 +57,7 @@ function progressOf(publication, model) {
     return [t("publish_fetching", { served, all: layerCount }), served / layerCount];
   }
   if (step === "reading" && total > 0) {
-    const statusText = t("publish_readingSome", {
+    const statusText = t("publish_readingProgress", {
       percent: formatPercent(done, total),
       size: formatBytes(total),
     });
@@ -66,8 +66,8 @@ function progressOf(publication, model) {
   return [t(`publish_${step}`), undefined];
 }
 
-/** @param {{ one: Publication, model: Model | undefined, busy: boolean, stop: () => void }} props */
-function PublicationRow({ one: publication, model, busy, stop }) {
+/** @param {{ publication: Publication, model: Model | undefined, busy: boolean, onStop: () => void }} props */
+function PublicationRow({ publication, model, busy, onStop }) {
   const [statusText, fraction] = progressOf(publication, model);
   return h(
     "li",
@@ -85,7 +85,7 @@ function PublicationRow({ one: publication, model, busy, stop }) {
         model?.explanation &&
         h("small", { lang: "en" }, model.explanation),
       publication.problem &&
-        h("p", { class: "problem", role: "alert", lang: "en" }, publication.problem),
+        h("p", { class: "error", role: "alert", lang: "en" }, publication.problem),
     ),
     (publication.step === "waiting" || publication.step === "reading") &&
       h(
@@ -94,7 +94,7 @@ function PublicationRow({ one: publication, model, busy, stop }) {
           type: "button",
           disabled: busy,
           "aria-label": t("publishStopNamed", { model: publication.model }),
-          onClick: stop,
+          onClick: onStop,
         },
         t("stop"),
       ),
@@ -117,7 +117,7 @@ function Publishing({ models }) {
     const request = { model: form.elements.model.value };
     if (await action.run(() => sendJson("POST", "v1/publications", request))) {
       form.reset();
-      response.again();
+      response.reload();
     }
   };
   const finished = publications
@@ -125,7 +125,7 @@ function Publishing({ models }) {
     .slice(0, MAX_FINISHED_SHOWN);
   return [
     h("h3", {}, t("publish")),
-    h("p", {}, t("publishHow"), " ", t(files.length > 0 ? "publishFiles" : "publishNoFiles")),
+    h("p", {}, t("publishIntro"), " ", t(files.length > 0 ? "publishFiles" : "publishNoFiles")),
     h(
       "form",
       { class: "fields", onSubmit: publish },
@@ -148,23 +148,23 @@ function Publishing({ models }) {
         { id: "files" },
         files.map((file) => h("option", { value: file, key: file })),
       ),
-      h("button", { class: "main", disabled: action.busy }, t("publishGo")),
+      h("button", { class: "primary", disabled: action.busy }, t("publishSubmit")),
     ),
-    action.problem,
-    response.problem,
+    action.error,
+    response.error,
     h(
       "ul",
       { class: "rows publications" },
       [...publications.filter(isInProgress), ...finished].map((publication) =>
         h(PublicationRow, {
           key: publication.id,
-          one: publication,
+          publication,
           model: models.find((model) => model.id === publication.full_id),
           busy: action.busy,
-          stop: () =>
+          onStop: () =>
             action.run(async () => {
               await sendJson("DELETE", `v1/publications/${publication.id}`);
-              response.again();
+              response.reload();
             }),
         }),
       ),
@@ -203,18 +203,18 @@ export function Models({ models }) {
                   disabled: action.busy,
                   onClick: () => action.run(() => sendJson("DELETE", path)),
                 },
-                t("keepModel"),
+                t("cancelWithdrawal"),
               )
             : h(ConfirmButton, {
                 label: t("withdraw"),
                 name: t("withdrawNamed", { model: model.name }),
                 disabled: action.busy,
-                go: () => action.run(() => sendJson("POST", path, {})),
+                onConfirm: () => action.run(() => sendJson("POST", path, {})),
               }),
         );
       }),
     ),
-    action.problem,
+    action.error,
     h(Publishing, { models }),
   );
 }

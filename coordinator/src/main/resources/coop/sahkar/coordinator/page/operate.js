@@ -9,7 +9,7 @@ import { Keys } from "./keys.js";
 import { h, useState } from "./lib.js";
 import { Machines } from "./machines.js";
 import { Models } from "./models.js";
-import { RulesForm } from "./policy.js";
+import { PolicyForm } from "./policy.js";
 import { ConfirmButton, useAction, useFetch } from "./requests.js";
 
 function PolicyEditor() {
@@ -20,24 +20,24 @@ function PolicyEditor() {
     "section",
     { "aria-labelledby": "limits" },
     h("h2", { id: "limits" }, t("limits")),
-    policy.problem,
+    policy.error,
     settings?.["votes.members_decide"] === "on" && h("p", {}, t("membersDecide")),
     settings?.["votes.members_decide"] === "off" &&
-      h(RulesForm, {
+      h(PolicyForm, {
         settings,
-        button: "applyRules",
+        submitLabel: "applyRules",
         busy: action.busy,
-        reasons: false,
-        save: (changed) =>
+        requireReason: false,
+        onSave: (changed) =>
           action.run(async () => {
             const expected = Object.fromEntries(
               Object.keys(changed).map((name) => [name, settings[name]]),
             );
             await sendJson("POST", "v1/policy/settings", { settings: changed, expected });
-            policy.again();
+            policy.reload();
           }),
       }),
-    action.problem,
+    action.error,
   );
 }
 
@@ -62,18 +62,21 @@ function Workers({ pool }) {
           label: t("forget"),
           name: t("forgetNamed", { who: machineName }),
           disabled: action.busy,
-          go: handlerFor(() => sendJson("DELETE", path)),
+          onConfirm: handlerFor(() => sendJson("DELETE", path)),
         })
       : h(ConfirmButton, {
           label: t("exclude"),
           name: t("excludeNamed", { who: machineName }),
           disabled: action.busy,
-          go: handlerFor(() =>
+          onConfirm: handlerFor(() =>
             sendJson("POST", `${path}/exclusion`, { reason: "kept out by an operator" }),
           ),
         });
   };
-  return [h(Machines, { pool, done: completedActions, act: renderAction }), action.problem];
+  return [
+    h(Machines, { pool, revision: completedActions, renderActions: renderAction }),
+    action.error,
+  ];
 }
 
 function Backup() {
@@ -91,10 +94,10 @@ function Backup() {
     "section",
     { "aria-labelledby": "backup" },
     h("h2", { id: "backup" }, t("backup")),
-    h("p", {}, t("backupWhy")),
-    h("button", { type: "button", disabled: action.busy, onClick: download }, t("backupTake")),
-    action.problem,
-    h("p", { class: "quiet" }, t("backupDaily")),
+    h("p", {}, t("backupIntro")),
+    h("button", { type: "button", disabled: action.busy, onClick: download }, t("backupDownload")),
+    action.error,
+    h("p", { class: "muted" }, t("backupDaily")),
   );
 }
 
@@ -109,7 +112,7 @@ export function OperatePage({ account, pool }) {
       h("p", {}, t("operateKey")),
       h(Command, { command: "./sahkar keys create --account NAME --role operator" }),
     ],
-    h(AccountStatus, { account, wanted: "keyToOperate" }),
+    h(AccountStatus, { account, promptKey: "keyToOperate" }),
     isOperator &&
       pool && [
         h(Findings, { pool }),

@@ -22,7 +22,7 @@ export function tierName(tier) {
  * coordinator knows.
  * @param {string} name
  */
-export function ruleName(name) {
+export function settingName(name) {
   const [group, tier, limit] = name.split(".");
   return group === "tiers" && limit
     ? t("rule_tier", { tier: tierName(tier), limit: translateOr(`rule_tiers_${limit}`, limit) })
@@ -30,7 +30,7 @@ export function ruleName(name) {
 }
 
 /** Formats a setting's value for display. @param {string} name @param {string} value */
-export function ruleValue(name, value) {
+export function settingValue(name, value) {
   const amount = Number(value);
   if (value === "on" || value === "off") {
     return t(value);
@@ -60,19 +60,24 @@ function formatChangeCount(count) {
 }
 
 /**
- * One setting. `now` is its current value, `value` the edited one; `put` reports an edit.
- * @param {{ name: string, now: string, value: string, put: (value: string) => void }} props
+ * One setting. `current` is the value in effect, `value` the edited one.
+ * @param {{ name: string, current: string, value: string, onChange: (value: string) => void }} props
  */
-function Field({ name, now, value, put }) {
-  const isToggle = now === "on" || now === "off";
+function Field({ name, current, value, onChange }) {
+  const isToggle = current === "on" || current === "off";
   return h(
     "li",
-    { class: value === now ? undefined : "changed" },
-    h("label", { for: name }, ruleName(name), !isToggle && h("small", {}, ruleValue(name, value))),
+    { class: value === current ? undefined : "changed" },
+    h(
+      "label",
+      { for: name },
+      settingName(name),
+      !isToggle && h("small", {}, settingValue(name, value)),
+    ),
     isToggle
       ? h(
           "select",
-          { id: name, value, onChange: (/** @type {any} */ event) => put(event.target.value) },
+          { id: name, value, onChange: (/** @type {any} */ event) => onChange(event.target.value) },
           ["on", "off"].map((option) =>
             h("option", { value: option, key: option }, t(/** @type {TextKey} */ (option))),
           ),
@@ -82,18 +87,17 @@ function Field({ name, now, value, put }) {
           value,
           inputMode: "numeric",
           autocomplete: "off",
-          onInput: (/** @type {any} */ event) => put(event.target.value.trim()),
+          onInput: (/** @type {any} */ event) => onChange(event.target.value.trim()),
         }),
   );
 }
 
 /**
- * Edits all settings in place. Edits are kept until they have been saved. `reasons` makes the form
- * ask for a reason.
- * @param {{ settings: Settings, button: TextKey, busy: boolean, reasons: boolean,
- *     save: (changed: Settings, why: string) => Promise<boolean> }} props
+ * Edits all settings in place. Edits are kept until they have been saved.
+ * @param {{ settings: Settings, submitLabel: TextKey, busy: boolean, requireReason: boolean,
+ *     onSave: (changed: Settings, reason: string) => Promise<boolean> }} props
  */
-export function RulesForm({ settings, button, busy, reasons, save }) {
+export function PolicyForm({ settings, submitLabel, busy, requireReason, onSave }) {
   const [edits, setEdits] = useState(/** @type {Settings} */ ({}));
   const [reason, setReason] = useState("");
   const changed = Object.fromEntries(
@@ -102,17 +106,17 @@ export function RulesForm({ settings, button, busy, reasons, save }) {
   const count = Object.keys(changed).length;
   /** @type {Map<string, [string, string][]>} */
   const groups = new Map();
-  for (const [name, now] of Object.entries(settings)) {
+  for (const [name, current] of Object.entries(settings)) {
     const group = name.includes(".") ? name.split(".")[0] : "tiers";
-    groups.set(group, [...(groups.get(group) ?? []), [name, now]]);
+    groups.set(group, [...(groups.get(group) ?? []), [name, current]]);
   }
   return h(
     "form",
     {
-      class: "rules",
+      class: "policy-form",
       onSubmit: async (/** @type {Event} */ event) => {
         event.preventDefault();
-        if (await save(changed, reason.trim())) {
+        if (await onSave(changed, reason.trim())) {
           setEdits({});
           setReason("");
         }
@@ -126,13 +130,13 @@ export function RulesForm({ settings, button, busy, reasons, save }) {
         h(
           "ul",
           {},
-          rules.map(([name, now]) =>
+          rules.map(([name, current]) =>
             h(Field, {
               key: name,
               name,
-              now,
-              value: edits[name] ?? now,
-              put: (value) => setEdits({ ...edits, [name]: value }),
+              current,
+              value: edits[name] ?? current,
+              onChange: (value) => setEdits({ ...edits, [name]: value }),
             }),
           ),
         ),
@@ -142,10 +146,10 @@ export function RulesForm({ settings, button, busy, reasons, save }) {
       h(
         "div",
         { class: "apply" },
-        reasons &&
+        requireReason &&
           h("input", {
-            "aria-label": t("why"),
-            placeholder: t("why"),
+            "aria-label": t("reason"),
+            placeholder: t("reason"),
             value: reason,
             maxLength: 500,
             required: true,
@@ -153,8 +157,8 @@ export function RulesForm({ settings, button, busy, reasons, save }) {
           }),
         h(
           "button",
-          { class: "main", disabled: busy },
-          t(button, { count: formatChangeCount(count) }),
+          { class: "primary", disabled: busy },
+          t(submitLabel, { count: formatChangeCount(count) }),
         ),
       ),
   );

@@ -58,7 +58,7 @@ function describeRanges(model, replicas) {
     .slice(0, MAX_RANGES_LISTED)
     .map(([first, end]) => formatLayers(first, end))
     .join(", ");
-  return ranges.length > MAX_RANGES_LISTED ? t("andOthers", { blocks: listed }) : listed;
+  return ranges.length > MAX_RANGES_LISTED ? t("andOthers", { layers: listed }) : listed;
 }
 
 /**
@@ -70,9 +70,9 @@ export function replicationMessages(model) {
   const unreplicated = describeRanges(model, 1);
   const minReplicas = Math.min(...model.holders.map((range) => range[2]));
   return [
-    missing && t("missing", { blocks: missing }),
-    unreplicated && t("thin", { blocks: unreplicated }),
-    minReplicas > 1 && t("safe", { count: minReplicas }),
+    missing && t("missingLayers", { layers: missing }),
+    unreplicated && t("singleReplica", { layers: unreplicated }),
+    minReplicas > 1 && t("replicated", { count: minReplicas }),
   ].filter((message) => message !== "" && message !== false);
 }
 
@@ -80,21 +80,21 @@ export function replicationMessages(model) {
 function ReplicationBar({ model }) {
   return h(
     "ol",
-    { class: "strip" },
+    { class: "replication-bar" },
     model.holders.map(([first, end, replicas]) => {
-      const label = t("stretch", {
-        blocks: formatLayers(first, end),
+      const label = t("layerReplicas", {
+        layers: formatLayers(first, end),
         count: formatMachineCount(replicas),
       });
       return h(
         "li",
         {
           key: first,
-          class: `held${Math.min(replicas, 3)}`,
-          style: { flexGrow: end - first, "--blocks": end - first },
+          class: `replicas${Math.min(replicas, 3)}`,
+          style: { flexGrow: end - first, "--layers": end - first },
           title: label,
         },
-        h("span", { class: "unseen" }, label),
+        h("span", { class: "visually-hidden" }, label),
         h("span", { "aria-hidden": "true" }, replicas),
       );
     }),
@@ -115,18 +115,18 @@ function ModelCard({ model }) {
     ),
     h(
       "p",
-      { class: "quiet" },
+      { class: "muted" },
       t("modelFacts", {
-        blocks: model.block_count,
+        layers: model.block_count,
         size: formatBytes(model.file_bytes),
         context: model.context_length,
       }),
     ),
     h(ReplicationBar, { model }),
     replicationMessages(model).map((message) => h("p", { key: message }, message)),
-    model.explanation && h("p", { class: "quiet", lang: "en" }, model.explanation),
+    model.explanation && h("p", { class: "muted", lang: "en" }, model.explanation),
     model.withdrawn_at > 0 &&
-      h("p", { class: "problem" }, t("withdrawn", { when: formatTime(model.withdrawn_at) })),
+      h("p", { class: "error" }, t("withdrawn", { when: formatTime(model.withdrawn_at) })),
   );
 }
 
@@ -150,7 +150,7 @@ function Events({ pool }) {
     { "aria-labelledby": "events" },
     h("h2", { id: "events" }, t("events")),
     pool.events.length === 0
-      ? h("p", { class: "quiet" }, t("noEvents"))
+      ? h("p", { class: "muted" }, t("noEvents"))
       : h(
           "ol",
           { class: "events", tabIndex: 0, "aria-labelledby": "events" },
@@ -184,12 +184,15 @@ export function PoolPage({ pool }) {
       "p",
       { class: "lead" },
       present === 0
-        ? t("poolNobody")
-        : t("poolNow", { present: formatMachineCount(present), memory: formatBytes(lentBytes) }),
+        ? t("noMachines")
+        : t("poolSummary", {
+            present: formatMachineCount(present),
+            memory: formatBytes(lentBytes),
+          }),
       " ",
       t("traffic", { running: pool.running, waiting: pool.waiting }),
     ),
-    h("p", { class: "quiet" }, describeCoordinators(pool)),
+    h("p", { class: "muted" }, describeCoordinators(pool)),
     h("h2", {}, t("models")),
     pool.models.length === 0 && h("p", {}, t("noModels"), " ", t("noModelsYet")),
     h(
@@ -197,17 +200,17 @@ export function PoolPage({ pool }) {
       { class: "cards" },
       pool.models.map((model) => h(ModelCard, { model, key: model.id })),
     ),
-    h(Machines, { pool, done: 0 }),
+    h(Machines, { pool, revision: 0 }),
     h(
       "div",
-      { class: "halves" },
+      { class: "two-columns" },
       h(
         "section",
         { "aria-labelledby": "activity" },
         h("h2", { id: "activity" }, t("activity")),
         h(
           "div",
-          { class: "choice" },
+          { class: "toggle-group" },
           /** @type {const} */ (["hour", "day"]).map((option) =>
             h(
               "button",
@@ -221,7 +224,7 @@ export function PoolPage({ pool }) {
             ),
           ),
         ),
-        h(Chart, { sums: pool[period] }),
+        h(Chart, { buckets: pool[period] }),
       ),
       h(Events, { pool }),
     ),

@@ -3,7 +3,7 @@
 import { sendJson } from "./api.js";
 import { bidiIsolate, formatNumber, formatTime, t } from "./i18n.js";
 import { h } from "./lib.js";
-import { ruleName, ruleValue } from "./policy.js";
+import { settingName, settingValue } from "./policy.js";
 import { useAction } from "./requests.js";
 
 /**
@@ -29,7 +29,7 @@ function Changes({ proposal }) {
   const open = proposal.outcome === "open";
   const title = open ? "ifPasses" : proposal.outcome === "adopted" ? "changed" : "wouldChange";
   return [
-    h("p", { class: "quiet" }, t(title)),
+    h("p", { class: "muted" }, t(title)),
     h(
       "ul",
       { class: "changes" },
@@ -37,10 +37,10 @@ function Changes({ proposal }) {
         h(
           "li",
           { key: name },
-          t(open && now !== null ? "becomes" : "set", {
-            name: ruleName(name),
-            now: ruleValue(name, now ?? ""),
-            value: ruleValue(name, value),
+          t(open && now !== null ? "settingChange" : "settingValue", {
+            name: settingName(name),
+            now: settingValue(name, now ?? ""),
+            value: settingValue(name, value),
           }),
         ),
       ),
@@ -56,15 +56,15 @@ function TallyBar({ proposal }) {
   const { yes, no, members } = proposal;
   return h(
     "div",
-    { class: "ballot", "aria-hidden": "true" },
+    { class: "tally", "aria-hidden": "true" },
     yes > 0 && h("span", { class: "for", style: { flexGrow: yes } }),
     no > 0 && h("span", { class: "against", style: { flexGrow: no } }),
     h("span", { style: { flexGrow: Math.max(0, members - yes - no) } }),
   );
 }
 
-/** `again` reloads the proposals. @param {{ proposal: ProposalData, again: () => void }} props */
-function VoteButtons({ proposal, again }) {
+/** @param {{ proposal: ProposalData, onVoted: () => void }} props */
+function VoteButtons({ proposal, onVoted }) {
   const action = useAction();
   /** @param {boolean} inFavour */
   const button = (inFavour) =>
@@ -77,7 +77,7 @@ function VoteButtons({ proposal, again }) {
         onClick: () =>
           action.run(async () => {
             await sendJson("POST", `v1/proposals/${proposal.id}/vote`, { in_favour: inFavour });
-            again();
+            onVoted();
           }),
       },
       t(inFavour ? "yes" : "no"),
@@ -85,20 +85,20 @@ function VoteButtons({ proposal, again }) {
   return [
     h(
       "div",
-      { class: "choice vote", role: "group", "aria-label": proposal.why },
+      { class: "toggle-group vote", role: "group", "aria-label": proposal.why },
       button(true),
       button(false),
       proposal.own_vote !== null && h("small", {}, t("yourVote")),
     ),
-    action.problem,
+    action.error,
   ];
 }
 
 /**
  * @param {{ proposal: ProposalData, account: import("./governance.js").Account | null,
- *     again: () => void }} props
+ *     onVoted: () => void }} props
  */
-export function Proposal({ proposal, account, again }) {
+export function Proposal({ proposal, account, onVoted }) {
   const { outcome, yes, no, members } = proposal;
   const open = outcome === "open";
   return h(
@@ -113,21 +113,24 @@ export function Proposal({ proposal, account, again }) {
     ),
     h(
       "p",
-      { class: "quiet" },
+      { class: "muted" },
       t("proposedBy", { who: bidiIsolate(proposal.author), when: formatTime(proposal.opened_at) }),
     ),
     h(Changes, { proposal }),
     h(TallyBar, { proposal }),
-    h("p", {}, t("counted", { yes, no, members })),
+    h("p", {}, t("tally", { yes, no, members })),
     open &&
       h(
         "p",
-        { class: "quiet" },
-        t("needed", { needed: proposal.votes_needed, when: formatTime(proposal.closes_at) }),
+        { class: "muted" },
+        t("quorum", { needed: proposal.votes_needed, when: formatTime(proposal.closes_at) }),
       ),
-    open && proposal.may_vote && h(VoteButtons, { proposal, again }),
-    open && account?.votes && !proposal.may_vote && h("p", { class: "quiet" }, t("cameLater")),
+    open && proposal.may_vote && h(VoteButtons, { proposal, onVoted }),
+    open &&
+      account?.votes &&
+      !proposal.may_vote &&
+      h("p", { class: "muted" }, t("joinedAfterProposal")),
     proposal.log_index !== null &&
-      h("p", { class: "quiet" }, t("inLog", { index: formatNumber(proposal.log_index) })),
+      h("p", { class: "muted" }, t("inLog", { index: formatNumber(proposal.log_index) })),
   );
 }

@@ -11,10 +11,10 @@ import { focusOnMount, h, useEffect, useState } from "./lib.js";
  * @param {string | null} [code]
  */
 export function renderApiError(message, code) {
-  const localized = textForCode("refused", code);
+  const localized = textForCode("error", code);
   return h(
     "p",
-    { class: "problem", role: "alert" },
+    { class: "error", role: "alert" },
     localized,
     h(localized ? "small" : "span", { lang: "en" }, message),
   );
@@ -27,13 +27,13 @@ function renderError(error) {
   }
   return error instanceof ApiError
     ? renderApiError(error.message, error.code)
-    : h("p", { class: "problem", role: "alert" }, t("away"));
+    : h("p", { class: "error", role: "alert" }, t("coordinatorOffline"));
 }
 
 /** @param {unknown} error */
 function promptForKeyIfUnauthorized(error) {
   if (error instanceof ApiError && error.status === 401) {
-    dispatchEvent(new Event("sahkar-key"));
+    dispatchEvent(new Event("sahkar-key-required"));
   }
 }
 
@@ -42,8 +42,8 @@ function promptForKeyIfUnauthorized(error) {
  * @param {string} path empty to fetch nothing
  * @param {number} [pollMillis] the polling interval; no polling by default
  * @param {unknown} [dependency] a value whose change triggers a new fetch
- * @returns {{ value: any, problem: any, again: () => void }} `value` is null until loaded,
- *     `problem` is the rendered error, and `again` reloads
+ * @returns {{ value: any, error: any, reload: () => void }} `value` is null until loaded;
+ *     `error` is the rendered error
  */
 export function useFetch(path, pollMillis = 0, dependency = null) {
   const [value, setValue] = useState(/** @type {any} */ (null));
@@ -83,13 +83,13 @@ export function useFetch(path, pollMillis = 0, dependency = null) {
     addEventListener("sahkar-key-set", reload);
     return () => removeEventListener("sahkar-key-set", reload);
   }, []);
-  return { value, problem: renderError(error), again: reload };
+  return { value, error: renderError(error), reload };
 }
 
 /**
  * Runs one action at a time. On failure it reports the error and leaves the user's input in place.
- * @returns {{ busy: boolean, problem: any, run: (action: () => Promise<unknown>) => Promise<boolean> }}
- *     `problem` is the rendered error; `run` resolves to whether the action succeeded
+ * @returns {{ busy: boolean, error: any, run: (action: () => Promise<unknown>) => Promise<boolean> }}
+ *     `error` is the rendered error; `run` resolves to whether the action succeeded
  */
 export function useAction() {
   const [busy, setBusy] = useState(false);
@@ -108,44 +108,44 @@ export function useAction() {
       setBusy(false);
     }
   };
-  return { busy, problem: renderError(error), run };
+  return { busy, error: renderError(error), run };
 }
 
 /**
  * A button that asks for confirmation, for actions that are hard or impossible to undo.
- * @param {{ label: string, name: string, disabled: boolean, go: () => void }} props `name` is the
- *     accessible name; `go` runs after confirmation
+ * @param {{ label: string, name: string, disabled: boolean, onConfirm: () => void }} props `name` is the
+ *     accessible name; `onConfirm` runs after confirmation
  */
-export function ConfirmButton({ label, name, disabled, go }) {
-  const [step, setStep] = useState(/** @type {"" | "asked" | "back"} */ (""));
-  return step === "asked"
+export function ConfirmButton({ label, name, disabled, onConfirm }) {
+  const [step, setStep] = useState(/** @type {"" | "confirming" | "closed"} */ (""));
+  return step === "confirming"
     ? h(
         "span",
-        { class: "sure" },
+        { class: "confirm" },
         h(
           "button",
           {
             type: "button",
-            class: "grave",
+            class: "danger",
             ref: focusOnMount,
             disabled,
             onClick: () => {
-              setStep("back");
-              go();
+              setStep("closed");
+              onConfirm();
             },
           },
-          t("sure"),
+          t("confirm"),
         ),
-        h("button", { type: "button", onClick: () => setStep("back") }, t("cancel")),
+        h("button", { type: "button", onClick: () => setStep("closed") }, t("cancel")),
       )
     : h(
         "button",
         {
           type: "button",
-          ref: step === "back" ? focusOnMount : undefined,
+          ref: step === "closed" ? focusOnMount : undefined,
           "aria-label": name,
           disabled,
-          onClick: () => setStep("asked"),
+          onClick: () => setStep("confirming"),
         },
         label,
       );

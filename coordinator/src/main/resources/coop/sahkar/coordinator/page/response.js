@@ -17,24 +17,24 @@ const MAX_HIGHLIGHT_CHARS = 20_000;
 class IncrementalRenderer {
   /** @param {HTMLElement} container */
   constructor(container) {
-    this.place = container;
+    this.container = container;
     this.text = "";
     /** The number of characters of `text` whose rendering is final. */
-    this.done = 0;
+    this.renderedChars = 0;
     /** Whether the text was treated as complete. Another tab may still append to it. */
     this.complete = false;
     /** Whether the text has a block that is too long to parse. */
-    this.long = false;
+    this.oversized = false;
     /** The DOM nodes of the last, unfinished block. @type {ChildNode[]} */
-    this.last = [];
+    this.pendingNodes = [];
   }
 
   /** Discards everything rendered so far. */
-  begin() {
-    this.place.replaceChildren();
-    this.done = 0;
-    this.long = false;
-    this.last = [];
+  reset() {
+    this.container.replaceChildren();
+    this.renderedChars = 0;
+    this.oversized = false;
+    this.pendingNodes = [];
   }
 
   /**
@@ -42,25 +42,31 @@ class IncrementalRenderer {
    * @param {string} markdown
    * @param {boolean} streaming whether more text may arrive
    */
-  show(markdown, streaming) {
+  update(markdown, streaming) {
     const text = escapeBidiControls(markdown).replace(/\r\n?/g, "\n");
     if (!text.startsWith(this.text) || (this.complete && text !== this.text)) {
-      this.begin();
+      this.reset();
     }
     this.text = text;
     this.complete = !streaming;
-    for (const node of this.last) {
+    for (const node of this.pendingNodes) {
       node.remove();
     }
-    this.last = [];
-    while (!this.long && text.length - this.done > MAX_BLOCK_CHARS) {
-      const tokens = parseBlocks(text.slice(this.done, this.done + MAX_BLOCK_CHARS));
-      this.long = this.draw(tokens, true).length === tokens.length;
+    this.pendingNodes = [];
+    while (!this.oversized && text.length - this.renderedChars > MAX_BLOCK_CHARS) {
+      const tokens = parseBlocks(
+        text.slice(this.renderedChars, this.renderedChars + MAX_BLOCK_CHARS),
+      );
+      this.oversized = this.renderCompleteBlocks(tokens, true).length === tokens.length;
     }
-    if (this.long) {
-      this.plain(text.slice(this.done), streaming);
+    if (this.oversized) {
+      this.renderPlainText(text.slice(this.renderedChars), streaming);
     } else {
-      this.last = this.add(renderBlocks(this.draw(parseBlocks(text.slice(this.done)), streaming)));
+      this.pendingNodes = this.append(
+        renderBlocks(
+          this.renderCompleteBlocks(parseBlocks(text.slice(this.renderedChars)), streaming),
+        ),
+      );
     }
   }
 
@@ -70,29 +76,31 @@ class IncrementalRenderer {
    * @param {boolean} lastMayGrow whether the last block may still be incomplete
    * @returns the tokens that were not rendered
    */
-  draw(tokens, lastMayGrow) {
+  renderCompleteBlocks(tokens, lastMayGrow) {
     const lastIndex = tokens.findLastIndex((token) => token.type !== "space");
     const completeCount = lastMayGrow ? Math.max(0, lastIndex) : tokens.length;
-    this.add(renderBlocks(tokens.slice(0, completeCount)));
-    this.done += tokens.slice(0, completeCount).reduce((sum, token) => sum + token.raw.length, 0);
+    this.append(renderBlocks(tokens.slice(0, completeCount)));
+    this.renderedChars += tokens
+      .slice(0, completeCount)
+      .reduce((sum, token) => sum + token.raw.length, 0);
     return tokens.slice(completeCount);
   }
 
   /** @param {DocumentFragment} fragment */
-  add(fragment) {
+  append(fragment) {
     for (const code of fragment.querySelectorAll("pre > code")) {
       addCodeToolbar(/** @type {HTMLElement} */ (code));
     }
     for (const table of fragment.querySelectorAll("table")) {
       const wrapper = document.createElement("div");
-      wrapper.className = "wide";
+      wrapper.className = "scroll-x";
       wrapper.dir = "auto";
       wrapper.tabIndex = 0;
       table.replaceWith(wrapper);
       wrapper.append(table);
     }
     const added = [...fragment.childNodes];
-    this.place.append(fragment);
+    this.container.append(fragment);
     return added;
   }
 
@@ -102,30 +110,30 @@ class IncrementalRenderer {
    * @param {string} rest
    * @param {boolean} streaming
    */
-  plain(rest, streaming) {
-    this.long = true;
+  renderPlainText(rest, streaming) {
+    this.oversized = true;
     let from = 0;
     while (rest.length - from > MAX_BLOCK_CHARS) {
       const splitsSurrogatePair = /[\ud800-\udbff]/.test(rest[from + MAX_BLOCK_CHARS - 1]);
       const end = from + MAX_BLOCK_CHARS - (splitsSurrogatePair ? 1 : 0);
-      this.stretch(rest.slice(from, end));
+      this.appendChunk(rest.slice(from, end));
       from = end;
     }
-    const lastChunk = this.stretch(rest.slice(from));
+    const lastChunk = this.appendChunk(rest.slice(from));
     if (streaming) {
-      this.last = [lastChunk];
-      this.done += from;
+      this.pendingNodes = [lastChunk];
+      this.renderedChars += from;
     } else {
-      this.done += rest.length;
+      this.renderedChars += rest.length;
     }
   }
 
   /** Appends one chunk of plain text. @param {string} text */
-  stretch(text) {
+  appendChunk(text) {
     const chunk = document.createElement("div");
     chunk.className = "plain";
     chunk.textContent = text;
-    this.place.append(chunk);
+    this.container.append(chunk);
     return chunk;
   }
 }
@@ -156,7 +164,7 @@ function addCodeToolbar(code) {
 /** @param {HTMLElement} container */
 async function highlightCode(container) {
   const codeElements = [
-    ...container.querySelectorAll("pre > code[class*=language-]:not(.coloured)"),
+    ...container.querySelectorAll("pre > code[class*=language-]:not(.highlighted)"),
   ];
   if (codeElements.length === 0) {
     return;
@@ -165,7 +173,7 @@ async function highlightCode(container) {
   for (const code of codeElements) {
     const language = /language-([\w+#-]+)/.exec(code.className)?.[1] ?? "";
     const text = code.textContent ?? "";
-    code.classList.add("coloured");
+    code.classList.add("highlighted");
     if (highlighter.getLanguage(language) && text.length <= MAX_HIGHLIGHT_CHARS) {
       code.replaceChildren(sanitize(highlighter.highlight(text, { language }).value));
     }
@@ -173,23 +181,23 @@ async function highlightCode(container) {
 }
 
 /**
- * The body of a response. `live` is true while it is streaming.
- * @param {{ text: string, live: boolean }} props
+ * The body of a response.
+ * @param {{ text: string, streaming: boolean }} props
  */
-export function Answer({ text, live }) {
+export function ResponseBody({ text, streaming }) {
   const containerRef = useRef(/** @type {HTMLDivElement | null} */ (null));
   const rendererRef = useRef(/** @type {IncrementalRenderer | null} */ (null));
   useLayoutEffect(() => {
     rendererRef.current ??= new IncrementalRenderer(
       /** @type {HTMLDivElement} */ (containerRef.current),
     );
-    rendererRef.current.show(text, live);
-    typeset(rendererRef.current.place).catch(() => {});
-  }, [text, live]);
+    rendererRef.current.update(text, streaming);
+    typeset(rendererRef.current.container).catch(() => {});
+  }, [text, streaming]);
   useEffect(() => {
-    if (!live && containerRef.current) {
+    if (!streaming && containerRef.current) {
       highlightCode(containerRef.current).catch(() => {});
     }
-  }, [text, live]);
+  }, [text, streaming]);
   return h("div", { class: "markdown", ref: containerRef });
 }

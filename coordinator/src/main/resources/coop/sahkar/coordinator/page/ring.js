@@ -23,8 +23,8 @@ export function renderMachineName(name) {
   return h("bdi", { class: "machine" }, name);
 }
 
-/** @param {{ message: Message, live: boolean }} props */
-export function Ring({ message, live }) {
+/** @param {{ message: Message, streaming: boolean }} props */
+export function Ring({ message, streaming }) {
   const route = message.route ?? [];
   if (route.length === 0) {
     return null;
@@ -35,25 +35,27 @@ export function Ring({ message, live }) {
   const count = formatMachineCount(new Set(route.map((stage) => stage.machine)).size);
   return h(
     "div",
-    { class: live ? "ring live" : "ring" },
+    { class: streaming ? "ring live" : "ring" },
     h(
       "svg",
       { viewBox: `0 0 ${SIZE} ${SIZE}`, "aria-hidden": "true" },
-      h("circle", { class: "way", cx: SIZE / 2, cy: SIZE / 2, r: RADIUS }),
+      h("circle", { class: "track", cx: SIZE / 2, cy: SIZE / 2, r: RADIUS }),
       route.map((stage, index) =>
         h("circle", {
           key: stage.machine + stage.blocks[0],
-          class: replacements.has(`${stage.machine} ${stage.blocks[0]}`) ? "stop heir" : "stop",
+          class: replacements.has(`${stage.machine} ${stage.blocks[0]}`)
+            ? "stage replacement"
+            : "stage",
           r: route.length > 12 ? 2.5 : 5,
           ...positionOnRing(index, route.length),
         }),
       ),
-      live && h("g", { class: "token" }, h("circle", { r: 3, ...positionOnRing(0, 1) })),
+      streaming && h("g", { class: "token" }, h("circle", { r: 3, ...positionOnRing(0, 1) })),
     ),
     h(
       "div",
       {},
-      h("p", { class: "who" }, t(live ? "ringLive" : "ring", { machines: count })),
+      h("p", { class: "byline" }, t(streaming ? "servedByLive" : "servedBy", { machines: count })),
       h(
         "ul",
         { class: "stages" },
@@ -62,7 +64,9 @@ export function Ring({ message, live }) {
             "li",
             {
               key: stage.machine + stage.blocks[0],
-              class: replacements.has(`${stage.machine} ${stage.blocks[0]}`) ? "heir" : undefined,
+              class: replacements.has(`${stage.machine} ${stage.blocks[0]}`)
+                ? "replacement"
+                : undefined,
             },
             renderMachineName(stage.machine),
             " ",
@@ -74,8 +78,11 @@ export function Ring({ message, live }) {
       (message.lost ?? []).map((failover) =>
         h(
           "p",
-          { class: "mended", role: live ? "status" : undefined, key: failover.machine },
-          t("lost", { machine: bidiIsolate(failover.machine), heir: bidiIsolate(failover.heir) }),
+          { class: "failover", role: streaming ? "status" : undefined, key: failover.machine },
+          t("failover", {
+            machine: bidiIsolate(failover.machine),
+            replacement: bidiIsolate(failover.heir),
+          }),
         ),
       ),
     ),

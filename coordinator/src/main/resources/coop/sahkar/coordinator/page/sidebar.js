@@ -9,7 +9,7 @@ import { focusOnMount, h, useRef, useState } from "./lib.js";
 const SEARCH_THRESHOLD = 7;
 
 function exportAll() {
-  const file = new Blob([chats.exported()], { type: "application/json" });
+  const file = new Blob([chats.export()], { type: "application/json" });
   const link = document.createElement("a");
   link.href = URL.createObjectURL(file);
   link.download = `sahkar-${new Date().toISOString().slice(0, 10)}.json`;
@@ -32,15 +32,15 @@ function selectOnMount(/** @type {HTMLInputElement | null} */ field) {
 
 /**
  * The input for renaming a chat. Enter or moving the focus saves the name; Escape cancels.
- * @param {{ chat: import("./chats.js").Chat, done: (focusMoved: boolean) => void }} props
+ * @param {{ chat: import("./chats.js").Chat, onDone: (focusMoved: boolean) => void }} props
  */
-function RenameInput({ chat, done }) {
+function RenameInput({ chat, onDone }) {
   const commit = (/** @type {any} */ event) => {
     const title = event.target.value.trim();
     if (title && title !== chat.title) {
       chats.put({ ...chat, title });
     }
-    done(event.relatedTarget !== null);
+    onDone(event.relatedTarget !== null);
   };
   return h("input", {
     ref: selectOnMount,
@@ -63,34 +63,34 @@ function RenameInput({ chat, done }) {
   });
 }
 
-/** @param {{ chat: import("./chats.js").Chat, chosen: boolean, pick: () => void, remove: () => void }} props */
-function ChatRow({ chat, chosen, pick, remove }) {
+/** @param {{ chat: import("./chats.js").Chat, selected: boolean, onSelect: () => void, onRemove: () => void }} props */
+function ChatRow({ chat, selected, onSelect, onRemove }) {
   const [renameState, setRenameState] = useState(/** @type {"" | "now" | "done"} */ (""));
   const title = chat.title || t("untitled");
   if (renameState === "now") {
-    const done = (/** @type {boolean} */ focusMoved) => setRenameState(focusMoved ? "" : "done");
-    return h("li", { class: "chosen" }, h(RenameInput, { chat, done }));
+    const onDone = (/** @type {boolean} */ focusMoved) => setRenameState(focusMoved ? "" : "done");
+    return h("li", { class: "selected" }, h(RenameInput, { chat, onDone }));
   }
   return h(
     "li",
-    { class: chosen ? "chosen" : undefined },
+    { class: selected ? "selected" : undefined },
     h(
       "button",
       {
         type: "button",
         class: "title",
-        "aria-current": chosen ? "true" : undefined,
-        onClick: pick,
+        "aria-current": selected ? "true" : undefined,
+        onClick: onSelect,
       },
       h("bdi", {}, title),
       h("small", {}, formatTime(chat.changed / 1000)),
     ),
-    chosen &&
+    selected &&
       h(
         "button",
         {
           type: "button",
-          class: "quiet",
+          class: "muted",
           ref: renameState === "done" ? focusOnMount : undefined,
           "aria-label": t("renameNamed", { title }),
           title: t("rename"),
@@ -102,18 +102,18 @@ function ChatRow({ chat, chosen, pick, remove }) {
       "button",
       {
         type: "button",
-        class: "quiet",
+        class: "muted",
         "aria-label": t("removeNamed", { title }),
         title: t("remove"),
-        onClick: remove,
+        onClick: onRemove,
       },
       "×",
     ),
   );
 }
 
-/** @param {{ chosen: string, choose: (id: string | null) => void }} props */
-export function ChatList({ chosen, choose }) {
+/** @param {{ selectedId: string, onSelect: (id: string | null) => void }} props */
+export function ChatList({ selectedId, onSelect }) {
   const [open, setOpen] = useState(false);
   const [status, setStatus] = useState("");
   const [search, setSearch] = useState("");
@@ -122,8 +122,8 @@ export function ChatList({ chosen, choose }) {
   const fileInput = useRef(/** @type {HTMLInputElement | null} */ (null));
   const toggleButton = useRef(/** @type {HTMLButtonElement | null} */ (null));
   const newChatButton = useRef(/** @type {HTMLButtonElement | null} */ (null));
-  const pick = (/** @type {string | null} */ id) => {
-    choose(id);
+  const selectChat = (/** @type {string | null} */ id) => {
+    onSelect(id);
     if (open) {
       toggleButton.current?.focus(); // the pressed button is about to be hidden
       setOpen(false);
@@ -133,7 +133,7 @@ export function ChatList({ chosen, choose }) {
     }
   };
   const remove = (/** @type {string} */ id) => {
-    if (confirm(t("removeSure"))) {
+    if (confirm(t("removeConfirm"))) {
       chats.remove(id);
       newChatButton.current?.focus();
     }
@@ -149,7 +149,7 @@ export function ChatList({ chosen, choose }) {
   };
   return h(
     "nav",
-    { class: open ? "shelf open" : "shelf", "aria-label": t("chats") },
+    { class: open ? "sidebar open" : "sidebar", "aria-label": t("chats") },
     h(
       "div",
       { class: "bar" },
@@ -157,7 +157,7 @@ export function ChatList({ chosen, choose }) {
         "button",
         {
           type: "button",
-          class: "unfold",
+          class: "sidebar-toggle",
           ref: toggleButton,
           "aria-expanded": open,
           "aria-controls": "chats",
@@ -167,15 +167,19 @@ export function ChatList({ chosen, choose }) {
       ),
       h(
         "button",
-        { type: "button", class: "new", ref: newChatButton, onClick: () => pick(null) },
+        { type: "button", class: "new", ref: newChatButton, onClick: () => selectChat(null) },
         `+ ${t("newChat")}`,
       ),
     ),
-    !chats.kept &&
-      h("p", { class: "problem", role: "status" }, t(chats.base ? "noRoom" : "notKept")),
+    !chats.persistent &&
+      h(
+        "p",
+        { class: "error", role: "status" },
+        t(chats.database ? "storageFull" : "storageUnavailable"),
+      ),
     h(
       "div",
-      { id: "chats", class: "fold" },
+      { id: "chats", class: "collapsible" },
       (chats.all.length > SEARCH_THRESHOLD || search) &&
         h("input", {
           type: "search",
@@ -191,16 +195,16 @@ export function ChatList({ chosen, choose }) {
           h(ChatRow, {
             key: chat.id,
             chat,
-            chosen: chat.id === chosen,
-            pick: () => pick(chat.id),
-            remove: () => remove(chat.id),
+            selected: chat.id === selectedId,
+            onSelect: () => selectChat(chat.id),
+            onRemove: () => remove(chat.id),
           }),
         ),
       ),
-      matches.length === 0 && search && h("p", { class: "quiet" }, t("noChatFound")),
+      matches.length === 0 && search && h("p", { class: "muted" }, t("noChatFound")),
       h(
         "div",
-        { class: "carry" },
+        { class: "import-export" },
         h(
           "button",
           { type: "button", disabled: chats.all.length === 0, onClick: exportAll },
@@ -215,7 +219,7 @@ export function ChatList({ chosen, choose }) {
           onChange: importFile,
         }),
       ),
-      h("p", { role: "status", class: "quiet" }, status),
+      h("p", { role: "status", class: "muted" }, status),
     ),
   );
 }

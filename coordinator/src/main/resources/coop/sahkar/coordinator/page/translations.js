@@ -12,15 +12,15 @@ export const TEXTS = {
   copy: ["Copy", "कॉपी करें"],
   copied: ["Copied", "कॉपी हो गया"],
   cancel: ["Cancel", "रद्द करें"],
-  away: [
+  coordinatorOffline: [
     "The coordinator is not responding. Retrying …",
     "यह समन्वयक उत्तर नहीं दे रहा। फिर से कोशिश हो रही है …",
   ],
 
-  keyAsked: ["An API key is required.", "इसके लिए API कुंजी चाहिए।"],
+  keyRequired: ["An API key is required.", "इसके लिए API कुंजी चाहिए।"],
   keyLabel: ["API key", "API कुंजी"],
-  keyKept: ["It is kept in this browser.", "यह इसी ब्राउज़र में रखी जाती है।"],
-  keyUnknown: [
+  keyStored: ["It is kept in this browser.", "यह इसी ब्राउज़र में रखी जाती है।"],
+  keyInvalid: [
     "This key is not known here, or it was revoked. Check it, or ask whoever runs the pool for another.",
     "यह कुंजी यहाँ मान्य नहीं, या रद्द हो चुकी है। उसे जाँच लें, या पूल चलाने वाले से दूसरी माँगें।",
   ],
@@ -31,7 +31,7 @@ export const TEXTS = {
   untitled: ["New chat", "नई बातचीत"],
   remove: ["Delete", "हटाएँ"],
   removeNamed: ["Delete “{title}”", "“{title}” हटाएँ"],
-  removeSure: ["Delete this chat for good?", "यह बातचीत हमेशा के लिए हटाएँ?"],
+  removeConfirm: ["Delete this chat for good?", "यह बातचीत हमेशा के लिए हटाएँ?"],
   rename: ["Rename", "नाम बदलें"],
   renameNamed: ["Rename “{title}”", "“{title}” का नाम बदलें"],
   nameOfChat: ["Name of this chat", "इस बातचीत का नाम"],
@@ -44,25 +44,25 @@ export const TEXTS = {
     "This file is not a Sahkar chat export.",
     "इस फ़ाइल में यहाँ से निर्यात की हुई कोई बातचीत नहीं है।",
   ],
-  notKept: [
+  storageUnavailable: [
     "This browser cannot save chats: they are lost when the page is closed. Export what you need.",
     "यह ब्राउज़र बातचीत नहीं रखता: पन्ना बंद होते ही वह चली जाएगी। जो चाहिए, उसे निर्यात कर लें।",
   ],
-  noRoom: [
+  storageFull: [
     "This browser’s storage is full: new messages are lost when the page is closed. Delete chats that you do not need, or export them.",
     "इस ब्राउज़र में जगह नहीं बची: पन्ना बंद होते ही नई बातें चली जाएँगी। जो बातचीतें नहीं चाहिए, उन्हें हटाएँ, या निर्यात कर लें।",
   ],
 
-  hello: ["What would you like to know?", "आप क्या जानना चाहेंगे?"],
-  readers: [
+  welcome: ["What would you like to know?", "आप क्या जानना चाहेंगे?"],
+  privacyNotice: [
     "Computers that people lend answer you here. They can read what you write, and so can {host}, which passes it on. None of them logs it.",
     "यहाँ लोगों के दिए हुए कंप्यूटर उत्तर देते हैं। आप जो लिखते हैं, उसे वे पढ़ सकते हैं, और {host} भी, जो उसे आगे भेजता है। कोई उसे दर्ज नहीं करता।",
   ],
-  open: [
+  unencrypted: [
     "The connection is not encrypted, so the networks in between can read it too.",
     "वहाँ तक का रास्ता एन्क्रिप्टेड नहीं है, इसलिए बीच के नेटवर्क भी पढ़ सकते हैं।",
   ],
-  keptHere: [
+  storedLocally: [
     "Chats are kept in this browser, for this address only. To have them at another coordinator, export them here and import them there.",
     "बातचीतें इसी ब्राउज़र में, केवल इसी पते के लिए रहती हैं। दूसरे समन्वयक पर ले जाने के लिए यहाँ निर्यात और वहाँ आयात करें।",
   ],
@@ -71,76 +71,79 @@ export const TEXTS = {
     "No model can answer now. The pool page says what is missing.",
     "अभी कोई मॉडल उत्तर नहीं दे सकता। क्या कमी है, यह पूल वाला पन्ना बताता है।",
   ],
-  modelGone: [
+  modelUnavailable: [
     "The model of this chat cannot answer now; {model} does instead.",
     "इस बातचीत का मॉडल अभी उत्तर नहीं दे सकता; उसकी जगह {model} देगा।",
   ],
   system: ["Instructions to the model", "मॉडल के लिए निर्देश"],
   systemHint: ["For example: Answer in short sentences.", "जैसे: छोटे वाक्यों में उत्तर दो।"],
-  quick: ["Answer without thinking first", "बिना सोचे सीधे उत्तर"],
-  write: ["Your message", "आपका संदेश"],
+  disableReasoning: ["Answer without thinking first", "बिना सोचे सीधे उत्तर"],
+  messageLabel: ["Your message", "आपका संदेश"],
   send: ["Send", "भेजें"],
   stop: ["Stop", "रोकें"],
   youSaid: ["You said:", "आपने कहा:"],
   modelSaid: ["The model said:", "मॉडल ने कहा:"],
-  again: ["Answer again", "फिर से उत्तर दें"],
+  regenerate: ["Answer again", "फिर से उत्तर दें"],
   edit: ["Edit", "बदलें"],
   editNote: ["What follows is replaced.", "इसके बाद का सब बदल जाएगा।"],
   earlier: ["Earlier messages", "पहले के संदेश"],
-  wholeText: ["Show all", "पूरा दिखाएँ"],
-  lessText: ["Show less", "कम दिखाएँ"],
-  newest: ["Jump to latest", "सबसे नए पाठ पर"],
+  showAll: ["Show all", "पूरा दिखाएँ"],
+  showLess: ["Show less", "कम दिखाएँ"],
+  jumpToLatest: ["Jump to latest", "सबसे नए पाठ पर"],
 
   sending: ["Sending …", "भेजा जा रहा है …"],
-  waiting: ["Number {place} in the queue", "कतार में स्थान: {place}"],
-  reading: ["Reading your text, {percent}", "आपका पाठ पढ़ा जा रहा है, {percent}"],
-  beginning: ["Waiting for the first word …", "पहले शब्द की प्रतीक्षा है …"],
-  mending: ["A machine is gone; looking for another …", "एक मशीन चली गई; दूसरी ढूँढी जा रही है …"],
+  queued: ["Number {position} in the queue", "कतार में स्थान: {position}"],
+  prefill: ["Reading your text, {percent}", "आपका पाठ पढ़ा जा रहा है, {percent}"],
+  awaitingFirstToken: ["Waiting for the first word …", "पहले शब्द की प्रतीक्षा है …"],
+  recovering: ["A machine is gone; looking for another …", "एक मशीन चली गई; दूसरी ढूँढी जा रही है …"],
   thinking: ["Thinking …", "सोच रहा है …"],
-  thoughts: ["Reasoning", "तर्क"],
+  reasoning: ["Reasoning", "तर्क"],
   stopped: ["Stopped by you.", "आपने रोक दिया।"],
-  answered: ["The answer is complete.", "उत्तर पूरा हुआ।"],
-  cutOff: ["The answer reached the length limit.", "उत्तर अपनी अधिकतम लंबाई तक पहुँच गया।"],
-  goOn: ["Continue", "आगे बताओ"],
+  responseComplete: ["The answer is complete.", "उत्तर पूरा हुआ।"],
+  lengthLimit: ["The answer reached the length limit.", "उत्तर अपनी अधिकतम लंबाई तक पहुँच गया।"],
+  continue: ["Continue", "आगे बताओ"],
   unfinished: ["This answer is not complete.", "यह उत्तर अधूरा है।"],
-  broken: ["The connection was lost in the middle of the answer.", "उत्तर के बीच में संपर्क टूट गया।"],
-  unreached: [
+  connectionLost: [
+    "The connection was lost in the middle of the answer.",
+    "उत्तर के बीच में संपर्क टूट गया।",
+  ],
+  connectionFailed: [
     "The coordinator could not be reached. Try again in a moment.",
     "समन्वयक से संपर्क नहीं हो पाया। थोड़ी देर में फिर कोशिश करें।",
   ],
   speed: ["{tokens} tokens, {rate} a second", "{tokens} टोकन, {rate} प्रति सेकंड"],
-  ring: ["Answered by {machines}", "उत्तर देने वाली: {machines}"],
-  ringLive: ["{machines} answering", "उत्तर जारी: {machines}"],
+  servedBy: ["Answered by {machines}", "उत्तर देने वाली: {machines}"],
+  servedByLive: ["{machines} answering", "उत्तर जारी: {machines}"],
   oneMachine: ["1 machine", "1 मशीन"],
   machines: ["{count} machines", "{count} मशीनें"],
-  blocks: ["layers {first} to {last}", "लेयर {first} से {last}"],
-  block: ["layer {first}", "लेयर {first}"],
-  lost: [
-    "{machine} was lost during the answer. {heir} took over, and the answer continued.",
-    "{machine} उत्तर के बीच में चली गई। {heir} ने काम सँभाला और पाठ आगे बढ़ा।",
+  layers: ["layers {first} to {last}", "लेयर {first} से {last}"],
+  layer: ["layer {first}", "लेयर {first}"],
+  failover: [
+    "{machine} was lost during the answer. {replacement} took over, and the answer continued.",
+    "{machine} उत्तर के बीच में चली गई। {replacement} ने काम सँभाला और पाठ आगे बढ़ा।",
   ],
 
   // Keyed by the coordinator's error codes. English uses the coordinator's own message, except for
   // the first.
-  refused_context_length_exceeded: [
+  error_context_length_exceeded: [
     "This chat is longer than the model can read. Begin a new chat, or shorten your message.",
     "यह बातचीत मॉडल की पढ़ने की सीमा से लंबी है। नई बातचीत शुरू करें, या अपना संदेश छोटा करें।",
   ],
-  refused_overloaded: ["", "अभी सारी मशीनें व्यस्त हैं। थोड़ी देर में फिर कोशिश करें।"],
-  refused_rate_limit_exceeded: ["", "आपकी सीमा पूरी हो गई। थोड़ी देर में फिर कोशिश करें।"],
-  refused_model_incomplete: ["", "यह मॉडल अभी उत्तर नहीं दे सकता: उसके कुछ हिस्से किसी मशीन के पास नहीं।"],
-  refused_model_not_found: ["", "यह मॉडल इस पूल में नहीं है।"],
-  refused_worker_lost: ["", "उत्तर देने वाली एक मशीन चली गई। फिर से पूछें।"],
-  refused_deadline_exceeded: ["", "उत्तर में बहुत देर लगी। फिर से पूछें।"],
-  refused_invalid_api_key: ["", "इसके लिए मान्य API कुंजी चाहिए।"],
-  refused_not_leader: ["", "समन्वयक अभी यह नहीं कर सकता। थोड़ी देर में फिर कोशिश करें।"],
-  refused_forbidden: ["", "आपकी कुंजी से इसकी अनुमति नहीं है।"],
+  error_overloaded: ["", "अभी सारी मशीनें व्यस्त हैं। थोड़ी देर में फिर कोशिश करें।"],
+  error_rate_limit_exceeded: ["", "आपकी सीमा पूरी हो गई। थोड़ी देर में फिर कोशिश करें।"],
+  error_model_incomplete: ["", "यह मॉडल अभी उत्तर नहीं दे सकता: उसके कुछ हिस्से किसी मशीन के पास नहीं।"],
+  error_model_not_found: ["", "यह मॉडल इस पूल में नहीं है।"],
+  error_worker_lost: ["", "उत्तर देने वाली एक मशीन चली गई। फिर से पूछें।"],
+  error_deadline_exceeded: ["", "उत्तर में बहुत देर लगी। फिर से पूछें।"],
+  error_invalid_api_key: ["", "इसके लिए मान्य API कुंजी चाहिए।"],
+  error_not_leader: ["", "समन्वयक अभी यह नहीं कर सकता। थोड़ी देर में फिर कोशिश करें।"],
+  error_forbidden: ["", "आपकी कुंजी से इसकी अनुमति नहीं है।"],
 
-  poolNow: [
+  poolSummary: [
     "Lent to this pool now: {memory} of memory, by {present}.",
     "इस पूल को अभी {memory} मेमोरी मिल रही है। देने वाली: {present}।",
   ],
-  poolNobody: ["No machine is here yet.", "अभी कोई मशीन नहीं है।"],
+  noMachines: ["No machine is here yet.", "अभी कोई मशीन नहीं है।"],
   traffic: [
     "Answers being written now: {running}. Waiting: {waiting}.",
     "अभी लिखे जा रहे उत्तर: {running}। प्रतीक्षा में: {waiting}।",
@@ -166,26 +169,26 @@ export const TEXTS = {
   ready: ["ready", "तैयार"],
   notReady: ["unavailable", "उपलब्ध नहीं"],
   modelFacts: [
-    "{blocks} layers, {size}, up to {context} tokens",
-    "{blocks} लेयर, {size}, अधिकतम {context} टोकन",
+    "{layers} layers, {size}, up to {context} tokens",
+    "{layers} लेयर, {size}, अधिकतम {context} टोकन",
   ],
-  missing: ["No machine holds {blocks}.", "{blocks} किसी मशीन के पास नहीं।"],
-  andOthers: ["{blocks} and others", "{blocks} और दूसरी"],
-  thin: [
-    "Only one machine holds {blocks}; yours could hold them too.",
-    "{blocks} केवल एक मशीन के पास हैं; आपकी मशीन भी उन्हें रख सकती है।",
+  missingLayers: ["No machine holds {layers}.", "{layers} किसी मशीन के पास नहीं।"],
+  andOthers: ["{layers} and others", "{layers} और दूसरी"],
+  singleReplica: [
+    "Only one machine holds {layers}; yours could hold them too.",
+    "{layers} केवल एक मशीन के पास हैं; आपकी मशीन भी उन्हें रख सकती है।",
   ],
-  safe: [
+  replicated: [
     "Every layer is on {count} machines or more: any one may leave.",
     "हर लेयर कम से कम {count} मशीनों पर है: कोई एक जा सकती है।",
   ],
   withdrawn: ["It will be withdrawn on {when}.", "इसे {when} को हटाया जाएगा।"],
-  stretch: ["{blocks}: {count}", "{blocks}: {count}"],
+  layerReplicas: ["{layers}: {count}", "{layers}: {count}"],
 
   activity: ["Usage through this coordinator", "इस समन्वयक से उपयोग"],
   hour: ["Last hour", "पिछला घंटा"],
   day: ["Last day", "पिछला दिन"],
-  used: [
+  usageSummary: [
     "Requests: {requests}. Tokens: {tokens}. Peak queue length: {waiting}.",
     "अनुरोध: {requests}। टोकन: {tokens}। एक साथ सबसे ज़्यादा प्रतीक्षा में: {waiting}।",
   ],
@@ -196,35 +199,38 @@ export const TEXTS = {
   only_excluded: ["Excluded", "बाहर रखी गईं"],
   only_away: ["Offline", "ऑफ़लाइन"],
   machine: ["Machine", "मशीन"],
-  does: ["Status", "स्थिति"],
-  lends: ["Lends", "देती है"],
+  status: ["Status", "स्थिति"],
+  resources: ["Lends", "देती है"],
   load: ["Load", "भार"],
   since: ["Since", "कब से"],
-  shown: ["{first} to {last} of {total}", "{total} में से {first} से {last}"],
-  before: ["Previous", "पिछली"],
-  after: ["Next", "अगली"],
-  nobodyFound: ["No machine has such a name.", "इस नाम की कोई मशीन नहीं।"],
+  pageRange: ["{first} to {last} of {total}", "{total} में से {first} से {last}"],
+  previous: ["Previous", "पिछली"],
+  next: ["Next", "अगली"],
+  noMachineFound: ["No machine has such a name.", "इस नाम की कोई मशीन नहीं।"],
   threads: ["threads: {count}", "थ्रेड: {count}"],
-  onCards: ["{size} of it on GPUs", "इसमें से {size} GPU पर"],
+  gpuMemory: ["{size} of it on GPUs", "इसमें से {size} GPU पर"],
   perSecond: ["{size}/s of weights", "{size}/से. वेट"],
-  doing_serving: ["serving", "उत्तर देती है"],
-  doing_preparing: ["downloading its part, {percent}", "अपना हिस्सा ला रही है, {percent}"],
-  doing_failing: ["could not load its part; retrying", "अपना हिस्सा लोड नहीं कर पाई, फिर कोशिश करेगी"],
-  doing_unreachable: [
+  status_serving: ["serving", "उत्तर देती है"],
+  status_preparing: ["downloading its part, {percent}", "अपना हिस्सा ला रही है, {percent}"],
+  status_failing: [
+    "could not load its part; retrying",
+    "अपना हिस्सा लोड नहीं कर पाई, फिर कोशिश करेगी",
+  ],
+  status_unreachable: [
     "idle: other machines cannot reach it yet",
     "कुछ नहीं: बाकी मशीनें अभी इस तक नहीं पहुँच पातीं",
   ],
-  doing_spare: ["in reserve: others hold all that is needed", "आरक्षित: जो चाहिए वह दूसरों के पास है"],
-  doing_waiting: [
+  status_spare: ["in reserve: others hold all that is needed", "आरक्षित: जो चाहिए वह दूसरों के पास है"],
+  status_waiting: [
     "idle: there is no model, or not enough memory for one",
     "अभी कुछ नहीं: कोई मॉडल नहीं है, या उसके लिए मेमोरी कम है",
   ],
-  doing_leaving: ["leaving and handing over its work", "जा रही है और काम सौंप रही है"],
-  doing_excluded: [
+  status_leaving: ["leaving and handing over its work", "जा रही है और काम सौंप रही है"],
+  status_excluded: [
     "excluded for wrong results, or by an operator",
     "बाहर: इसके उत्तर गलत थे, या संचालक ने ऐसा कहा",
   ],
-  doing_away: ["offline", "ऑफ़लाइन"],
+  status_away: ["offline", "ऑफ़लाइन"],
 
   events: ["What happened", "क्या हुआ"],
   noEvents: ["Nothing since this coordinator started.", "इस समन्वयक के शुरू होने से अब तक कुछ नहीं।"],
@@ -242,7 +248,7 @@ export const TEXTS = {
   ],
 
   joinTitle: ["Lend this computer", "यह कंप्यूटर साझा करें"],
-  joinWhy: [
+  joinIntro: [
     "A worker holds a part of a model and computes it for everybody. It takes only the memory you give it, and leaves without harm when you press Ctrl-C.",
     "वर्कर मॉडल का एक हिस्सा रखता है और सबके लिए उसकी गणना करता है। वह उतनी ही मेमोरी लेता है जितनी आप दें, और Ctrl-C दबाने पर बिना नुकसान के चला जाता है।",
   ],
@@ -252,7 +258,7 @@ export const TEXTS = {
   ],
   yourSystem: ["Your system", "आपका सिस्टम"],
   memory: ["Memory to lend: {size}", "देने के लिए मेमोरी: {size}"],
-  stepGet: [
+  stepDownload: [
     "Get Sahkar: whoever runs this pool has a copy for you. Unpack it, and open a terminal in its folder.",
     "सहकार लें: इस पूल को चलाने वाले के पास आपके लिए प्रति है। उसे खोलें और उसी फ़ोल्डर में टर्मिनल खोलें।",
   ],
@@ -264,7 +270,7 @@ export const TEXTS = {
     "Ask whoever runs this pool for a token, and save it in that folder in a file named “token”. It lets your machine in once.",
     "पूल चलाने वाले से एक टोकन माँगें और उसे उसी फ़ोल्डर में “token” नाम की फ़ाइल में रखें। वह आपकी मशीन को एक बार अंदर आने देता है।",
   ],
-  tokenMake: ["Make a token for this machine", "इस मशीन के लिए टोकन बनाएँ"],
+  createToken: ["Make a token for this machine", "इस मशीन के लिए टोकन बनाएँ"],
   stepTokenOwn: [
     "A token lets one machine in, within {time}. Make one, and type there:",
     "एक टोकन एक मशीन को अंदर आने देता है (अवधि: {time})। टोकन बनाएँ और वहाँ यह टाइप करें:",
@@ -274,11 +280,11 @@ export const TEXTS = {
     "This coordinator serves only the computer that it runs on. In a terminal there, type:",
     "यह समन्वयक केवल उसी कंप्यूटर की सेवा करता है जिस पर वह चलता है। वहीं के टर्मिनल में टाइप करें:",
   ],
-  openPool: [
+  unencryptedPool: [
     "This pool does not encrypt what its machines say to each other. Lend a computer only in a network that you trust.",
     "इस पूल की मशीनें आपस में बिना एन्क्रिप्शन के बात करती हैं। केवल ऐसे नेटवर्क में कंप्यूटर दें जिस पर आपको भरोसा हो।",
   ],
-  stepSee: [
+  stepVerify: [
     "The worker reports when it has joined, and appears on the Pool page.",
     "जुड़ने पर वर्कर बताएगा, और पूल वाला पन्ना उसे दिखाएगा।",
   ],
@@ -286,20 +292,20 @@ export const TEXTS = {
   together: ["Together", "मिलकर"],
   operate: ["Operate", "संचालन"],
   more: ["More", "और दिखाएँ"],
-  sure: ["Yes, I am sure", "हाँ, पक्का"],
+  confirm: ["Yes, I am sure", "हाँ, पक्का"],
 
-  togetherTitle: ["Decide together", "मिलकर तय करें"],
-  togetherWhy: [
+  governanceTitle: ["Decide together", "मिलकर तय करें"],
+  governanceIntro: [
     "This pool belongs to those who lend and use it. Whoever has an account with a key can propose a change of its rules, and has one vote.",
     "यह पूल उन्हीं का है जो इसे चलाते और इस्तेमाल करते हैं। जिसके पास कुंजी वाला खाता है, वह नियम बदलने का प्रस्ताव रख सकता है, और सबका एक-एक मत है।",
   ],
   youAre: ["You are {name}.", "आप {name} हैं।"],
-  youAreProgram: [
+  serviceKeyNote: [
     "This key is for programs, which have no vote.",
     "यह कुंजी प्रोग्रामों के लिए है; उनका कोई मत नहीं होता।",
   ],
-  keyShow: ["Enter my key", "अपनी कुंजी डालें"],
-  keyForget: ["Remove my key from this browser", "इस ब्राउज़र से मेरी कुंजी हटाएँ"],
+  keyEnter: ["Enter my key", "अपनी कुंजी डालें"],
+  keyRemove: ["Remove my key from this browser", "इस ब्राउज़र से मेरी कुंजी हटाएँ"],
   keyToVote: ["To vote, you need your key.", "मत देने के लिए आपकी कुंजी चाहिए।"],
   keyToOperate: ["You need an operator’s key.", "संचालक की कुंजी चाहिए।"],
 
@@ -309,20 +315,20 @@ export const TEXTS = {
   ifPasses: ["If it passes:", "पारित होने पर:"],
   changed: ["It changed:", "इससे बदला:"],
   wouldChange: ["It would have changed:", "इससे बदलता:"],
-  becomes: ["{name}: {now} → {value}", "{name}: {now} → {value}"],
-  set: ["{name}: {value}", "{name}: {value}"],
+  settingChange: ["{name}: {now} → {value}", "{name}: {now} → {value}"],
+  settingValue: ["{name}: {value}", "{name}: {value}"],
   yes: ["Yes", "हाँ"],
   no: ["No", "नहीं"],
-  counted: [
+  tally: [
     "For it: {yes}. Against: {no}. Members: {members}.",
     "पक्ष में: {yes}। विपक्ष में: {no}। सदस्य: {members}।",
   ],
-  needed: [
+  quorum: [
     "Votes needed for a quorum: {needed}. Open until {when}, or until the remaining votes cannot change the result.",
     "मान्य होने के लिए ज़रूरी मत: {needed}। मतदान {when} तक, या जब बाकी मतों से नतीजा न बदल सके।",
   ],
   yourVote: ["Your vote; you can change it until the end.", "आपका मत; अंत तक बदल सकते हैं।"],
-  cameLater: [
+  joinedAfterProposal: [
     "You became a member after this was proposed, so you have no vote on it.",
     "आप इस प्रस्ताव के बाद सदस्य बने, इसलिए इस पर आपका मत नहीं है।",
   ],
@@ -336,8 +342,8 @@ export const TEXTS = {
     "समन्वयकों के लॉग की प्रविष्टि {index} में दर्ज; वह हर समन्वयक के पास एक जैसी है।",
   ],
 
-  rules: ["The rules in plain words", "नियम, सीधे शब्दों में"],
-  ruleAnybody: [
+  policySummary: ["The rules in plain words", "नियम, सीधे शब्दों में"],
+  ruleAnonymous: [
     "Anyone may send requests, even without a key.",
     "कोई भी पूछ सकता है, बिना कुंजी के भी।",
   ],
@@ -357,7 +363,7 @@ export const TEXTS = {
   ruleLimits: ["{tier}: {limits}.", "{tier}: {limits}।"],
   limit: ["{value} {limit}", "{limit} {value}"],
   unlimited: ["no limits", "कोई सीमा नहीं"],
-  ruleWritten: [
+  ruleNoLogging: [
     "Nobody logs what you write or what is answered.",
     "आप जो लिखते हैं और जो उत्तर मिलता है, उसे कोई दर्ज नहीं करता।",
   ],
@@ -366,32 +372,35 @@ export const TEXTS = {
     "मॉडल हटाने से {notice} पहले उसके उपयोगकर्ताओं को बताया जाता है।",
   ],
   allRules: ["All settings, and how to change one", "सारी सेटिंग, और उन्हें कैसे बदलें"],
-  why: ["Why? In a sentence or two", "क्यों? एक-दो वाक्यों में"],
+  reason: ["Why? In a sentence or two", "क्यों? एक-दो वाक्यों में"],
   propose: ["Put {count} to the vote", "मतदान कराएँ: {count}"],
   applyRules: ["Change {count} for everybody", "सबके लिए लागू करें: {count}"],
   oneChange: ["1 change", "1 बदलाव"],
   changes: ["{count} changes", "{count} बदलाव"],
 
-  thanks: ["Thank you", "धन्यवाद"],
-  thanksWhy: [
+  contributors: ["Thank you", "धन्यवाद"],
+  contributorsIntro: [
     "Contributors earn credits for every token that their machines compute, and requests spend them. Credits buy nothing, but when the pool is busy, contributors are served sooner.",
     "जो मशीन देता है, उसे हर टोकन की गणना पर क्रेडिट मिलते हैं; जो पूछता है, उसके क्रेडिट खर्च होते हैं। इनसे कुछ खरीदा नहीं जा सकता। भीड़ होने पर देने वालों की बारी पहले आती है।",
   ],
-  thanksNobody: ["Nobody has computed anything yet.", "अभी तक किसी ने कोई गणना नहीं की।"],
-  thanksList: ["Contributors, from A to Z:", "इन्होंने दिया, वर्णक्रम में:"],
-  thanksLabels: ["Names are shown to members, with a key.", "नाम सदस्यों को दिखते हैं, कुंजी दिखाने पर।"],
+  noContributors: ["Nobody has computed anything yet.", "अभी तक किसी ने कोई गणना नहीं की।"],
+  contributorsList: ["Contributors, from A to Z:", "इन्होंने दिया, वर्णक्रम में:"],
+  contributorsAnonymized: [
+    "Names are shown to members, with a key.",
+    "नाम सदस्यों को दिखते हैं, कुंजी दिखाने पर।",
+  ],
   credits: ["{amount} credits", "{amount} क्रेडिट"],
-  creditsFew: ["under {amount} credits", "{amount} क्रेडिट से कम"],
-  commons: ["everybody without an account", "बिना खाते वाले सब लोग"],
+  creditsUnder: ["under {amount} credits", "{amount} क्रेडिट से कम"],
+  anonymousAccount: ["everybody without an account", "बिना खाते वाले सब लोग"],
   statement: ["The ledger of an account", "किसी खाते का हिसाब"],
   account: ["Account", "खाता"],
-  look: ["Show", "दिखाएँ"],
+  show: ["Show", "दिखाएँ"],
   noAccount: [
     "No account {name} has given or used anything.",
     "{name} नाम के किसी खाते ने कुछ दिया या खर्च नहीं किया।",
   ],
-  gave: ["Given", "दिया"],
-  took: ["Used", "खर्च किया"],
+  earned: ["Given", "दिया"],
+  spent: ["Used", "खर्च किया"],
   balance: ["Balance", "शेष"],
   postings: ["The last entries", "पिछली प्रविष्टियाँ"],
   when: ["When", "कब"],
@@ -402,12 +411,15 @@ export const TEXTS = {
     "यह पन्ना पूल चलाने वालों के लिए है। समन्वयक वाली मशीन पर इससे संचालक की कुंजी बनती है:",
   ],
   findings: ["Needs attention", "किस पर ध्यान देना है"],
-  fine: ["Nothing is wrong that this coordinator can see.", "इस समन्वयक को कोई गड़बड़ी नहीं दिखती।"],
+  noFindings: [
+    "Nothing is wrong that this coordinator can see.",
+    "इस समन्वयक को कोई गड़बड़ी नहीं दिखती।",
+  ],
   findingsMore: [
     "To run the same checks on a worker’s machine, type this there:",
     "मेमोरी देने वाली किसी मशीन को इतनी ही बारीकी से देखने के लिए वहाँ यह टाइप करें:",
   ],
-  clocksDiffer: [
+  clockSkew: [
     "The coordinator’s clock and this computer’s are {time} apart; one of them is wrong.",
     "समन्वयक और इस कंप्यूटर की घड़ियों में {time} का अंतर है; एक गलत है।",
   ],
@@ -426,17 +438,17 @@ export const TEXTS = {
     "{count} excluded. Readmit them once the problem is fixed.",
     "{count} बाहर रखी गई। खराबी ठीक होने पर फिर आने दें।",
   ],
-  machinesAway: [
+  machinesOffline: [
     "{count} offline. Forget those that will not come back.",
     "{count} ऑफ़लाइन। जो लौटने वाली नहीं, उन्हें भुला दें।",
   ],
 
   // Keyed by the codes of the problems that a coordinator detects on its machine (finding_) and of
-  // their remedies (mend_). English uses the coordinator's own message.
+  // their remedies (remedy_). English uses the coordinator's own message.
   finding_disk_full: ["", "{folder} की डिस्क भर गई है: केवल {free_bytes} खाली है।"],
-  mend_disk_full: ["", "वहाँ जगह बनाएँ, या कम डिस्क दें: sahkar worker --disk SIZE"],
+  remedy_disk_full: ["", "वहाँ जगह बनाएँ, या कम डिस्क दें: sahkar worker --disk SIZE"],
   finding_disk_fills: ["", "{folder} की डिस्क भरने वाली है: {free_bytes} खाली है।"],
-  mend_disk_fills: ["", "वहाँ जगह बनाएँ, या कम डिस्क दें: sahkar worker --disk SIZE"],
+  remedy_disk_fills: ["", "वहाँ जगह बनाएँ, या कम डिस्क दें: sahkar worker --disk SIZE"],
   finding_clock_ahead: [
     "",
     "इस मशीन की घड़ी समन्वयक {coordinator} की घड़ी से {off_millis} आगे है; प्रवेश-पत्र और प्रमाणपत्र उसी से चलते हैं।",
@@ -446,7 +458,7 @@ export const TEXTS = {
     "इस मशीन की घड़ी समन्वयक {coordinator} की घड़ी से {off_millis} पीछे है; प्रवेश-पत्र और प्रमाणपत्र उसी से चलते हैं।",
   ],
   finding_certificate_expired: ["", "{node} का प्रमाणपत्र {day} को समाप्त हो चुका है।"],
-  mend_certificate_expired: [
+  remedy_certificate_expired: [
     "",
     "नया टोकन लें (sahkar identity token), और उसे एक बार --join FILE के साथ शुरू करें",
   ],
@@ -454,34 +466,34 @@ export const TEXTS = {
     "",
     "{node} का प्रमाणपत्र {day} को समाप्त होगा, और उसका नवीनीकरण नहीं हो रहा।",
   ],
-  mend_certificate_ends: [
+  remedy_certificate_ends: [
     "",
     "देखें कि वह चल रहा है और ऐसे समन्वयक तक पहुँचता है जिसके पास प्रमाणपत्र बनाने की कुंजी है",
   ],
   finding_certificate_refused: ["", "पूल {node} का प्रमाणपत्र नहीं मानता: वह रद्द हो चुका है।"],
-  mend_certificate_refused: [
+  remedy_certificate_refused: [
     "",
     "यदि वह फिर जुड़ सकता है: {folder} फ़ोल्डर हटाएँ, और उसे एक बार नए टोकन और --join FILE के साथ शुरू करें",
   ],
   finding_coordinator_silent: ["", "{address} का समन्वयक उत्तर नहीं दे रहा।"],
-  mend_coordinator_silent: ["", "उसकी मशीन पर: sahkar coordinator"],
+  remedy_coordinator_silent: ["", "उसकी मशीन पर: sahkar coordinator"],
   finding_model_failing: ["", "मॉडल {model} हर रूट पर विफल रहा: {reason}"],
-  mend_model_failing: [
+  remedy_model_failing: [
     "",
     "मॉडल की फ़ाइल जाँचें और सही प्रति प्रकाशित करें; फ़ाइल सही हो तो बताए गए वर्कर को फिर से चालू करें",
   ],
   finding_worker_restless: ["", "वर्कर {worker} बार-बार आता-जाता है: पिछले घंटे में वह {times} बार आया।"],
-  mend_worker_restless: ["", "उसके डेटा फ़ोल्डर में logs/worker.log देखें, और उसका नेटवर्क भी"],
+  remedy_worker_restless: ["", "उसके डेटा फ़ोल्डर में logs/worker.log देखें, और उसका नेटवर्क भी"],
   finding_worker_relayed: [
     "",
     "इस मशीन के वर्कर तक {address} पर बाहर से कोई नहीं पहुँचता; हर टोकन को घूमकर जाना पड़ता है।",
   ],
-  mend_worker_relayed: ["", "वह पोर्ट खोलें, या वर्कर को --advertise HOST के साथ शुरू करें"],
+  remedy_worker_relayed: ["", "वह पोर्ट खोलें, या वर्कर को --advertise HOST के साथ शुरू करें"],
   finding_worker_at_loopback: [
     "",
     "इस मशीन का वर्कर {address} पर सुनता है, जहाँ दूसरे नहीं पहुँचते; हर टोकन को घूमकर जाना पड़ता है।",
   ],
-  mend_worker_at_loopback: [
+  remedy_worker_at_loopback: [
     "",
     "उसे --listen ADDRESS:7400 के साथ शुरू करें, इस मशीन के ऐसे पते पर जहाँ दूसरे पहुँचते हैं",
   ],
@@ -489,22 +501,22 @@ export const TEXTS = {
     "",
     "इस मशीन का वर्कर {promised_bytes} मेमोरी देने का वादा करता है, जबकि मशीन में {memory_bytes} है।",
   ],
-  mend_memory_promised: ["", "उसे छोटी --memory के साथ, या उसके बिना, फिर से शुरू करें"],
+  remedy_memory_promised: ["", "उसे छोटी --memory के साथ, या उसके बिना, फिर से शुरू करें"],
   finding_coordinator_version: [
     "",
     "समन्वयक {coordinator} पर sahkar {version} चलता है, और यहाँ {own_version}।",
   ],
-  mend_coordinator_version: ["", "दोनों पर नया संस्करण लगाएँ, एक के बाद एक"],
+  remedy_coordinator_version: ["", "दोनों पर नया संस्करण लगाएँ, एक के बाद एक"],
   finding_worker_version: ["", "वर्कर: {workers} पर sahkar {version} चलता है, और यहाँ {own_version}।"],
-  mend_worker_version: ["", "उन पर नया संस्करण लगाएँ, एक के बाद एक"],
+  remedy_worker_version: ["", "उन पर नया संस्करण लगाएँ, एक के बाद एक"],
   finding_backup_old: ["", "सबसे नया बैकअप {day} का है।"],
-  mend_backup_old: ["", "sahkar coordinator backup FILE; हर दिन एक के लिए --backup देखें"],
+  remedy_backup_old: ["", "sahkar coordinator backup FILE; हर दिन एक के लिए --backup देखें"],
   finding_backup_missing: ["", "कोई बैकअप नहीं है।"],
-  mend_backup_missing: ["", "sahkar coordinator backup FILE; हर दिन एक के लिए --backup देखें"],
+  remedy_backup_missing: ["", "sahkar coordinator backup FILE; हर दिन एक के लिए --backup देखें"],
 
   keys: ["Keys", "कुंजियाँ"],
   keyNew: ["Make a key", "नई कुंजी बनाएँ"],
-  keyFor: ["Owner", "किसकी"],
+  keyOwner: ["Owner", "किसकी"],
   keyNote: ["Purpose (optional)", "किस काम के लिए (ज़रूरी नहीं)"],
   role: ["Permissions", "अधिकार"],
   role_member: ["send requests and vote", "पूछना और मत देना"],
@@ -524,7 +536,7 @@ export const TEXTS = {
   ],
 
   publish: ["Publish a model", "मॉडल प्रकाशित करें"],
-  publishHow: [
+  publishIntro: [
     "Enter the model’s name on a hub such as Hugging Face. This coordinator reads the whole model once; workers then download their parts from the hub.",
     "Hugging Face जैसे हब पर मॉडल का जो नाम है, वह लिखें। पूरा मॉडल एक बार इस समन्वयक से होकर पढ़ा जाता है; फिर वर्कर अपने हिस्से हब से खुद ले आते हैं।",
   ],
@@ -536,11 +548,11 @@ export const TEXTS = {
     "A coordinator that is started with --publish-from FOLDER offers the files there, too.",
     "--publish-from FOLDER के साथ शुरू किया गया समन्वयक उस फ़ोल्डर की फ़ाइलें भी दिखाता है।",
   ],
-  publishGo: ["Publish", "प्रकाशित करें"],
+  publishSubmit: ["Publish", "प्रकाशित करें"],
   publishStopNamed: ["Stop publishing {model}", "{model} का प्रकाशन रोकें"],
   publish_waiting: ["Waiting until another model has been read.", "दूसरा मॉडल पढ़े जाने की प्रतीक्षा में।"],
   publish_reading: ["Looking for it …", "ढूँढा जा रहा है …"],
-  publish_readingSome: ["Reading it: {percent} of {size}", "पढ़ा जा रहा है: {size} का {percent}"],
+  publish_readingProgress: ["Reading it: {percent} of {size}", "पढ़ा जा रहा है: {size} का {percent}"],
   publish_fetching: [
     "Workers are downloading their parts: {served} of {all} layers are ready.",
     "वर्कर अपने हिस्से ला रहे हैं: {all} में से {served} लेयर आ चुकीं।",
@@ -550,7 +562,7 @@ export const TEXTS = {
   publish_stopped: ["Stopped by you.", "आपने रोक दिया।"],
   withdraw: ["Withdraw", "हटाएँ"],
   withdrawNamed: ["Withdraw {model}", "{model} हटाएँ"],
-  keepModel: ["Keep it after all", "रहने दें"],
+  cancelWithdrawal: ["Keep it after all", "रहने दें"],
   exclude: ["Exclude", "बाहर रखें"],
   excludeNamed: ["Exclude {who}", "{who} को बाहर रखें"],
   readmit: ["Readmit", "फिर आने दें"],
@@ -558,11 +570,11 @@ export const TEXTS = {
   forgetNamed: ["Forget {who}", "{who} को भुला दें"],
 
   backup: ["Backup", "बैकअप"],
-  backupWhy: [
+  backupIntro: [
     "A file with the coordinators’ shared state: accounts, rules, the ledger and model locations. It contains no secrets. A new pool can be restored from it.",
     "एक फ़ाइल, जिसमें समन्वयकों का सारा साझा हिसाब है: खाते, नियम, लेन-देन, मॉडलों का पता। इसमें कोई गुप्त बात नहीं। इससे नया पूल शुरू हो सकता है।",
   ],
-  backupTake: ["Download a backup", "बैकअप डाउनलोड करें"],
+  backupDownload: ["Download a backup", "बैकअप डाउनलोड करें"],
   backupDaily: [
     "The coordinator keeps one a day by itself, in the folder “backups” beside its data.",
     "समन्वयक हर दिन एक बैकअप खुद रखता है, अपने डेटा के पास “backups” फ़ोल्डर में।",

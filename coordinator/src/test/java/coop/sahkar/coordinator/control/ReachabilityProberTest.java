@@ -61,7 +61,7 @@ class ReachabilityProberTest {
 
     @Test
     void stopsProbingWhenNoLongerWanted() throws Exception {
-        Thread thread = startProbing("w", serve("somebody-else", 0));
+        Thread thread = startProbing("w", serve("other-worker", 0));
         time.awaitSleepers(1);
         assertThat(verdicts.getFirst()).get().asString().contains("another worker responds");
         wanted.set(false);

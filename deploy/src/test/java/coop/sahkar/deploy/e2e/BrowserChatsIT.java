@@ -51,7 +51,7 @@ class BrowserChatsIT extends InBrowser {
             Page page = openWithResponse(gita, "Yes.");
             gita.ask("first?");
             gita.awaitReply();
-            page.locator(".shelf .new").click();
+            page.locator(".sidebar .new").click();
             page.locator(".composer textarea:focus").waitFor();
             gita.ask("second?");
             gita.awaitReply();
@@ -90,10 +90,10 @@ class BrowserChatsIT extends InBrowser {
             Page page = openWithResponse(gita, "Yes.");
             Page other = page.context().newPage();
             other.navigate(page.url());
-            other.locator(".unfold").click();
+            other.locator(".sidebar-toggle").click();
             gita.ask("one?");
             gita.awaitReply();
-            other.locator(".shelf .title").click();
+            other.locator(".sidebar .title").click();
             other.getByText("Yes.").waitFor();
             gita.ask("two?");
             question(other, "two?").waitFor();
@@ -102,9 +102,9 @@ class BrowserChatsIT extends InBrowser {
                     .waitFor();
 
             other.onDialog(dialog -> dialog.accept());
-            other.locator(".unfold").click();
-            other.locator(".shelf [title='Delete']").click();
-            other.locator(".shelf .new:focus").waitFor();
+            other.locator(".sidebar-toggle").click();
+            other.locator(".sidebar [title='Delete']").click();
+            other.locator(".sidebar .new:focus").waitFor();
             page.locator(".welcome").waitFor();
             gita.assertNoProblems();
         }
@@ -125,8 +125,8 @@ class BrowserChatsIT extends InBrowser {
             Page page = gita.page();
             gita.open("/");
             page.evaluate(put, "| one |");
-            page.locator(".unfold").click();
-            page.locator(".shelf .title").click();
+            page.locator(".sidebar-toggle").click();
+            page.locator(".sidebar .title").click();
             page.locator(".markdown").getByText("| one |").waitFor();
             page.evaluate(put, "| one |\n|---|\n| two |");
             page.locator(".markdown td").getByText("two").waitFor();
@@ -158,7 +158,7 @@ class BrowserChatsIT extends InBrowser {
             gita.open("/");
             page.locator("header select").selectOption("hi");
             gita.ask("long ".repeat(600));
-            Locator problem = gita.awaitReply().locator(".problem");
+            Locator problem = gita.awaitReply().locator(".error");
             assertThat(problem.textContent())
                     .contains("नई बातचीत शुरू करें")
                     .contains("600 tokens");
@@ -177,9 +177,9 @@ class BrowserChatsIT extends InBrowser {
             page.getByText("Edit").press("Enter");
             page.locator(".editor textarea").press("Escape");
             page.locator("li.user button:focus").waitFor();
-            page.locator(".unfold").press("Enter");
-            page.locator(".shelf .title").press("Enter");
-            page.locator(".unfold:focus").waitFor();
+            page.locator(".sidebar-toggle").press("Enter");
+            page.locator(".sidebar .title").press("Enter");
+            page.locator(".sidebar-toggle:focus").waitFor();
 
             page.unroute(COMPLETIONS);
             page.route(COMPLETIONS, route -> {}); // never responds
@@ -216,9 +216,9 @@ class BrowserChatsIT extends InBrowser {
             gita.ask("new?");
             gita.awaitReply();
             importChats(page, file);
-            page.locator(".unfold").click();
+            page.locator(".sidebar-toggle").click();
             page.getByText("Chats added: 2.").waitFor();
-            Locator titles = page.locator(".shelf .title bdi");
+            Locator titles = page.locator(".sidebar .title bdi");
             assertThat(titles.allTextContents()).containsExactly("new?", "old", "older");
             titles.last().click();
             gita.ask("and now?");
@@ -241,7 +241,7 @@ class BrowserChatsIT extends InBrowser {
     void importingADamagedFileDoesNotBreakThePage() throws Exception {
         try (Visitor gita = visitor()) {
             Page page = openWithResponse(gita, "Yes.");
-            page.locator(".unfold").click();
+            page.locator(".sidebar-toggle").click();
             importChats(page, "{\"format\": \"sahkar-ch");
             page.getByText("This file is not a Sahkar chat export").waitFor();
             importChats(
@@ -255,7 +255,7 @@ class BrowserChatsIT extends InBrowser {
             gita.awaitReply();
             page.reload();
             question(page, "new?").waitFor();
-            assertThat(page.locator(".shelf .title").count()).isEqualTo(2);
+            assertThat(page.locator(".sidebar .title").count()).isEqualTo(2);
             gita.assertNoProblems();
         }
     }
@@ -306,10 +306,10 @@ class BrowserChatsIT extends InBrowser {
             Page page = gita.page();
             page.route("**/v1/models", Route::abort);
             gita.open("/");
-            page.locator(".foot").getByText("The coordinator is not responding.").waitFor();
+            page.locator(".chat-footer").getByText("The coordinator is not responding.").waitFor();
             page.unroute("**/v1/models");
-            page.locator(".setup select").waitFor();
-            assertThat(page.locator(".problem").count()).isZero();
+            page.locator(".chat-settings select").waitFor();
+            assertThat(page.locator(".error").count()).isZero();
         }
     }
 }

@@ -55,10 +55,10 @@ class BrowserPagesIT extends InBrowser {
             asha.assertNoProblems();
 
             provokeRepair(pool, asha);
-            asha.screenshot("mended");
+            asha.screenshot("failover");
             int answers = page.locator("li.assistant").count();
             page.reload();
-            page.locator(".shelf .title").click();
+            page.locator(".sidebar .title").click();
             assertThat(page.locator("li.assistant").count())
                     .as("saved in the browser")
                     .isEqualTo(answers);
@@ -87,7 +87,7 @@ class BrowserPagesIT extends InBrowser {
                 assertThat(visitor.awaitReply().locator(".stages .machine").allTextContents())
                         .doesNotContain(paused.id());
                 lost =
-                        visitor.awaitReply().locator(".mended").allTextContents().stream()
+                        visitor.awaitReply().locator(".failover").allTextContents().stream()
                                 .filter(note -> note.startsWith("\u2068" + paused.id()))
                                 .toList();
             } finally {
@@ -104,7 +104,7 @@ class BrowserPagesIT extends InBrowser {
             elsewhere.open("/");
             Page page = elsewhere.page();
             page.locator("input[type=file]").setInputFiles(chats);
-            page.locator(".shelf .title").click();
+            page.locator(".sidebar .title").click();
             assertThat(page.locator("li.assistant").count()).isEqualTo(answers);
             assertThat(page.locator("li.user").first().textContent()).contains(QUESTION);
             elsewhere.assertNoProblems();
@@ -121,8 +121,8 @@ class BrowserPagesIT extends InBrowser {
             Page page = asha.page();
             asha.open("/together");
             page.getByText("Enter my key").click();
-            page.locator(".keydesk input").fill(key);
-            page.locator(".keydesk .main").click();
+            page.locator(".key-prompt input").fill(key);
+            page.locator(".key-prompt .primary").click();
             page.getByText("You are \u2068asha\u2069.").waitFor();
 
             page.getByText("All settings, and how to change one").click();

@@ -61,12 +61,12 @@ class ChatsPageIT extends InBrowser {
             hema.open("/");
             assertThat(page.evaluate("document.activeElement.id"))
                     .as("the focused element")
-                    .isEqualTo("write");
+                    .isEqualTo("message-input");
             page.evaluate(MANY_CHATS);
-            Locator titles = page.locator(".shelf .title bdi");
+            Locator titles = page.locator(".sidebar .title bdi");
             assertThat(titles.count()).isEqualTo(50);
             page.getByPlaceholder("Search in chats").fill("answer 17");
-            page.locator(".shelf li:only-child .title").click();
+            page.locator(".sidebar li:only-child .title").click();
             page.getByText("Answer 17.").waitFor();
             assertThat(page.locator("li h2").allTextContents())
                     .as("speaker headings for screen readers")
@@ -75,7 +75,7 @@ class ChatsPageIT extends InBrowser {
             page.getByTitle("Rename").click();
             page.keyboard().type("दाल");
             page.keyboard().press("Enter");
-            page.locator(".shelf .title bdi").getByText("दाल").waitFor();
+            page.locator(".sidebar .title bdi").getByText("दाल").waitFor();
             assertThat(page.evaluate("document.activeElement.title")).isEqualTo("Rename");
             page.getByPlaceholder("Search in chats").fill("of nothing of the kind");
             page.getByText("No matching chats.").waitFor();
@@ -94,8 +94,8 @@ class ChatsPageIT extends InBrowser {
             field.fill(pages);
             page.reload();
             assertThat(field.inputValue()).isEqualTo(pages);
-            page.locator(".composer button.main:enabled").click();
-            Locator message = page.locator(".question .said");
+            page.locator(".composer button.primary:enabled").click();
+            Locator message = page.locator(".user-message .message-text");
             message.waitFor();
             assertThat(field.inputValue()).isEmpty();
             double folded = message.boundingBox().height;
@@ -129,7 +129,7 @@ class ChatsPageIT extends InBrowser {
             kiran.ask("second");
             warning.waitFor(new Locator.WaitForOptions().setState(WaitForSelectorState.DETACHED));
             page.reload();
-            page.locator(".said").getByText("second").waitFor();
+            page.locator(".message-text").getByText("second").waitFor();
             assertThat(page.locator("li.user").count()).isEqualTo(2);
             kiran.assertNoProblems();
         }
@@ -148,7 +148,7 @@ class ChatsPageIT extends InBrowser {
             page.keyboard().type(" more");
             mina.assertNoProblems();
             page.keyboard().press("Enter");
-            page.locator(".said").getByText("one more").waitFor();
+            page.locator(".message-text").getByText("one more").waitFor();
             mina.awaitReply();
             assertThat(page.locator("li.user").count()).isEqualTo(1);
         }

@@ -31,10 +31,10 @@ class PageContentIT extends InBrowser {
                         }
                     });
             dara.open("/");
-            assertThat(page.locator(".setup select").count()).as("models offered").isZero();
+            assertThat(page.locator(".chat-settings select").count()).as("models offered").isZero();
             for (String mistyped : List.of("none-of-hers", "चाबी")) {
-                page.locator(".keydesk input").fill(mistyped);
-                page.locator(".keydesk .main").click();
+                page.locator(".key-prompt input").fill(mistyped);
+                page.locator(".key-prompt .primary").click();
                 page.getByText("This key is not known here").waitFor();
                 page.reload();
             }
@@ -43,10 +43,10 @@ class PageContentIT extends InBrowser {
                     route ->
                             fulfillJson(
                                     route, "", Map.of("account", "dara", "role", "member"), ""));
-            page.locator(".keydesk input").fill("none-of-ours");
-            page.locator(".keydesk .main").click();
-            page.locator(".setup select").waitFor();
-            assertThat(page.locator(".keydesk").count()).isZero();
+            page.locator(".key-prompt input").fill("none-of-ours");
+            page.locator(".key-prompt .primary").click();
+            page.locator(".chat-settings select").waitFor();
+            assertThat(page.locator(".key-prompt").count()).isZero();
         }
     }
 
@@ -80,7 +80,8 @@ class PageContentIT extends InBrowser {
                     .isEqualTo(
                             List.of("https://elsewhere.example/?secret", "https://example.org/"));
             text.locator(".hljs-keyword").waitFor();
-            assertThat(page.locator(".question .said").textContent()).startsWith("<img");
+            assertThat(page.locator(".user-message .message-text").textContent())
+                    .startsWith("<img");
 
             page.getByText("Copy").last().click();
             page.getByText("Copied").waitFor();
@@ -184,7 +185,7 @@ class PageContentIT extends InBrowser {
             assertThat(page.locator(".card h3").textContent()).startsWith(name);
             assertThat(page.locator(".machines tbody").textContent()).contains(name);
             assertThat(page.locator("#content img").count()).isZero();
-            assertThat(page.locator(".card .strip").textContent())
+            assertThat(page.locator(".card .replication-bar").textContent())
                     .as("layers are numbered as in the coordinator's messages")
                     .contains("layers 0 to 3");
             hari.assertNoProblems();
@@ -352,7 +353,7 @@ class PageContentIT extends InBrowser {
                       chats.put({ id: "1", title: "long", model: "", system: "", changed: 1, messages });
                     }
                     """);
-            page.locator(".shelf .title").click();
+            page.locator(".sidebar .title").click();
             page.getByText("number 199").waitFor();
             Locator messages = page.locator(".messages > li");
             assertThat(messages.count()).isEqualTo(40);

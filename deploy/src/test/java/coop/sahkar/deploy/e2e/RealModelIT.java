@@ -126,7 +126,7 @@ class RealModelIT {
             Locator machines = page.locator(".stages .machine");
             String lost = machines.last().textContent();
             pool.node(lost).kill();
-            page.locator(".mended").first().waitFor();
+            page.locator(".failover").first().waitFor();
             page.waitForCondition(() -> !machines.allTextContents().contains(lost));
             awaitMoreThan(page, page.locator(ANSWER).textContent().length());
             page.locator(".composer").getByText("Stop").click();

@@ -83,7 +83,7 @@ final class Visitor implements AutoCloseable {
     void ask(String question) {
         Locator field = page.locator(".composer textarea");
         field.fill(question);
-        page.locator(".composer button.main:enabled").waitFor();
+        page.locator(".composer button.primary:enabled").waitFor();
         Locator userMessages = page.locator("li.user");
         int before = userMessages.count();
         field.press("Enter");

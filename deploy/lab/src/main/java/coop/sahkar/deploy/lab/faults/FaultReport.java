@@ -87,20 +87,20 @@ public record FaultReport(
         return trials.stream().allMatch(Trial::passed);
     }
 
-    private record Metric(String name, ToDoubleFunction<Trial> millis) {}
+    private record Metric(String label, String jsonKey, ToDoubleFunction<Trial> millis) {}
 
     private static final List<Metric> METRICS =
             List.of(
-                    new Metric("noticed", Trial::detectionMillis),
-                    new Metric("mended", Trial::repairMillis),
-                    new Metric("pause", Trial::pauseMillis));
+                    new Metric("detection", "noticed", Trial::detectionMillis),
+                    new Metric("repair", "mended", Trial::repairMillis),
+                    new Metric("pause", "pause", Trial::pauseMillis));
 
     /** Formats the report for the terminal. */
     public String table() {
         List<String> headers =
                 new ArrayList<>(List.of("target", "completions", "finished", "equal"));
         for (Metric metric : METRICS) {
-            headers.addAll(List.of(metric.name() + " p50", "p95", "max"));
+            headers.addAll(List.of(metric.label() + " p50", "p95", "max"));
         }
         headers.add("mean rows recomputed");
         Table table = new Table(headers.toArray(String[]::new));
@@ -201,9 +201,9 @@ public record FaultReport(
         values.put("survivor_rows_mean", mean(Trial::survivorRows));
         values.put("newcomer_rows_mean", mean(Trial::replacementRows));
         for (Metric metric : METRICS) {
-            values.put(metric.name() + "_p50_millis", quantile(trials, metric, 0.5));
-            values.put(metric.name() + "_p95_millis", quantile(trials, metric, 0.95));
-            values.put(metric.name() + "_max_millis", quantile(trials, metric, 1));
+            values.put(metric.jsonKey() + "_p50_millis", quantile(trials, metric, 0.5));
+            values.put(metric.jsonKey() + "_p95_millis", quantile(trials, metric, 0.95));
+            values.put(metric.jsonKey() + "_max_millis", quantile(trials, metric, 1));
         }
         values.put("strikes", trials.stream().map(FaultReport::values).toList());
         return values;
