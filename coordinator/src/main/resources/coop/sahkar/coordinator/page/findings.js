@@ -1,10 +1,6 @@
 // Problems that need an operator, most urgent first: those derived from pool state, and those that
 // the coordinator detects on its own machine.
 
-import { useFetch } from "./deeds.js";
-import { Command } from "./join.js";
-import { h, useMemo } from "./lib.js";
-import { replicationMessages } from "./pool.js";
 import {
   bidiIsolate,
   formatBytes,
@@ -14,10 +10,14 @@ import {
   getLanguage,
   t,
   textForCode,
-} from "./texts.js";
+} from "./i18n.js";
+import { Command } from "./join.js";
+import { h, useMemo } from "./lib.js";
+import { replicationMessages } from "./pool.js";
+import { useFetch } from "./requests.js";
 
 /** @typedef {import("./pool.js").Pool} Pool */
-/** @typedef {import("./texts.js").TextKey} TextKey */
+/** @typedef {import("./i18n.js").TextKey} TextKey */
 
 const URGENCIES = /** @type {const} */ (["now", "soon", "later"]);
 const POLL_MILLIS = 60_000;
@@ -62,7 +62,7 @@ function formatValues({ values = {} }) {
 function localize(finding) {
   const values = formatValues(finding);
   const description = textForCode("finding", finding.code, values);
-  const remedy = textForCode("mend", finding.code, values) || finding.mend;
+  const remedy = textForCode("remedy", finding.code, values) || finding.mend;
   return description ? { ...finding, what: description, mend: remedy, where: undefined } : finding;
 }
 
@@ -85,7 +85,7 @@ function poolFindings(pool) {
     [failing, "soon", "machinesFailing", "sahkar workers"],
     [unreachable, "soon", "machinesUnreachable", "sahkar worker --advertise HOST"],
     [excluded, "later", "machinesExcluded", "sahkar workers readmit ID"],
-    [known - present, "later", "machinesAway", "sahkar workers forget ID"],
+    [known - present, "later", "machinesOffline", "sahkar workers forget ID"],
   ];
   for (const [count, urgency, textKey, remedy] of machineProblems) {
     if (count > 0) {
@@ -116,7 +116,7 @@ function machineFindings(response) {
         ...findings,
         {
           urgency: "soon",
-          what: t("clocksDiffer", { time: formatDuration(skewSeconds * 1000) }),
+          what: t("clockSkew", { time: formatDuration(skewSeconds * 1000) }),
           mend: "timedatectl set-ntp true",
         },
       ];
@@ -136,8 +136,8 @@ export function Findings({ pool }) {
     "section",
     { "aria-labelledby": "findings" },
     h("h2", { id: "findings" }, t("findings")),
-    response.problem,
-    findings.length === 0 && response.value && h("p", {}, t("fine")),
+    response.error,
+    findings.length === 0 && response.value && h("p", {}, t("noFindings")),
     h(
       "ul",
       { class: "findings" },
@@ -150,7 +150,7 @@ export function Findings({ pool }) {
         ),
       ),
     ),
-    h("p", { class: "quiet" }, t("findingsMore")),
+    h("p", { class: "muted" }, t("findingsMore")),
     h(Command, { command: "./sahkar doctor" }),
   );
 }
