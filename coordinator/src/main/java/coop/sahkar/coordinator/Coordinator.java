@@ -55,6 +55,7 @@ import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Tickets;
 import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.PoolStatus;
@@ -425,6 +426,11 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         return transport().tls().isPresent()
                 ? members.createJoinToken(minutes)
                 : GatewayPool.super.createJoinToken(minutes);
+    }
+
+    @Override
+    public String createAccountToken(Role role, String accountId, int minutes) {
+        return members.createJoinToken(role, accountId, minutes);
     }
 
     /** Returns the authentication and rate limiting for API requests. */

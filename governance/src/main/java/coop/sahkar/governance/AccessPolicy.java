@@ -3,23 +3,37 @@ package coop.sahkar.governance;
 import java.util.Collections;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.function.Consumer;
 
 /**
  * Who may use the pool, and the rate limits that apply.
  *
  * @param anonymous whether callers without an API key are served
  * @param membersInvite whether members, and not only operators, may invite machines
+ * @param openSignup whether anyone may create a guest account without an invitation
+ * @param guestMachines how many machines a guest account may add
+ * @param profile how the pool introduces itself
  * @param tiers by name; always includes {@link #ANONYMOUS} and {@link #MEMBER}
  */
 public record AccessPolicy(
-        boolean anonymous, boolean membersInvite, SortedMap<String, Tier> tiers) {
+        boolean anonymous,
+        boolean membersInvite,
+        boolean openSignup,
+        int guestMachines,
+        PoolProfile profile,
+        SortedMap<String, Tier> tiers) {
     /** The tier of callers without an API key, who are identified by network address. */
     public static final String ANONYMOUS = "anonymous";
 
     /** The default tier of accounts. */
     public static final String MEMBER = "member";
 
+    /** The tier of accounts from open sign-up, if it exists. */
+    public static final String GUEST = "guest";
+
     public static final int MAX_TIERS = 32;
+
+    public static final int DEFAULT_GUEST_MACHINES = 2;
 
     /** A new pool allows anonymous access and has no limits. */
     public static final AccessPolicy DEFAULT = new AccessPolicy(true, new TreeMap<>());
@@ -41,12 +55,66 @@ public record AccessPolicy(
 
     /** Creates a policy in which only operators may invite machines. */
     public AccessPolicy(boolean anonymous, SortedMap<String, Tier> tiers) {
-        this(anonymous, false, tiers);
+        this(anonymous, false, false, DEFAULT_GUEST_MACHINES, PoolProfile.EMPTY, tiers);
     }
 
     /** The tier with this name, or the anonymous tier if there is none. */
     public Tier tier(String name) {
         Tier found = tiers.get(name);
         return found == null ? tiers.getOrDefault(ANONYMOUS, Tier.unlimited(ANONYMOUS)) : found;
+    }
+
+    public AccessPolicy withAnonymous(boolean value) {
+        return with(builder -> builder.anonymous = value);
+    }
+
+    public AccessPolicy withMembersInvite(boolean value) {
+        return with(builder -> builder.membersInvite = value);
+    }
+
+    public AccessPolicy withOpenSignup(boolean value) {
+        return with(builder -> builder.openSignup = value);
+    }
+
+    public AccessPolicy withGuestMachines(int value) {
+        return with(builder -> builder.guestMachines = value);
+    }
+
+    public AccessPolicy withProfile(PoolProfile value) {
+        return with(builder -> builder.profile = value);
+    }
+
+    public AccessPolicy withTiers(SortedMap<String, Tier> value) {
+        return with(builder -> builder.tiers = value);
+    }
+
+    private AccessPolicy with(Consumer<Builder> change) {
+        Builder builder = new Builder(this);
+        change.accept(builder);
+        return builder.build();
+    }
+
+    /** A mutable copy of the components. */
+    private static final class Builder {
+        boolean anonymous;
+        boolean membersInvite;
+        boolean openSignup;
+        int guestMachines;
+        PoolProfile profile;
+        SortedMap<String, Tier> tiers;
+
+        Builder(AccessPolicy from) {
+            anonymous = from.anonymous();
+            membersInvite = from.membersInvite();
+            openSignup = from.openSignup();
+            guestMachines = from.guestMachines();
+            profile = from.profile();
+            tiers = from.tiers();
+        }
+
+        AccessPolicy build() {
+            return new AccessPolicy(
+                    anonymous, membersInvite, openSignup, guestMachines, profile, tiers);
+        }
     }
 }

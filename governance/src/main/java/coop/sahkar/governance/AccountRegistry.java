@@ -14,19 +14,26 @@ import java.util.TreeMap;
  * @param accounts by id
  * @param keys by hash, including revoked keys
  * @param dayUsage today's token usage
+ * @param invitations by hash, including recent ones that no longer work
  */
 public record AccountRegistry(
         AccessPolicy access,
         SortedMap<String, Account> accounts,
         SortedMap<String, ApiKey> keys,
-        DailyUsage dayUsage) {
+        DailyUsage dayUsage,
+        SortedMap<String, Invitation> invitations) {
     public static final AccountRegistry EMPTY =
             new AccountRegistry(
-                    AccessPolicy.DEFAULT, new TreeMap<>(), new TreeMap<>(), DailyUsage.NONE);
+                    AccessPolicy.DEFAULT,
+                    new TreeMap<>(),
+                    new TreeMap<>(),
+                    DailyUsage.NONE,
+                    new TreeMap<>());
 
     public AccountRegistry {
         accounts = Collections.unmodifiableSortedMap(accounts);
         keys = Collections.unmodifiableSortedMap(keys);
+        invitations = Collections.unmodifiableSortedMap(invitations);
     }
 
     public Optional<Account> findByName(String name) {
@@ -35,6 +42,26 @@ public record AccountRegistry(
 
     public Optional<ApiKey> findKey(String id) {
         return keys.values().stream().filter(key -> key.id().equals(id)).findFirst();
+    }
+
+    public Optional<Invitation> findInvitation(String id) {
+        return invitations.values().stream().filter(i -> i.id().equals(id)).findFirst();
+    }
+
+    /** Whether the account has an active key with this role. */
+    public boolean hasActiveKey(String accountId, Role role) {
+        return keys.values().stream()
+                .anyMatch(key -> key.accountId().equals(accountId) && grants(key, role));
+    }
+
+    /** Whether any account has an active operator key. */
+    public boolean hasOperator() {
+        return keys.values().stream().anyMatch(key -> grants(key, Role.OPERATOR));
+    }
+
+    private boolean grants(ApiKey key, Role role) {
+        Account account = accounts.get(key.accountId());
+        return key.isActive() && account != null && key.roleFor(account) == role;
     }
 
     /** An account's keys, oldest first. */
@@ -53,28 +80,21 @@ public record AccountRegistry(
 
     /** Returns a copy with another access policy. */
     public AccountRegistry with(AccessPolicy other) {
-        return new AccountRegistry(other, accounts, keys, dayUsage);
+        return new AccountRegistry(other, accounts, keys, dayUsage, invitations);
     }
 
     /** Returns a copy with the account added or replaced. */
     public AccountRegistry with(Account account) {
         SortedMap<String, Account> updated = new TreeMap<>(accounts);
         updated.put(account.id(), account);
-        return new AccountRegistry(access, updated, keys, dayUsage);
+        return new AccountRegistry(access, updated, keys, dayUsage, invitations);
     }
 
     /** Returns a copy with the key added or replaced. */
     public AccountRegistry with(ApiKey key) {
         SortedMap<String, ApiKey> updated = new TreeMap<>(keys);
         updated.put(key.hash(), key);
-        return new AccountRegistry(access, accounts, updated, dayUsage);
-    }
-
-    /** Returns a copy without the key. */
-    public AccountRegistry without(ApiKey key) {
-        SortedMap<String, ApiKey> updated = new TreeMap<>(keys);
-        updated.remove(key.hash());
-        return new AccountRegistry(access, accounts, updated, dayUsage);
+        return new AccountRegistry(access, accounts, updated, dayUsage, invitations);
     }
 
     /** Returns a copy with the newer usage merged in, ignoring unknown accounts. */
@@ -82,6 +102,31 @@ public record AccountRegistry(
         SortedMap<String, Long> known = new TreeMap<>(newer.tokens());
         known.keySet().retainAll(accounts.keySet());
         return new AccountRegistry(
-                access, accounts, keys, dayUsage.with(new DailyUsage(newer.day(), known)));
+                access,
+                accounts,
+                keys,
+                dayUsage.with(new DailyUsage(newer.day(), known)),
+                invitations);
+    }
+
+    /** Returns a copy with the invitation added or replaced. */
+    public AccountRegistry with(Invitation invitation) {
+        SortedMap<String, Invitation> updated = new TreeMap<>(invitations);
+        updated.put(invitation.hash(), invitation);
+        return new AccountRegistry(access, accounts, keys, dayUsage, updated);
+    }
+
+    /** Returns a copy without the invitation. */
+    public AccountRegistry without(Invitation invitation) {
+        SortedMap<String, Invitation> updated = new TreeMap<>(invitations);
+        updated.remove(invitation.hash());
+        return new AccountRegistry(access, accounts, keys, dayUsage, updated);
+    }
+
+    /** Returns a copy without the key. */
+    public AccountRegistry without(ApiKey key) {
+        SortedMap<String, ApiKey> updated = new TreeMap<>(keys);
+        updated.remove(key.hash());
+        return new AccountRegistry(access, accounts, updated, dayUsage, invitations);
     }
 }

@@ -27,15 +27,27 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
     private static final String MEMBERS_DECIDE = VOTES + "members_decide";
     private static final String ANONYMOUS = "anonymous";
     private static final String MEMBERS_INVITE = "members_invite";
+    private static final String SIGNUP_OPEN = "signup.open";
+    private static final String GUEST_MACHINES = "signup.guest_machines";
+    private static final String ABOUT = "about.";
+    private static final String ABOUT_NAME = ABOUT + "name";
+    private static final String ABOUT_DESCRIPTION = ABOUT + "description";
+    private static final String ABOUT_CONTACT = ABOUT + "contact";
+    private static final int MAX_GUEST_MACHINES = 32;
     private static final String NONE = "none";
     private static final Set<String> BOOLEAN_SETTINGS =
-            Set.of(ANONYMOUS, MEMBERS_INVITE, MEMBERS_DECIDE);
+            Set.of(ANONYMOUS, MEMBERS_INVITE, SIGNUP_OPEN, MEMBERS_DECIDE);
 
     /** All current settings, in display order. */
     public Map<String, String> all() {
         Map<String, String> all = new LinkedHashMap<>();
         all.put(ANONYMOUS, access.anonymous() ? "on" : "off");
         all.put(MEMBERS_INVITE, access.membersInvite() ? "on" : "off");
+        all.put(SIGNUP_OPEN, access.openSignup() ? "on" : "off");
+        all.put(GUEST_MACHINES, Integer.toString(access.guestMachines()));
+        all.put(ABOUT_NAME, access.profile().name());
+        all.put(ABOUT_DESCRIPTION, access.profile().description());
+        all.put(ABOUT_CONTACT, access.profile().contact());
         access.tiers()
                 .values()
                 .forEach(tier ->
@@ -60,6 +72,9 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
      */
     public static String normalize(String name, String text) {
         String value = text.strip();
+        if (name.startsWith(ABOUT)) {
+            return value;
+        }
         if (BOOLEAN_SETTINGS.contains(name)) {
             return SettingParser.parseBoolean(value).map(on -> on ? "on" : "off").orElse(value);
         }
@@ -92,17 +107,7 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
      * @throws IllegalArgumentException if the setting is unknown or the value is invalid
      */
     public PolicySettings with(String name, String value) {
-        if (name.equals(ANONYMOUS)) {
-            AccessPolicy updated =
-                    new AccessPolicy(
-                            parseBoolean(name, value), access.membersInvite(), access.tiers());
-            return new PolicySettings(policy, updated, votes);
-        }
-        if (name.equals(MEMBERS_INVITE)) {
-            AccessPolicy updated =
-                    new AccessPolicy(access.anonymous(), parseBoolean(name, value), access.tiers());
-            return new PolicySettings(policy, updated, votes);
-        }
+
         if (name.startsWith(POOL)) {
             return new PolicySettings(withPoolValue(name, value), access, votes);
         }
@@ -116,7 +121,22 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
         if (name.startsWith(VOTES)) {
             return new PolicySettings(policy, access, withVotes(name, value));
         }
-        throw unknownSetting(name);
+        return new PolicySettings(policy, withAccessValue(name, value), votes);
+    }
+
+    private AccessPolicy withAccessValue(String name, String value) {
+        return switch (name) {
+            case ANONYMOUS -> access.withAnonymous(parseBoolean(name, value));
+            case MEMBERS_INVITE -> access.withMembersInvite(parseBoolean(name, value));
+            case SIGNUP_OPEN -> access.withOpenSignup(parseBoolean(name, value));
+            case GUEST_MACHINES ->
+                    access.withGuestMachines(
+                            Math.toIntExact(parseNumber(name, value, MAX_GUEST_MACHINES)));
+            case ABOUT_NAME -> access.withProfile(access.profile().withName(value));
+            case ABOUT_DESCRIPTION -> access.withProfile(access.profile().withDescription(value));
+            case ABOUT_CONTACT -> access.withProfile(access.profile().withContact(value));
+            default -> throw unknownSetting(name);
+        };
     }
 
     private Policy withPoolValue(String name, String value) {
@@ -173,7 +193,7 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
             if (tiers.remove(parts[0]) == null) {
                 throw new IllegalArgumentException("there is no tier %s".formatted(parts[0]));
             }
-            return new AccessPolicy(access.anonymous(), access.membersInvite(), tiers);
+            return access.withTiers(tiers);
         }
         if (parts.length != 2) {
             throw unknownSetting(name);
@@ -185,7 +205,7 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
         }
         numbers.put(parts[1], value.equals(NONE) ? 0 : parseNumber(name, value, Long.MAX_VALUE));
         tiers.put(parts[0], tier(parts[0], numbers));
-        return new AccessPolicy(access.anonymous(), access.membersInvite(), tiers);
+        return access.withTiers(tiers);
     }
 
     private static boolean parseBoolean(String name, String value) {
@@ -216,7 +236,8 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
         return text.substring(0, Math.min(text.length(), 40));
     }
 
-    private static IllegalArgumentException unknownSetting(String name) {
+    /** The error for a setting that does not exist. */
+    public static IllegalArgumentException unknownSetting(String name) {
         return new IllegalArgumentException(
                 "there is no setting '%s'; 'sahkar policy' lists them".formatted(truncate(name)));
     }

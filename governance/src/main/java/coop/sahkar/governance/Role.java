@@ -10,7 +10,14 @@ public enum Role {
     /** A person: creates, lists and revokes their own keys and sees their own usage. */
     MEMBER,
     /** A program that may only request completions. */
-    SERVICE;
+    SERVICE,
+    /** A person who signed up without an invitation: a member who neither votes nor invites. */
+    GUEST;
+
+    /** Whether this role takes part in the co-operative's decisions. */
+    public boolean votes() {
+        return this == OPERATOR || this == MEMBER;
+    }
 
     /** The lower-case name that users type. */
     public String label() {

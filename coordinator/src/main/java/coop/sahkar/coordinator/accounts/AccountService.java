@@ -187,6 +187,7 @@ public final class AccountService extends AdminServiceBase {
 
     private static Role parseRole(String name) {
         return Role.fromLabel(name)
+                .filter(role -> role != Role.GUEST)
                 .orElseThrow(() ->
                         new RefusedException(
                                 Reason.INVALID, "A role is operator, member or service."));
@@ -373,10 +374,17 @@ public final class AccountService extends AdminServiceBase {
         return found.getFirst();
     }
 
-    /** Returns whether the caller may invite machines to the pool. */
+    /** Returns whether the caller may invite people and machines to the pool. */
     public boolean mayInvite(Caller caller) {
-        return caller.isOperator()
-                || (policy().access().membersInvite() && caller.canManageOwnKeys());
+        return caller.isOperator() || (policy().access().membersInvite() && caller.canVote());
+    }
+
+    /** Returns whether the caller may add machines to its own account. */
+    public boolean mayLend(Caller caller) {
+        Account account = accounts().accounts().get(caller.account());
+        return account != null
+                && caller.canManageOwnKeys()
+                && (account.signedUp() || mayInvite(caller));
     }
 
     public void requireMayInvite(Caller caller) {

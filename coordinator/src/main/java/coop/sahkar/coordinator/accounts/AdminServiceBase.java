@@ -11,7 +11,8 @@ import java.util.random.RandomGenerator;
  * Base class of the services that authorize a caller's request and propose it to the replicated
  * log.
  */
-public abstract sealed class AdminServiceBase permits AccountService, AssemblyService {
+public abstract sealed class AdminServiceBase
+        permits AccountService, AssemblyService, InvitationService, MachineService, SignupService {
     private static final int ID_BYTES = 8;
 
     final ReplicatedLog log;

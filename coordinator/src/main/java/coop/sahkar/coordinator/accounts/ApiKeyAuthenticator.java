@@ -10,6 +10,7 @@ import java.net.Inet6Address;
 import java.net.InetAddress;
 import java.net.UnknownHostException;
 import java.util.Arrays;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -66,13 +67,9 @@ public final class ApiKeyAuthenticator {
      */
     public Result authenticate(
             @Nullable String authorization, @Nullable String apiKey, InetAddress address) {
-        String bearer = bearerToken(authorization);
-        String headerKey = apiKey == null ? "" : apiKey.strip();
-        if (ApiKeyFormat.hasKeyPrefix(bearer)) {
-            return authenticateKey(bearer);
-        }
-        if (ApiKeyFormat.hasKeyPrefix(headerKey)) {
-            return authenticateKey(headerKey);
+        String key = presentedKey(authorization, apiKey);
+        if (!key.isEmpty()) {
+            return authenticateKey(key);
         }
         if (log.ageMillis() > MAX_STALENESS_MILLIS) {
             return staleStateRefusal();
@@ -86,6 +83,14 @@ public final class ApiKeyAuthenticator {
                                 + " 'Authorization: Bearer "
                                 + ApiKeyFormat.PREFIX
                                 + "...'.");
+    }
+
+    /** Returns the API key in a request's headers; empty if there is none. */
+    public static String presentedKey(@Nullable String authorization, @Nullable String apiKey) {
+        return Stream.of(bearerToken(authorization), apiKey == null ? "" : apiKey.strip())
+                .filter(ApiKeyFormat::hasKeyPrefix)
+                .findFirst()
+                .orElse("");
     }
 
     private Result authenticateKey(String key) {

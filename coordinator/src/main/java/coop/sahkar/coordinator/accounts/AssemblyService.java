@@ -108,6 +108,8 @@ public final class AssemblyService extends AdminServiceBase {
     public Proposal propose(Caller caller, String rationale, List<Change> requested) {
         requireFeatureLevel(FeatureLevel.VOTES);
         requireVoter(caller);
+        requested.forEach(
+                change -> requireFeatureLevel(FeatureLevel.requiredForSetting(change.name())));
         List<Change> changes =
                 requested.stream()
                         .map(change ->
@@ -138,7 +140,7 @@ public final class AssemblyService extends AdminServiceBase {
     }
 
     private static void requireVoter(Caller caller) {
-        if (!caller.canManageOwnKeys()) {
+        if (!caller.canVote()) {
             throw new RefusedException(
                     Reason.FORBIDDEN,
                     "Only members can vote, each with their own key (SAHKAR_API_KEY); %s."

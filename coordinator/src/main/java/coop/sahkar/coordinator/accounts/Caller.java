@@ -46,6 +46,15 @@ public record Caller(String account, String name, boolean authenticated, Role ro
 
     /** Returns whether the caller may create and revoke keys of its own account. */
     public boolean canManageOwnKeys() {
-        return authenticated && role != Role.SERVICE && !account.equals(HOST_OPERATOR);
+        return authenticated && role != Role.SERVICE && !isHost();
+    }
+
+    /** Returns whether the caller is a member or operator with an account. */
+    public boolean canVote() {
+        return canManageOwnKeys() && role.votes();
+    }
+
+    boolean isHost() {
+        return account.equals(HOST_OPERATOR);
     }
 }

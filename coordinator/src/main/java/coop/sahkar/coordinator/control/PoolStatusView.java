@@ -172,6 +172,9 @@ public final class PoolStatusView {
                         .setHello(WorkerAdapter.hello(worker))
                         .addAllAssigned(assignments.shards(worker.id()))
                         .setRelayedBytes(relayedBytes.applyAsLong(worker.id()));
+        state.verifiedOwner(worker.id())
+                .ifPresent(
+                        owner -> status.setOwnerVerified(true).getHelloBuilder().setOwner(owner));
         Exclusion exclusion = state.members().excluded().get(worker.id());
         if (exclusion != null) {
             status.setExcluded(exclusion.reason());

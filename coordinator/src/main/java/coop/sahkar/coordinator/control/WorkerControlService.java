@@ -199,6 +199,7 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
         return Welcome.newBuilder()
                 .setProtocol(ProtocolVersions.ours())
                 .setCoordinatorId(coordinatorId)
+                .setVerifiedOwner(state.verifiedOwner(workerId).orElse(""))
                 .setReportIntervalMillis(state.policy().reportIntervalMillis())
                 .setLeaseMillis(
                         Math.clamp(

@@ -14,6 +14,7 @@ import coop.sahkar.coordinator.state.command.Command.RevokeNode;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.coordinator.state.rules.MembershipRules;
+import coop.sahkar.coordinator.state.rules.OwnershipRules;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.CertificateAuthority;
 import coop.sahkar.proto.tls.JoinToken;
@@ -139,6 +140,7 @@ public final class MembershipService extends IdentityGrpc.IdentityImplBase {
                     EnrolNode enrol = new EnrolNode(node, hash);
                     CertificateAuthority authority = authority();
                     MembershipRules.validate(log.state().members(), enrol)
+                            .or(() -> OwnershipRules.checkEnrolment(log.state(), enrol))
                             .ifPresent(MembershipService::fail);
                     propose(enrol);
                     return issueCertificate(authority, node, csr);
@@ -247,13 +249,22 @@ public final class MembershipService extends IdentityGrpc.IdentityImplBase {
 
     /** Creates a one-line join token for a single worker. */
     public String createJoinToken(int minutes) {
+        return createJoinToken(Role.WORKER, "", minutes);
+    }
+
+    /**
+     * Creates a one-line join token for a single node.
+     *
+     * @param owner the id of the account that the node will belong to; empty for none
+     */
+    public String createJoinToken(Role role, String owner, int minutes) {
         X509Certificate authority = authority().certificate();
-        byte[] secret = issueSecret(Role.WORKER, 1, minutes);
-        return JoinToken.of(coordinators.get(), authority, secret, Role.WORKER).text();
+        byte[] secret = issueSecret(role, owner, 1, minutes);
+        return JoinToken.of(coordinators.get(), authority, secret, role).text();
     }
 
     /** Records a join token in the log and returns its secret. */
-    private byte[] issueSecret(Role role, int uses, int minutes) {
+    private byte[] issueSecret(Role role, String owner, int uses, int minutes) {
         if (minutes < 1 || minutes > MAX_TOKEN_MINUTES) {
             throw statusError(
                     Status.INVALID_ARGUMENT,
@@ -268,7 +279,8 @@ public final class MembershipService extends IdentityGrpc.IdentityImplBase {
                                 HexFormat.of().formatHex(JoinToken.hash(secret)),
                                 role,
                                 uses,
-                                now + TimeUnit.MINUTES.toMillis(minutes)),
+                                now + TimeUnit.MINUTES.toMillis(minutes),
+                                owner),
                         now));
         return secret;
     }
@@ -283,6 +295,7 @@ public final class MembershipService extends IdentityGrpc.IdentityImplBase {
                     byte[] secret =
                             issueSecret(
                                     Role.fromWire(request.getRole()),
+                                    "",
                                     request.getUses(),
                                     request.getMinutes());
                     return TokenReply.newBuilder()

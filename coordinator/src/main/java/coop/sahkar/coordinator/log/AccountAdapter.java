@@ -10,6 +10,8 @@ import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.DailyUsage;
+import coop.sahkar.governance.Invitation;
+import coop.sahkar.governance.PoolProfile;
 import coop.sahkar.governance.Role;
 import coop.sahkar.governance.Tier;
 import coop.sahkar.proto.v1.AccessEntry;
@@ -42,27 +44,35 @@ final class AccountAdapter {
                 .setRole(write(a.role()))
                 .setTier(a.tier())
                 .setCreatedAtMillis(a.createdAtMillis())
+                .setSignedUp(a.signedUp())
                 .build();
     }
 
     static Account read(AccountEntry a) {
         return new Account(
-                a.getId(), a.getName(), role(a.getRole()), a.getTier(), a.getCreatedAtMillis());
+                a.getId(),
+                a.getName(),
+                role(a.getRole()),
+                a.getTier(),
+                a.getCreatedAtMillis(),
+                a.getSignedUp());
     }
 
-    private static int write(Role role) {
+    static int write(Role role) {
         return switch (role) {
             case OPERATOR -> 1;
             case MEMBER -> 2;
             case SERVICE -> 3;
+            case GUEST -> 4;
         };
     }
 
-    private static Role role(int number) {
+    static Role role(int number) {
         return switch (number) {
             case 1 -> Role.OPERATOR;
             case 2 -> Role.MEMBER;
             case 3 -> Role.SERVICE;
+            case 4 -> Role.GUEST;
             default -> throw new LogFormatException("an account has the unknown role " + number);
         };
     }
@@ -142,7 +152,14 @@ final class AccountAdapter {
         AccessEntry.Builder entry =
                 AccessEntry.newBuilder()
                         .setAnonymous(access.anonymous())
-                        .setMembersInvite(access.membersInvite());
+                        .setMembersInvite(access.membersInvite())
+                        .setOpenSignup(access.openSignup())
+                        .setAboutName(access.profile().name())
+                        .setAboutDescription(access.profile().description())
+                        .setAboutContact(access.profile().contact());
+        if (access.guestMachines() != AccessPolicy.DEFAULT_GUEST_MACHINES) {
+            entry.setGuestMachines(access.guestMachines());
+        }
         access.tiers()
                 .values()
                 .forEach(t ->
@@ -170,7 +187,18 @@ final class AccountAdapter {
                             t.getConcurrentSessions(),
                             t.getContextTokens()));
         }
-        return new AccessPolicy(entry.getAnonymous(), entry.getMembersInvite(), tiers);
+        return new AccessPolicy(entry.getAnonymous(), tiers)
+                .withMembersInvite(entry.getMembersInvite())
+                .withOpenSignup(entry.getOpenSignup())
+                .withGuestMachines(
+                        entry.hasGuestMachines()
+                                ? entry.getGuestMachines()
+                                : AccessPolicy.DEFAULT_GUEST_MACHINES)
+                .withProfile(
+                        PoolProfile.EMPTY
+                                .withName(entry.getAboutName())
+                                .withDescription(entry.getAboutDescription())
+                                .withContact(entry.getAboutContact()));
     }
 
     static DayUsageEntry write(DailyUsage usage) {
@@ -195,6 +223,9 @@ final class AccountAdapter {
         snapshot.setAccess(write(registry.access())).setDayUsage(write(registry.dayUsage()));
         registry.accounts().values().forEach(a -> snapshot.addAccounts(write(a)));
         registry.keys().values().forEach(k -> snapshot.addApiKeys(write(k)));
+        registry.invitations()
+                .values()
+                .forEach(i -> snapshot.addInvitations(InvitationAdapter.write(i)));
     }
 
     /**
@@ -209,6 +240,11 @@ final class AccountAdapter {
                 .forEach(k -> keys.put(k.hash(), k));
         AccessPolicy access =
                 snapshot.hasAccess() ? read(snapshot.getAccess()) : AccessPolicy.DEFAULT;
-        return new AccountRegistry(access, accounts, keys, read(snapshot.getDayUsage()));
+        SortedMap<String, Invitation> invitations = new TreeMap<>();
+        snapshot.getInvitationsList().stream()
+                .map(InvitationAdapter::read)
+                .forEach(i -> invitations.put(i.hash(), i));
+        return new AccountRegistry(
+                access, accounts, keys, read(snapshot.getDayUsage()), invitations);
     }
 }

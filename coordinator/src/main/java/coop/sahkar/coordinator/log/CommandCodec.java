@@ -12,6 +12,7 @@ import coop.sahkar.coordinator.state.command.Command.CastVote;
 import coop.sahkar.coordinator.state.command.Command.ChangeAccount;
 import coop.sahkar.coordinator.state.command.Command.ChangePolicy;
 import coop.sahkar.coordinator.state.command.Command.CloseProposal;
+import coop.sahkar.coordinator.state.command.Command.CreateInvitation;
 import coop.sahkar.coordinator.state.command.Command.EnrolNode;
 import coop.sahkar.coordinator.state.command.Command.ExcludeWorker;
 import coop.sahkar.coordinator.state.command.Command.ForgetCoordinator;
@@ -25,12 +26,14 @@ import coop.sahkar.coordinator.state.command.Command.RaiseLevel;
 import coop.sahkar.coordinator.state.command.Command.ReadmitWorker;
 import coop.sahkar.coordinator.state.command.Command.RecordDayUsage;
 import coop.sahkar.coordinator.state.command.Command.RegisterWorker;
+import coop.sahkar.coordinator.state.command.Command.RevokeInvitation;
 import coop.sahkar.coordinator.state.command.Command.RevokeKey;
 import coop.sahkar.coordinator.state.command.Command.RevokeNode;
 import coop.sahkar.coordinator.state.command.Command.ScheduleWithdrawal;
 import coop.sahkar.coordinator.state.command.Command.SetAccess;
 import coop.sahkar.coordinator.state.command.Command.SetDraftModel;
 import coop.sahkar.coordinator.state.command.Command.SetPolicy;
+import coop.sahkar.coordinator.state.command.Command.SignUp;
 import coop.sahkar.coordinator.state.command.Command.WithdrawModel;
 import coop.sahkar.coordinator.state.command.LoggedCommand;
 import coop.sahkar.proto.v1.BarrierEntry;
@@ -71,6 +74,10 @@ public final class CommandCodec {
             case ChangeAccount c -> entry.setChangeAccount(AccountAdapter.write(c));
             case ChangePolicy c -> entry.setChangePolicy(AccountAdapter.write(c));
             case Barrier _ -> entry.setBarrier(BarrierEntry.getDefaultInstance());
+            case CreateInvitation c ->
+                    entry.setCreateInvitation(InvitationAdapter.write(c.invitation()));
+            case RevokeInvitation c -> entry.setRevokeInvitation(c.id());
+            case SignUp c -> entry.setSignUp(InvitationAdapter.write(c));
             case AddKey c -> entry.setAddApiKey(AccountAdapter.write(c.key()));
             case RevokeKey c -> entry.setRevokeApiKey(AccountAdapter.write(c));
             case RecordDayUsage c -> entry.setNoteDayUsage(AccountAdapter.write(c.usage()));
@@ -130,6 +137,10 @@ public final class CommandCodec {
             case CHANGE_ACCOUNT -> AccountAdapter.read(entry.getChangeAccount());
             case CHANGE_POLICY -> AccountAdapter.read(entry.getChangePolicy());
             case BARRIER -> new Barrier();
+            case CREATE_INVITATION ->
+                    new CreateInvitation(InvitationAdapter.read(entry.getCreateInvitation()));
+            case REVOKE_INVITATION -> new RevokeInvitation(entry.getRevokeInvitation());
+            case SIGN_UP -> InvitationAdapter.read(entry.getSignUp());
             case ADD_API_KEY -> new AddKey(AccountAdapter.read(entry.getAddApiKey()));
             case REVOKE_API_KEY -> AccountAdapter.read(entry.getRevokeApiKey());
             case NOTE_DAY_USAGE -> new RecordDayUsage(AccountAdapter.read(entry.getNoteDayUsage()));

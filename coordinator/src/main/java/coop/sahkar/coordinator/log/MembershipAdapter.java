@@ -38,6 +38,7 @@ final class MembershipAdapter {
                 .setHash(hash(token.hash()))
                 .setRole(token.role().number())
                 .setUsesLeft(token.usesLeft())
+                .setOwner(token.owner())
                 .setExpiresAtMillis(token.expiresAtMillis());
     }
 
@@ -46,7 +47,8 @@ final class MembershipAdapter {
                 hash(entry.getHash()),
                 role(entry.getRole()),
                 entry.getUsesLeft(),
-                entry.getExpiresAtMillis());
+                entry.getExpiresAtMillis(),
+                entry.getOwner());
     }
 
     static EnrolEntry write(EnrolNode enrol) {
@@ -67,6 +69,7 @@ final class MembershipAdapter {
                 .setNumber(node.number())
                 .setNodeKey(ByteString.copyFrom(node.nodeKey().bytes()))
                 .setJoinedAtMillis(node.joinedAtMillis())
+                .setOwner(node.owner())
                 .build();
     }
 
@@ -76,7 +79,8 @@ final class MembershipAdapter {
                 entry.getId(),
                 entry.getNumber(),
                 new Encoded(entry.getNodeKey().toByteArray()),
-                entry.getJoinedAtMillis());
+                entry.getJoinedAtMillis(),
+                entry.getOwner());
     }
 
     static RevokeEntry write(RevokeNode revoke) {

@@ -49,8 +49,13 @@ public final class FeatureLevel {
      */
     public static final int WIDER_MANIFESTS = 12;
 
+    /**
+     * Adds invitation links, sign-up, guests, the pool's profile, and machines that accounts own.
+     */
+    public static final int SIGNUP = 13;
+
     /** The highest level that this release supports. */
-    public static final int SUPPORTED = WIDER_MANIFESTS;
+    public static final int SUPPORTED = SIGNUP;
 
     private FeatureLevel() {}
 
@@ -58,6 +63,9 @@ public final class FeatureLevel {
     public static int requiredForSetting(String name) {
         if (name.startsWith("votes.")) {
             return VOTES;
+        }
+        if (name.startsWith("signup.") || name.startsWith("about.")) {
+            return SIGNUP;
         }
         if (name.equals("members_invite")) {
             return INVITATIONS;

@@ -9,9 +9,16 @@ import coop.sahkar.proto.tls.Role;
  * @param role the role of nodes that join with it
  * @param usesLeft how many more nodes may join
  * @param expiresAtMillis the Unix time at which it expires
+ * @param owner the id of the account that joining nodes belong to; empty for none
  */
-public record JoinTokenRecord(String hash, Role role, int usesLeft, long expiresAtMillis) {
+public record JoinTokenRecord(
+        String hash, Role role, int usesLeft, long expiresAtMillis, String owner) {
+    /** Creates a token that is bound to no account. */
+    public JoinTokenRecord(String hash, Role role, int usesLeft, long expiresAtMillis) {
+        this(hash, role, usesLeft, expiresAtMillis, "");
+    }
+
     public JoinTokenRecord afterUse() {
-        return new JoinTokenRecord(hash, role, usesLeft - 1, expiresAtMillis);
+        return new JoinTokenRecord(hash, role, usesLeft - 1, expiresAtMillis, owner);
     }
 }

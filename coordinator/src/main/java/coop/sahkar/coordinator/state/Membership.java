@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.state;
 
 import coop.sahkar.proto.tls.Role;
 import java.util.Collections;
+import java.util.List;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
@@ -35,5 +36,10 @@ public record Membership(
         SortedMap<String, NodeRecord> others = new TreeMap<>(nodes);
         others.values().removeIf(node -> node.role() == role);
         return new Membership(tokens, others, revoked, excluded);
+    }
+
+    /** Returns the nodes that joined with an account's tokens. */
+    public List<NodeRecord> ownedBy(String accountId) {
+        return nodes.values().stream().filter(node -> node.owner().equals(accountId)).toList();
     }
 }

@@ -10,8 +10,19 @@ import coop.sahkar.proto.tls.Role;
  * @param number the enrollment number in its certificates, which identifies its key for revocation
  * @param nodeKey its Ed25519 public key, as X.509 SubjectPublicKeyInfo
  * @param joinedAtMillis Unix time
+ * @param owner the id of the account whose join token enrolled it; empty for none
  */
-public record NodeRecord(Role role, String id, long number, Encoded nodeKey, long joinedAtMillis) {
+public record NodeRecord(
+        Role role, String id, long number, Encoded nodeKey, long joinedAtMillis, String owner) {
+    /** Creates a node that belongs to no account. */
+    public NodeRecord(Role role, String id, long number, Encoded nodeKey, long joinedAtMillis) {
+        this(role, id, number, nodeKey, joinedAtMillis, "");
+    }
+
+    public NodeRecord withOwner(String accountId) {
+        return new NodeRecord(role, id, number, nodeKey, joinedAtMillis, accountId);
+    }
+
     /** Returns this node's key in the membership map. */
     public String key() {
         return key(role, id);

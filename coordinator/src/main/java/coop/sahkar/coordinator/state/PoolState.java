@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.state;
 
+import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.governance.PolicySettings;
@@ -7,9 +8,11 @@ import coop.sahkar.governance.ledger.AccountName;
 import coop.sahkar.governance.ledger.Ledger;
 import coop.sahkar.governance.vote.ProposalRegistry;
 import coop.sahkar.proto.Tickets;
+import coop.sahkar.proto.tls.Role;
 import java.security.PublicKey;
 import java.util.Collections;
 import java.util.List;
+import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
@@ -104,7 +107,18 @@ public record PoolState(
             return AccountName.COMMONS;
         }
         WorkerRecord worker = workers.get(workerId);
-        return AccountName.ofWorker(workerId, worker == null ? "" : worker.owner());
+        String claimed = worker == null ? "" : worker.owner();
+        return AccountName.ofWorker(workerId, verifiedOwner(workerId).orElse(claimed));
+    }
+
+    /**
+     * Returns the name of the account whose join token enrolled a worker. It overrides any owner
+     * that the worker claims.
+     */
+    public Optional<String> verifiedOwner(String workerId) {
+        return Optional.ofNullable(members.nodes().get(NodeRecord.key(Role.WORKER, workerId)))
+                .map(node -> accounts.accounts().get(node.owner()))
+                .map(Account::name);
     }
 
     /**

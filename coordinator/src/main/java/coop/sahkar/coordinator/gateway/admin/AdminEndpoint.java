@@ -5,13 +5,16 @@ import com.linecorp.armeria.common.HttpMethod;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.accounts.AccountService;
+import coop.sahkar.coordinator.accounts.AttemptLimiter;
 import coop.sahkar.coordinator.accounts.Caller;
+import coop.sahkar.coordinator.accounts.SignupService;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.gateway.http.JsonService;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
+import coop.sahkar.coordinator.state.SignupProblem;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.proto.Problem;
 import io.grpc.StatusRuntimeException;
@@ -35,9 +38,18 @@ final class AdminEndpoint extends JsonService {
         HttpResponse handle(AdminRequest request);
     }
 
-    /** An authenticated request. */
-    record AdminRequest(
-            Caller caller, ServiceRequestContext context, AggregatedHttpRequest request) {
+    /** A fully received request. */
+    record AdminRequest(ServiceRequestContext context, AggregatedHttpRequest request) {
+        /** The authenticated caller; not available on public paths. */
+        Caller caller() {
+            return Callers.of(context);
+        }
+
+        /** Like {@link #body}, but an empty body has no fields. */
+        JsonFields optionalBody() {
+            return request.content().isEmpty() ? new JsonFields(Json.object()) : body();
+        }
+
         String pathParam(String name) {
             return String.valueOf(context.pathParam(name));
         }
@@ -63,16 +75,25 @@ final class AdminEndpoint extends JsonService {
             return OpenAiErrors.httpError(
                     405, "This path takes %s, not %s.".formatted(allowed, request.method()), null);
         }
-        Caller caller = Callers.of(context);
         try {
-            return handler.handle(new AdminRequest(caller, context, request));
+            return handler.handle(new AdminRequest(context, request));
+        } catch (SignupService.SignupException refused) {
+            SignupProblem problem = refused.problem();
+            return OpenAiErrors.httpError(status(problem), problem.message(), problem.code());
+        } catch (AttemptLimiter.LimitedException limited) {
+            return OpenAiErrors.response(
+                    new Problem(
+                            Problem.Kind.RATE_LIMITED,
+                            String.valueOf(limited.getMessage()),
+                            "",
+                            limited.retryAfterMillis()));
         } catch (AccountService.RefusedException refused) {
-            return refused(caller, refused.reason(), String.valueOf(refused.getMessage()));
+            return refused(context, refused.reason(), String.valueOf(refused.getMessage()));
         } catch (InvalidRequestException invalid) {
             return OpenAiErrors.response(invalid.problem());
         } catch (IllegalArgumentException invalid) {
             return refused(
-                    caller, AccountService.Reason.INVALID, String.valueOf(invalid.getMessage()));
+                    context, AccountService.Reason.INVALID, String.valueOf(invalid.getMessage()));
         } catch (StatusRuntimeException refused) {
             return OpenAiErrors.httpError(
                     503, "%s.".formatted(refused.getStatus().getDescription()), null);
@@ -86,11 +107,21 @@ final class AdminEndpoint extends JsonService {
         }
     }
 
+    private static int status(SignupProblem problem) {
+        return switch (problem) {
+            case NAME_INVALID -> 400;
+            case SIGNUP_CLOSED, SIGNUP_FULL -> 403;
+            case INVITATION_UNKNOWN -> 404;
+            case NAME_TAKEN -> 409;
+            case INVITATION_EXPIRED, INVITATION_REVOKED, INVITATION_USED -> 410;
+        };
+    }
+
     private static HttpResponse refused(
-            Caller caller, AccountService.Reason reason, String message) {
+            ServiceRequestContext context, AccountService.Reason reason, String message) {
         return switch (reason) {
             case FORBIDDEN ->
-                    caller.authenticated()
+                    Callers.of(context).authenticated()
                             ? OpenAiErrors.forbidden(message, "")
                             : OpenAiErrors.response(Problem.of(Problem.Kind.UNAUTHORIZED, message));
             case INVALID ->

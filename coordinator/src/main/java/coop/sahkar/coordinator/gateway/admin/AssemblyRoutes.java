@@ -58,8 +58,9 @@ public final class AssemblyRoutes {
         json.put("account", caller.authenticated() ? caller.name() : null);
         json.put("role", caller.authenticated() ? caller.role().label() : null);
         json.put("tier", caller.tier().name());
-        json.put("votes", caller.canManageOwnKeys());
+        json.put("votes", caller.canVote());
         json.put("invites", accounts.mayInvite(caller));
+        json.put("lends", accounts.mayLend(caller));
         return Json.response(200, json);
     }
 

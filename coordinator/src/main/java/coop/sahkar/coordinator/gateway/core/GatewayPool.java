@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.gateway.core;
 
 import coop.sahkar.coordinator.accounts.AccessControl;
+import coop.sahkar.coordinator.accounts.InvitationService;
 import coop.sahkar.coordinator.audit.AuditCounts;
 import coop.sahkar.coordinator.routing.RepairTracker;
 import coop.sahkar.coordinator.routing.RouteRepairer;
@@ -10,6 +11,7 @@ import coop.sahkar.coordinator.usage.UsageService;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.PoolStatus;
@@ -95,6 +97,20 @@ public interface GatewayPool {
     default String createJoinToken(int minutes) {
         throw new IllegalArgumentException(
                 "This pool has no certificates: a machine joins it without a token.");
+    }
+
+    /**
+     * Creates a join token for one node that then belongs to an account. Blocks on the Raft log.
+     *
+     * @throws IllegalArgumentException if the pool needs no join tokens
+     */
+    default String createAccountToken(Role role, String accountId, int minutes) {
+        throw new IllegalArgumentException("This pool issues no join tokens.");
+    }
+
+    /** Creates, lists and revokes invitation links. */
+    default InvitationService invitations() {
+        return new InvitationService(accessControl().accounts(), transport(), time());
     }
 
     /** The coordinator's own gRPC services, served beside the gateway's. */

@@ -16,7 +16,15 @@ import java.util.Set;
  */
 public final class AuthFilter extends SimpleDecoratingHttpService {
     private static final Set<String> PUBLIC_PATHS =
-            Set.of("/v1/policy", "/api/version", ApiPaths.POOL, ApiPaths.MACHINES, ApiPaths.EVENTS);
+            Set.of(
+                    "/v1/policy",
+                    "/api/version",
+                    ApiPaths.POOL,
+                    ApiPaths.MACHINES,
+                    ApiPaths.EVENTS,
+                    ApiPaths.ABOUT,
+                    ApiPaths.SIGNUP,
+                    ApiPaths.SIGNUP_CHECK);
 
     private final ApiKeyAuthenticator authenticator;
 

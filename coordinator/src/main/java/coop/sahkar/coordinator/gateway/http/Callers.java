@@ -4,6 +4,7 @@ import com.linecorp.armeria.common.HttpHeaderNames;
 import com.linecorp.armeria.common.RequestHeaders;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
+import coop.sahkar.coordinator.accounts.ApiKeyFormat;
 import coop.sahkar.coordinator.accounts.Caller;
 import io.netty.util.AttributeKey;
 import java.util.Objects;
@@ -21,6 +22,14 @@ public final class Callers {
     /** Returns the caller of a request that has been authenticated. */
     public static Caller of(ServiceRequestContext context) {
         return Objects.requireNonNull(context.attr(CALLER), "the request was not authenticated");
+    }
+
+    /** Returns the hash of the API key that a request carries. */
+    public static String keyHash(ServiceRequestContext context) {
+        RequestHeaders headers = context.request().headers();
+        return ApiKeyFormat.hash(
+                ApiKeyAuthenticator.presentedKey(
+                        headers.get(HttpHeaderNames.AUTHORIZATION), headers.get(API_KEY_HEADER)));
     }
 
     /** Authenticates a request and, on success, stores its caller. */

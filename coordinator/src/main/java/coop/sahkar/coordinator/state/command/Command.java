@@ -12,6 +12,7 @@ import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.DailyUsage;
+import coop.sahkar.governance.Invitation;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.governance.Role;
 import coop.sahkar.governance.ledger.UsageBatch;
@@ -149,9 +150,31 @@ public sealed interface Command {
                     account.name(),
                     role.orElse(account.role()),
                     tier.isEmpty() ? account.tier() : tier,
-                    account.createdAtMillis());
+                    account.createdAtMillis(),
+                    account.signedUp());
         }
     }
+
+    /** Adds an invitation. */
+    record CreateInvitation(Invitation invitation) implements Command {}
+
+    /** Revokes an invitation. */
+    record RevokeInvitation(String id) implements Command {}
+
+    /**
+     * Atomically creates an account with its first API key, and uses up one use of the invitation.
+     *
+     * @param invitationHash empty for open sign-up
+     * @param atMillis Unix time
+     */
+    record SignUp(
+            String invitationHash,
+            String accountId,
+            String name,
+            String keyId,
+            String keyHash,
+            long atMillis)
+            implements Command {}
 
     /** Adds an API key. */
     record AddKey(ApiKey key) implements Command {}

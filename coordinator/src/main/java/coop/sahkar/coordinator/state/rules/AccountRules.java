@@ -18,8 +18,8 @@ final class AccountRules {
     /** At the limit, the oldest revoked key is dropped. */
     static final int MAX_KEYS_PER_ACCOUNT = 32;
 
-    private static final String ID = "[a-z0-9-]{1,64}";
-    private static final String HASH = "[0-9a-f]{64}";
+    static final String ID = "[a-z0-9-]{1,64}";
+    static final String HASH = "[0-9a-f]{64}";
 
     private AccountRules() {}
 
@@ -58,7 +58,8 @@ final class AccountRules {
                                 account.name(),
                                 account.role(),
                                 account.tier(),
-                                existing.createdAtMillis());
+                                existing.createdAtMillis(),
+                                existing.signedUp());
         return RuleResult.accept(StateChange.withAccounts(state, registry.with(updated)));
     }
 

@@ -18,7 +18,7 @@ import java.util.TreeMap;
  * State transitions for join tokens, enrollment and revocation; a pure part of {@link Transition}.
  */
 public final class MembershipRules {
-    /** The maximum number of open join tokens. */
+    /** The maximum number of open join tokens that are bound to no account. */
     public static final int MAX_TOKENS = 1000;
 
     /** The maximum number of enrolled nodes. */
@@ -49,8 +49,11 @@ public final class MembershipRules {
         }
         SortedMap<String, JoinTokenRecord> tokens = new TreeMap<>(members.tokens());
         tokens.values().removeIf(t -> t.expiresAtMillis() <= issue.nowMillis());
+        if (!token.owner().isEmpty()) {
+            OwnershipRules.dropOldestToken(tokens, token.owner());
+        }
         tokens.put(token.hash(), token);
-        if (tokens.size() > MAX_TOKENS) {
+        if (tokens.values().stream().filter(t -> t.owner().isEmpty()).count() > MAX_TOKENS) {
             return RuleResult.refuse(
                     state,
                     Reason.FULL,
@@ -64,17 +67,24 @@ public final class MembershipRules {
     }
 
     static RuleResult enrol(PoolState state, EnrolNode enrol) {
-        Optional<Refusal> refusal = validate(state.members(), enrol);
+        Optional<Refusal> refusal =
+                validate(state.members(), enrol)
+                        .or(() -> OwnershipRules.checkEnrolment(state, enrol));
         if (refusal.isPresent()) {
             return new RuleResult(state, refusal.get());
         }
         Membership members = state.members();
         NodeRecord node = enrol.node();
         SortedMap<String, NodeRecord> nodes = new TreeMap<>(members.nodes());
-        NodeRecord existing = nodes.get(node.key());
-        nodes.put(node.key(), existing == null ? node : existing);
+        NodeRecord enrolled = nodes.getOrDefault(node.key(), node);
         SortedMap<String, JoinTokenRecord> tokens = new TreeMap<>(members.tokens());
         JoinTokenRecord token = tokens.remove(enrol.tokenHash());
+
+        nodes.put(
+                node.key(),
+                token != null && !token.owner().isEmpty()
+                        ? enrolled.withOwner(token.owner())
+                        : enrolled);
         if (token != null && token.usesLeft() > 1) {
             tokens.put(token.hash(), token.afterUse());
         }

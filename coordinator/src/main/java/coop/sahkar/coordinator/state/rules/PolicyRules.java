@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.state.rules;
 
+import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal.Reason;
 import coop.sahkar.coordinator.state.command.Command.ChangePolicy;
@@ -32,7 +33,8 @@ final class PolicyRules {
         }
         Map<String, String> current = state.settings().all();
         for (Setting expected : change.expected()) {
-            String actual = current.getOrDefault(expected.name(), "");
+            String actual =
+                    exists(state, expected) ? current.getOrDefault(expected.name(), "") : "";
             if (!actual.equals(expected.value())) {
                 return RuleResult.refuse(
                         state,
@@ -52,6 +54,9 @@ final class PolicyRules {
         PolicySettings after = state.settings();
         try {
             for (Setting setting : settings) {
+                if (!exists(state, setting)) {
+                    throw PolicySettings.unknownSetting(setting.name());
+                }
                 after = after.with(setting.name(), setting.value());
             }
         } catch (IllegalArgumentException e) {
@@ -73,6 +78,12 @@ final class PolicyRules {
                         StateChange.withAssembly(
                                 StateChange.withPolicy(access.state(), after.policy()),
                                 state.assembly().with(after.votes())));
+    }
+
+    /** An entry that an older release refused for an unknown setting is refused on replay too. */
+    private static boolean exists(PoolState state, Setting setting) {
+        return FeatureLevel.requiredForSetting(setting.name()) < FeatureLevel.SIGNUP
+                || state.cluster().level() >= FeatureLevel.SIGNUP;
     }
 
     /** Refuses an operator's change if the policy is decided by member votes. */

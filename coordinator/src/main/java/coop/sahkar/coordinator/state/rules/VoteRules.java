@@ -7,7 +7,6 @@ import coop.sahkar.coordinator.state.command.Command.CloseProposal;
 import coop.sahkar.coordinator.state.command.Command.Setting;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ApiKey;
-import coop.sahkar.governance.Role;
 import coop.sahkar.governance.vote.Proposal;
 import coop.sahkar.governance.vote.Proposal.Outcome;
 import coop.sahkar.governance.vote.Proposal.Result;
@@ -33,7 +32,7 @@ public final class VoteRules {
 
     /**
      * Returns the ids of the accounts that may vote: those with a valid API key that is not a
-     * service key.
+     * service or guest key.
      *
      * @param beforeMillis only accounts created before this Unix time count
      */
@@ -45,7 +44,7 @@ public final class VoteRules {
             if (key.isActive()
                     && account != null
                     && account.createdAtMillis() < beforeMillis
-                    && key.roleFor(account) != Role.SERVICE) {
+                    && key.roleFor(account).votes()) {
                 eligibleVoters.add(account.id());
             }
         }

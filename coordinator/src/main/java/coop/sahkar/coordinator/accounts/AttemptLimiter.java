@@ -1,0 +1,74 @@
+package coop.sahkar.coordinator.accounts;
+
+import java.time.Duration;
+import java.util.LinkedHashMap;
+import java.util.function.LongSupplier;
+
+/** Limits attempts per address or account in fixed windows, on this coordinator. Thread-safe. */
+public final class AttemptLimiter {
+    /** At the limit, the oldest window is forgotten. */
+    static final int MAX_WINDOWS = 10_000;
+
+    private record Window(long endMillis, int attempts) {}
+
+    private final int maxAttempts;
+    private final long windowMillis;
+    private final String what;
+    private final LongSupplier monotonicMillis;
+    private final LinkedHashMap<String, Window> windows = new LinkedHashMap<>();
+
+    /** Thrown when the limit is reached. */
+    public static final class LimitedException extends RuntimeException {
+        private static final long serialVersionUID = 1;
+
+        private final int retryAfterMillis;
+
+        LimitedException(String what, long retryAfterMillis) {
+            super(
+                    "Too many %s; try again in %d min."
+                            .formatted(what, Math.ceilDiv(retryAfterMillis, 60_000)));
+            this.retryAfterMillis = Math.toIntExact(retryAfterMillis);
+        }
+
+        public int retryAfterMillis() {
+            return retryAfterMillis;
+        }
+    }
+
+    /**
+     * Creates the limiter.
+     *
+     * @param what the attempts, in the plural, for the error message
+     */
+    public AttemptLimiter(
+            int maxAttempts, Duration window, String what, LongSupplier monotonicMillis) {
+        this.maxAttempts = maxAttempts;
+        this.windowMillis = window.toMillis();
+        this.what = what;
+        this.monotonicMillis = monotonicMillis;
+    }
+
+    /** Throws {@link LimitedException} if no attempt is left, without counting one. */
+    public synchronized void check(String key) {
+        Window window = windows.get(key);
+        long now = monotonicMillis.getAsLong();
+        if (window != null && now < window.endMillis() && window.attempts() >= maxAttempts) {
+            throw new LimitedException(what, window.endMillis() - now);
+        }
+    }
+
+    /** Counts an attempt, or throws {@link LimitedException} if none is left. */
+    public synchronized void acquire(String key) {
+        check(key);
+        long now = monotonicMillis.getAsLong();
+        Window window = windows.get(key);
+        if (window != null && now < window.endMillis()) {
+            windows.put(key, new Window(window.endMillis(), window.attempts() + 1));
+            return;
+        }
+        windows.putLast(key, new Window(now + windowMillis, 1));
+        if (windows.size() > MAX_WINDOWS) {
+            windows.pollFirstEntry();
+        }
+    }
+}

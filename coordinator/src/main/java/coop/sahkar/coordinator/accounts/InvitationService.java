@@ -1,0 +1,195 @@
+package coop.sahkar.coordinator.accounts;
+
+import coop.sahkar.coordinator.accounts.AccountService.Reason;
+import coop.sahkar.coordinator.accounts.AccountService.RefusedException;
+import coop.sahkar.coordinator.state.FeatureLevel;
+import coop.sahkar.coordinator.state.command.Command.CreateInvitation;
+import coop.sahkar.coordinator.state.command.Command.RevokeInvitation;
+import coop.sahkar.coordinator.state.command.LogUnavailableException;
+import coop.sahkar.governance.Account;
+import coop.sahkar.governance.AccountRegistry;
+import coop.sahkar.governance.Invitation;
+import coop.sahkar.governance.Role;
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.tls.InvitationLink;
+import coop.sahkar.proto.tls.Transport;
+import java.security.cert.X509Certificate;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** Creates, lists and revokes invitation links. Throws and blocks like {@link AccountService}. */
+public final class InvitationService extends AdminServiceBase {
+    public static final int DEFAULT_DAYS = 7;
+    public static final int MAX_DAYS = 90;
+
+    private static final Logger LOG = LoggerFactory.getLogger(InvitationService.class);
+    private static final int ID_DIGITS = 8;
+    private static final int LEVEL_TIMEOUT_MILLIS = 5_000;
+
+    private final AccountService accounts;
+    private final Transport transport;
+    private final Time time;
+
+    /**
+     * An invitation as users see it.
+     *
+     * @param inviter the creator's account name; null if it was made on a coordinator's machine
+     */
+    public record Listing(Invitation invitation, @Nullable String inviter, Invitation.State state) {
+        static Listing of(Invitation invitation, AccountRegistry registry, long nowMillis) {
+            Account creator = registry.accounts().get(invitation.createdBy());
+            return new Listing(
+                    invitation,
+                    creator == null ? null : creator.name(),
+                    invitation.state(registry, nowMillis));
+        }
+    }
+
+    /** A new invitation, and its link, which is not stored. */
+    public record Created(InvitationLink link, Listing listing) {}
+
+    /**
+     * Creates the service.
+     *
+     * @param transport provides the CA certificate that links pin
+     */
+    public InvitationService(AccountService accounts, Transport transport, Time time) {
+        super(accounts.log, accounts.random, accounts.unixMillis);
+        this.accounts = accounts;
+        this.transport = transport;
+        this.time = time;
+    }
+
+    /**
+     * Creates an invitation.
+     *
+     * @param role {@code member} or {@code operator}
+     */
+    public Created create(Caller caller, String baseUrl, String role, int days, int uses) {
+        requireInviter(caller);
+        Role granted =
+                Role.fromLabel(role)
+                        .filter(Role::votes)
+                        .orElseThrow(() ->
+                                new RefusedException(
+                                        Reason.INVALID,
+                                        "An invitation's role is member or operator."));
+        if (granted == Role.OPERATOR) {
+            AccountService.requireOperator(caller, "invites operators");
+        }
+        return add(
+                caller.isHost() ? Invitation.BY_HOST : caller.account(),
+                baseUrl,
+                granted,
+                days,
+                uses);
+    }
+
+    /**
+     * Creates a single-use link for the pool's first operator account. Call it after the
+     * coordinator has announced itself: it waits briefly for a new pool to reach the required
+     * feature level.
+     *
+     * @return empty if the pool has an operator account, or cannot store an invitation now
+     */
+    public Optional<String> createFounderLink(String baseUrl) {
+        try {
+            if (log.state().accounts().hasOperator() || !awaitFeatureLevel()) {
+                return Optional.empty();
+            }
+            return Optional.of(
+                    add(Invitation.BY_FOUNDING, baseUrl, Role.OPERATOR, DEFAULT_DAYS, 1)
+                            .link()
+                            .text());
+        } catch (RefusedException | LogUnavailableException e) {
+            LOG.warn(
+                    "no link for the first operator was created ({}); run 'sahkar invite --role operator'",
+                    e.getMessage());
+            return Optional.empty();
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            return Optional.empty();
+        }
+    }
+
+    private boolean awaitFeatureLevel() throws InterruptedException {
+        CountDownLatch reached = new CountDownLatch(1);
+        Runnable check =
+                () -> {
+                    if (log.state().cluster().level() >= FeatureLevel.SIGNUP) {
+                        reached.countDown();
+                    }
+                };
+        log.onChange(check);
+        check.run();
+        boolean alone = log.state().cluster().coordinators().size() <= 1;
+        return reached.await(alone ? time.stretch(LEVEL_TIMEOUT_MILLIS) : 0, TimeUnit.MILLISECONDS);
+    }
+
+    private Created add(String creator, String baseUrl, Role role, int days, int uses) {
+        requireFeatureLevel(FeatureLevel.SIGNUP);
+        X509Certificate authority =
+                transport.tls().map(tls -> tls.credentials().authority()).orElse(null);
+        InvitationLink link = InvitationLink.generate(baseUrl, authority, random);
+        long now = unixMillis.getAsLong();
+        Invitation invitation =
+                new Invitation(
+                        "inv-" + randomId().substring(0, ID_DIGITS),
+                        ApiKeyFormat.hash(link.fragment()),
+                        creator,
+                        role,
+                        uses,
+                        now,
+                        now + TimeUnit.DAYS.toMillis(days),
+                        false);
+        propose(new CreateInvitation(invitation));
+        return new Created(link, Listing.of(invitation, log.state().accounts(), now));
+    }
+
+    /** Lists invitations, newest first: all for an operator, otherwise the caller's own. */
+    public List<Listing> list(Caller caller) {
+        requireInviter(caller);
+        AccountRegistry registry = log.latest().accounts();
+        long now = unixMillis.getAsLong();
+        return registry.invitations().values().stream()
+                .filter(invitation -> mayManage(caller, invitation))
+                .sorted(Comparator.comparingLong(Invitation::createdAtMillis).reversed())
+                .map(invitation -> Listing.of(invitation, registry, now))
+                .toList();
+    }
+
+    /** Revokes an invitation. Accounts that it has created are not affected. */
+    public Listing revoke(Caller caller, String id) {
+        requireInviter(caller);
+        Invitation invitation =
+                log.latest()
+                        .accounts()
+                        .findInvitation(id)
+                        .filter(found -> mayManage(caller, found))
+                        .orElseThrow(() ->
+                                new RefusedException(
+                                        Reason.INVALID,
+                                        "There is no such invitation; 'sahkar invite list' shows the ids."));
+        propose(new RevokeInvitation(id));
+        return Listing.of(invitation.asRevoked(), log.state().accounts(), unixMillis.getAsLong());
+    }
+
+    private static boolean mayManage(Caller caller, Invitation invitation) {
+        return caller.isOperator() || invitation.createdBy().equals(caller.account());
+    }
+
+    private void requireInviter(Caller caller) {
+        if (!accounts.mayInvite(caller)) {
+            throw new RefusedException(
+                    Reason.FORBIDDEN,
+                    "Only operators manage invitations, and members if members_invite is on; %s."
+                            .formatted(describeCaller(caller)));
+        }
+    }
+}

@@ -1,0 +1,132 @@
+package coop.sahkar.coordinator.accounts;
+
+import coop.sahkar.coordinator.accounts.AccountService.Reason;
+import coop.sahkar.coordinator.accounts.AccountService.RefusedException;
+import coop.sahkar.coordinator.state.FeatureLevel;
+import coop.sahkar.coordinator.state.NodeRecord;
+import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.command.Command.RevokeNode;
+import coop.sahkar.coordinator.state.rules.MembershipRules;
+import coop.sahkar.coordinator.state.rules.OwnershipRules;
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.tls.CertificateAuthority;
+import coop.sahkar.proto.tls.Role;
+import java.time.Duration;
+import java.util.List;
+
+/**
+ * Lets an account add, list and remove its machines. Throws and blocks like {@link AccountService}.
+ */
+public final class MachineService extends AdminServiceBase {
+    /** Long enough to open the link on a phone, and to set up the computer in the evening. */
+    private static final Duration TOKEN_LIFETIME = Duration.ofDays(1);
+
+    private static final int MAX_TOKENS_PER_HOUR = 60;
+
+    /** The rest of the revocation list is reserved for operators. */
+    private static final int MAX_REVOKED_BY_OWNERS = MembershipRules.MAX_REVOKED / 2;
+
+    private final AccountService accounts;
+    private final TokenIssuer issuer;
+    private final AttemptLimiter tokens;
+
+    /** Issues single-use join tokens that are bound to an account. */
+    @FunctionalInterface
+    public interface TokenIssuer {
+        String issue(Role role, String accountId, int minutes);
+    }
+
+    /** A join token as a line of text, and its expiry in Unix time. */
+    public record Token(String text, long expiresAtMillis) {
+        @Override
+        public String toString() {
+            return "a join token";
+        }
+    }
+
+    public MachineService(AccountService accounts, TokenIssuer issuer, Time time) {
+        super(accounts.log, accounts.random, accounts.unixMillis);
+        this.accounts = accounts;
+        this.issuer = issuer;
+        this.tokens =
+                new AttemptLimiter(
+                        MAX_TOKENS_PER_HOUR,
+                        Duration.ofHours(1),
+                        "join tokens for this account",
+                        time::monotonicMillis);
+    }
+
+    /**
+     * Creates a join token for one machine of the caller's account.
+     *
+     * @param role worker, or client for an operator's machine that publishes models
+     */
+    public Token createToken(Caller caller, Role role) {
+        requireOwnAccount(caller);
+        if (role != Role.WORKER) {
+            AccountService.requireOperator(caller, "publishes models");
+        }
+        if (!accounts.mayLend(caller)) {
+            throw new RefusedException(
+                    Reason.FORBIDDEN,
+                    "This account was not created by sign-up and members_invite is off, so it cannot add machines; ask an operator for a join token.");
+        }
+        requireFeatureLevel(FeatureLevel.SIGNUP);
+        OwnershipRules.checkCapacity(log.state(), caller.account())
+                .ifPresent(refusal -> {
+                    throw new RefusedException(
+                            Reason.FORBIDDEN, "No token was created: " + refusal.message() + ".");
+                });
+        tokens.acquire(caller.account());
+        long expiresAt = unixMillis.getAsLong() + TOKEN_LIFETIME.toMillis();
+        return new Token(
+                issuer.issue(role, caller.account(), Math.toIntExact(TOKEN_LIFETIME.toMinutes())),
+                expiresAt);
+    }
+
+    /** Lists the caller's workers from local state. */
+    public List<NodeRecord> list(Caller caller) {
+        requireOwnAccount(caller);
+        return workers(log.state(), caller);
+    }
+
+    /** Revokes the certificate of one of the caller's workers. */
+    public void remove(Caller caller, String workerId) {
+        requireOwnAccount(caller);
+        PoolState state = log.latest();
+        if (workers(state, caller).stream().noneMatch(node -> node.id().equals(workerId))) {
+            throw new RefusedException(Reason.INVALID, "This account has no such machine.");
+        }
+        long now = unixMillis.getAsLong();
+        if (state.members().revoked().values().stream().filter(until -> until > now).count()
+                >= MAX_REVOKED_BY_OWNERS) {
+            AccountService.requireOperator(
+                    caller, "removes machines while so many certificates are revoked");
+        }
+        propose(
+                new RevokeNode(
+                        Role.WORKER,
+                        workerId,
+                        now,
+                        now + CertificateAuthority.USUAL_LIFETIME_MILLIS));
+    }
+
+    private static List<NodeRecord> workers(PoolState state, Caller caller) {
+        return state.members().ownedBy(caller.account()).stream()
+                .filter(node -> node.role() == Role.WORKER)
+                .toList();
+    }
+
+    /** Throws unless the caller is a person with an account. */
+    public static void requireOwnAccount(Caller caller) {
+        if (!caller.canManageOwnKeys()) {
+            throw new RefusedException(
+                    Reason.FORBIDDEN,
+                    "This needs the API key of a personal account; %s."
+                            .formatted(
+                                    caller.isHost()
+                                            ? "the coordinator's own key has no account"
+                                            : describeCaller(caller)));
+        }
+    }
+}
