@@ -352,10 +352,9 @@ public final class Gateway implements AutoCloseable {
                         BrowserPages.acceptsHtml(context)
                                 ? browser.page(context)
                                 : pages.welcome());
-        get(builder, "/pool", (context, _) -> browser.page(context));
-        get(builder, "/join", (context, _) -> browser.page(context));
-        get(builder, "/together", (context, _) -> browser.page(context));
-        get(builder, "/operate", (context, _) -> browser.page(context));
+        for (String path : BrowserPages.PAGE_PATHS) {
+            get(builder, path, (context, _) -> browser.page(context));
+        }
         get(builder, BrowserPages.ASSET_PATH, (context, _) -> browser.file(context));
         builder.serviceUnder(
                 "/",

@@ -41,6 +41,8 @@ public final class PageFiles {
     private static final int DIGEST_BYTES = 8;
 
     private static final String[] APP_FILES = {
+        "about.js",
+        "account.js",
         "api.js",
         "app.js",
         "chart.js",
@@ -49,10 +51,14 @@ public final class PageFiles {
         "completion.js",
         "composer.js",
         "contributors.js",
+        "controls.js",
         "findings.js",
         "formulas.js",
         "governance.js",
         "i18n.js",
+        "install.js",
+        "invitations.js",
+        "invite.js",
         "join.js",
         "keys.js",
         "lib.js",
@@ -68,7 +74,9 @@ public final class PageFiles {
         "requests.js",
         "response.js",
         "ring.js",
+        "sampling.js",
         "sidebar.js",
+        "snippets.js",
         "translations.js",
     };
 

@@ -29,12 +29,14 @@ public final class PoolSummary {
         int present = 0;
         int leaving = 0;
         int excluded = 0;
+        int relayed = 0;
         long contributedBytes = 0;
         for (WorkerStatus worker : status.getWorkersList()) {
             present += worker.getPresent() ? 1 : 0;
             byActivity.merge(WorkerListing.activity(worker), 1, Integer::sum);
             leaving += worker.getLeaving() ? 1 : 0;
             excluded += worker.getExcluded().isEmpty() ? 0 : 1;
+            relayed += WorkerListing.isRelayed(worker) ? 1 : 0;
             contributedBytes += worker.getPresent() ? WorkerListing.contributedBytes(worker) : 0;
         }
         Map<String, Object> fields = new LinkedHashMap<>();
@@ -45,6 +47,7 @@ public final class PoolSummary {
         fields.put(
                 "unreachable",
                 byActivity.getOrDefault(WorkerListing.WorkerActivity.UNREACHABLE, 0));
+        fields.put("relayed", relayed);
         fields.put("leaving", leaving);
         fields.put("excluded", excluded);
         fields.put("lent_bytes", contributedBytes);

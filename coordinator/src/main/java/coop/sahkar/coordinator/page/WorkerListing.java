@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.page;
 
 import coop.sahkar.proto.v1.PoolStatus;
+import coop.sahkar.proto.v1.ReachState;
 import coop.sahkar.proto.v1.ShardReport;
 import coop.sahkar.proto.v1.ShardState;
 import coop.sahkar.proto.v1.WorkerStatus;
@@ -90,6 +91,12 @@ public final class WorkerListing {
         return worker.getHello().getMemoryBytes() + worker.getCardBytes();
     }
 
+    /** Whether other nodes currently reach the worker through a coordinator. */
+    static boolean isRelayed(WorkerStatus worker) {
+        return (worker.getPresent() || worker.getLeaving())
+                && worker.getReach() == ReachState.REACH_STATE_RELAYED;
+    }
+
     static WorkerActivity activity(WorkerStatus worker) {
         if (!worker.getExcluded().isEmpty()) {
             return WorkerActivity.EXCLUDED;
@@ -125,8 +132,8 @@ public final class WorkerListing {
      *
      * @param first the zero-based offset
      * @param count the page size, capped at {@link #MAX_PAGE_SIZE}
-     * @param search a name substring or an activity, which finds the few workers that need
-     *     attention in a large pool; empty for all
+     * @param search a name substring, an activity or "relayed", which finds the few workers that
+     *     need attention in a large pool; empty for all
      */
     public Map<String, Object> page(int first, int count, String search) {
         String query = search.toLowerCase(Locale.ROOT);
@@ -136,7 +143,8 @@ public final class WorkerListing {
                         : ordered().stream()
                                 .filter(worker ->
                                         searchName(worker).contains(query)
-                                                || activityLabel(worker).equals(query))
+                                                || activityLabel(worker).equals(query)
+                                                || (query.equals("relayed") && isRelayed(worker)))
                                 .toList();
         int from = Math.clamp(first, 0, matches.size());
         int end = Math.min(matches.size(), from + Math.clamp(count, 0, MAX_PAGE_SIZE));
@@ -184,7 +192,7 @@ public final class WorkerListing {
         fields.put("weight_bytes_per_second", hello.getDecodeBytesPerSecond());
         fields.put("sessions", sessions);
         fields.put("load_percent", cells == 0 ? 0 : reserved * 100 / cells);
-        fields.put("relayed", worker.getReach().name().endsWith("RELAYED"));
+        fields.put("relayed", isRelayed(worker));
         fields.put("parts", worker.getShardsList().stream().map(WorkerListing::shardJson).toList());
         return fields;
     }

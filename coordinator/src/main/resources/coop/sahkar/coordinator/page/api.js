@@ -27,6 +27,12 @@ export function setApiKey(text) {
   }
 }
 
+/** Forgets this browser's API key. */
+export function signOut() {
+  setApiKey("");
+  dispatchEvent(new Event("sahkar-key-set"));
+}
+
 /** An error response from the coordinator, with its message. */
 export class ApiError extends Error {
   /**
@@ -38,6 +44,12 @@ export class ApiError extends Error {
     this.status = status;
     /** The error code, which does not depend on language or wording. */
     this.code = code;
+  }
+
+  /** @param {Response} response */
+  static async of(response) {
+    const body = await response.json().catch(() => null);
+    return new ApiError(response.status, body?.error ?? { message: `HTTP ${response.status}` });
   }
 }
 
@@ -52,8 +64,7 @@ export async function apiFetch(path, options = {}) {
   }
   const response = await fetch(path, { ...options, headers });
   if (!response.ok) {
-    const body = await response.json().catch(() => null);
-    throw new ApiError(response.status, body?.error ?? { message: `HTTP ${response.status}` });
+    throw await ApiError.of(response);
   }
   return response;
 }

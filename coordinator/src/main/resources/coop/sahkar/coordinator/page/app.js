@@ -1,19 +1,22 @@
 // Entry point: the page header, routing, and the subscription to pool state.
 
+import { HowToJoin, useAbout } from "./about.js";
+import { AccountPage } from "./account.js";
 import { ApiError, getApiKey, getJson, isValidKey, setApiKey, streamEvents } from "./api.js";
 import { ChatPage } from "./chat.js";
 import { chats } from "./chats.js";
 import { GovernancePage } from "./governance.js";
 import { getLanguage, setLanguage, t } from "./i18n.js";
+import { InvitePage } from "./invite.js";
 import { JoinPage } from "./join.js";
 import { focusOnMount, h, render, useEffect, useState } from "./lib.js";
 import { OperatePage } from "./operate.js";
 import { PoolPage } from "./pool.js";
 import { LANGUAGES } from "./translations.js";
 
-/** @typedef {"chat" | "pool" | "join" | "together" | "operate"} Page */
+/** @typedef {"chat" | "pool" | "join" | "together" | "operate" | "account" | "invite"} Page */
 
-const PAGES = /** @type {const} */ (["pool", "join", "together", "operate"]);
+const PAGES = /** @type {const} */ (["pool", "join", "together", "operate", "account", "invite"]);
 
 const RETRY_MILLIS = 3_000;
 
@@ -67,10 +70,10 @@ function usePool(enabled) {
   return { pool, unreachable: enabled && unreachable };
 }
 
-/** The account of this browser's API key; null without a valid key. */
+/** The account of this browser's API key; null without a valid key, undefined while loading. */
 function useAccount() {
   const [account, setAccount] = useState(
-    /** @type {import("./governance.js").Account | null} */ (null),
+    /** @type {import("./governance.js").Account | null | undefined} */ (undefined),
   );
   useEffect(() => {
     const refresh = () =>
@@ -84,7 +87,8 @@ function useAccount() {
   return account;
 }
 
-function ApiKeyPrompt() {
+/** @param {{ about: import("./about.js").About | null }} props */
+function ApiKeyPrompt({ about }) {
   const [visible, setVisible] = useState(false);
   const [invalid, setInvalid] = useState(false);
   useEffect(() => {
@@ -126,6 +130,7 @@ function ApiKeyPrompt() {
     h("button", { class: "primary" }, t("keyUse")),
     h("button", { type: "button", onClick: () => setVisible(false) }, t("cancel")),
     invalid && h("p", { class: "error", role: "alert" }, t("keyInvalid")),
+    h(HowToJoin, { about }),
   );
 }
 
@@ -140,45 +145,56 @@ function skipToContent(event) {
   content.focus();
 }
 
+/**
+ * Follows a link to another of our pages without a reload, which would end a streaming response.
+ * @param {MouseEvent} event
+ */
+function followLink(event) {
+  const href = /** @type {Element} */ (event.target).closest("a")?.getAttribute("href");
+  const modified = event.ctrlKey || event.metaKey || event.shiftKey;
+  if (!modified && (href === "./" || PAGES.some((page) => page === href))) {
+    event.preventDefault();
+    history.pushState(history.state, "", href);
+    dispatchEvent(new PopStateEvent("popstate"));
+    scrollTo({ top: 0 });
+  }
+}
+
 function App() {
   const [page, setPage] = useState(currentPage);
   const [, setLanguageState] = useState(getLanguage);
-  const { pool, unreachable } = usePool(page !== "chat" && page !== "together");
-  const account = useAccount();
+  const { pool, unreachable } = usePool(page === "pool" || page === "operate");
+  const about = useAbout();
+  const loadedAccount = useAccount();
+  const account = loadedAccount ?? null;
+  const loaded = loadedAccount !== undefined;
   useEffect(() => {
     const onPopState = () => setPage(currentPage());
     addEventListener("popstate", onPopState);
-    return () => removeEventListener("popstate", onPopState);
+    addEventListener("click", followLink);
+    return () => {
+      removeEventListener("popstate", onPopState);
+      removeEventListener("click", followLink);
+    };
   }, []);
   useEffect(() => {
-    document.title = `${t(page)} · Sahkar`;
+    document.title = `${t(page)} · ${about?.name || "Sahkar"}`;
   });
-  /** @param {MouseEvent} event @param {string} href */
-  const navigate = (event, href) => {
-    if (!event.ctrlKey && !event.metaKey && !event.shiftKey) {
-      event.preventDefault();
-      history.pushState(history.state, "", href);
-      setPage(currentPage());
-      scrollTo({ top: 0 });
-    }
-  };
   /** @param {Page} name @param {string} href */
   const link = (name, href) =>
-    h(
-      "a",
-      {
-        href,
-        "aria-current": page === name ? "page" : undefined,
-        onClick: (/** @type {MouseEvent} */ event) => navigate(event, href),
-      },
-      t(name),
-    );
+    h("a", { href, "aria-current": page === name ? "page" : undefined }, t(name));
   return [
     h("a", { class: "skip", href: "#content", onClick: skipToContent }, t("skip")),
     h(
       "header",
       {},
-      h("span", { class: "brand" }, "Sahkar ", h("span", { lang: "hi" }, "सहकार")),
+      h(
+        "span",
+        { class: "brand" },
+        h("bdi", {}, about?.name || "Sahkar"),
+        " ",
+        h("span", { lang: "hi" }, "सहकार"),
+      ),
       h(
         "nav",
         { "aria-label": "Sahkar" },
@@ -186,6 +202,7 @@ function App() {
         link("pool", "pool"),
         link("join", "join"),
         link("together", "together"),
+        link("account", "account"),
         (account?.role === "operator" || page === "operate") && link("operate", "operate"),
       ),
       h(
@@ -204,10 +221,12 @@ function App() {
       ),
     ),
     unreachable && h("p", { class: "error offline", role: "status" }, t("coordinatorOffline")),
-    h(ApiKeyPrompt, {}),
-    h(ChatPage, { hidden: page !== "chat" }),
-    page === "pool" && h(PoolPage, { pool }),
-    page === "join" && h(JoinPage, { account, pool }),
+    page !== "invite" && h(ApiKeyPrompt, { about }),
+    h(ChatPage, { about, hidden: page !== "chat" }),
+    page === "pool" && h(PoolPage, { about, pool }),
+    page === "join" && loaded && h(JoinPage, { about, account }),
+    page === "account" && loaded && h(AccountPage, { about, account }),
+    h(InvitePage, { about, account, hidden: page !== "invite" }),
     page === "together" && h(GovernancePage, { account }),
     page === "operate" && h(OperatePage, { account, pool }),
   ];

@@ -1,12 +1,14 @@
 // The chat page.
 
-import { ApiError, getJson } from "./api.js";
+import { AboutPool, AccountRequired } from "./about.js";
+import { ApiError, getApiKey, getJson } from "./api.js";
 import { activeRequests, chats, newId } from "./chats.js";
 import { requestCompletion } from "./completion.js";
-import { Composer } from "./composer.js";
+import { Composer, focusComposer } from "./composer.js";
 import { bidiIsolate, formatNumber, getLanguage, t } from "./i18n.js";
 import { h, useEffect, useLayoutEffect, useMemo, useRef, useState } from "./lib.js";
 import { ChatMessage } from "./message.js";
+import { SamplingSettings } from "./sampling.js";
 import { ChatList } from "./sidebar.js";
 
 /** @typedef {import("./chats.js").Chat} Chat */
@@ -20,14 +22,25 @@ const MESSAGES_PER_PAGE = 40;
 
 const BOTTOM_THRESHOLD_PIXELS = 60;
 
+const STARTER_PROMPTS = /** @type {const} */ ([
+  "starterExplain",
+  "starterWrite",
+  "starterPlan",
+  "starterCode",
+]);
+
 /**
  * Polls for the models that are ready (null until loaded). `unreachable` is true if the coordinator is
  * unreachable.
+ * @param {boolean} enabled
  */
-function useModels() {
+function useModels(enabled) {
   const [models, setModels] = useState(/** @type {Model[] | null} */ (null));
   const [unreachable, setUnreachable] = useState(false);
   useEffect(() => {
+    if (!enabled) {
+      return undefined;
+    }
     const refresh = async () => {
       try {
         const list = await getJson("v1/models");
@@ -50,7 +63,7 @@ function useModels() {
       clearInterval(timer);
       removeEventListener("sahkar-key-set", refresh);
     };
-  }, [unreachable]);
+  }, [enabled, unreachable]);
   return { models, unreachable };
 }
 
@@ -83,7 +96,7 @@ function isNearBottom() {
 
 /**
  * Follows new text while the user is at the bottom, and keeps the position if they scrolled up.
- * @param {unknown} content a value that changes whenever the page may have grown
+ * @param {unknown[]} content the messages; the array is replaced whenever the page may have grown
  * @param {string} id the chat id
  * @param {boolean} hidden whether another page is shown; the position is restored on return
  */
@@ -117,7 +130,7 @@ function useAutoScroll(content, id, hidden) {
     if (hidden) {
       return;
     }
-    if (atBottom.current) {
+    if (atBottom.current && content.length > 0) {
       scrollToBottom();
     } else {
       scrollTo({ top: scrollTop.current });
@@ -126,23 +139,48 @@ function useAutoScroll(content, id, hidden) {
   useLayoutEffect(() => {
     // Scroll events arrive a frame late, so the user may already have scrolled up.
     const userScrolledUp = scrollY < scrollTop.current - BOTTOM_THRESHOLD_PIXELS && !isNearBottom();
-    if (atBottom.current && visible.current && !userScrolledUp) {
+    if (content.length > 0 && atBottom.current && visible.current && !userScrolledUp) {
       scrollToBottom();
     }
   }, [content]);
   return { scrolledUp, scrollToBottom };
 }
 
-/** The introduction shown before the first message, mainly about who can read the chat. */
-function Welcome() {
+/**
+ * The introduction shown before the first message: the pool, prompts to try, and who can read the
+ * chat.
+ * @param {{ about: import("./about.js").About | null, ready: boolean,
+ *     onSend: (text: string) => void }} props
+ */
+function Welcome({ about, ready, onSend }) {
   const local = ["localhost", "127.0.0.1", "[::1]"].includes(location.hostname);
   return h(
     "div",
     { class: "welcome" },
     h("h1", {}, t("welcome")),
+    h(AboutPool, { about }),
+    ready &&
+      h(
+        "div",
+        { class: "starters", role: "group", "aria-label": t("starters") },
+        STARTER_PROMPTS.map((textKey) =>
+          h(
+            "button",
+            {
+              type: "button",
+              key: textKey,
+              onClick: () => {
+                onSend(t(textKey));
+                focusComposer();
+              },
+            },
+            t(textKey),
+          ),
+        ),
+      ),
     h(
       "p",
-      {},
+      { class: "muted" },
       t("privacyNotice", { host: location.host }),
       !isSecureContext && !local && ` ${t("unencrypted")}`,
     ),
@@ -198,6 +236,7 @@ function ChatSettings({ models, model, chat, onChange }) {
         onInput: (/** @type {any} */ event) => onChange({ system: event.target.value }),
       }),
     ),
+    h(SamplingSettings, {}),
   );
 }
 
@@ -206,12 +245,13 @@ function newChat() {
   return { id: newId(), title: "", model: "", system: "", changed: Date.now(), messages: [] };
 }
 
-/** @param {{ hidden: boolean }} props */
-export function ChatPage({ hidden }) {
+/** @param {{ about: import("./about.js").About | null, hidden: boolean }} props */
+export function ChatPage({ about, hidden }) {
   const [, setRevision] = useState(0);
   const [draft, setDraft] = useState(newChat);
   const [selectedId, selectChat] = useSelectedChat();
-  const { models, unreachable } = useModels();
+  const locked = about?.key_required === true && !getApiKey();
+  const { models, unreachable } = useModels(about !== null && !locked && !hidden);
   useEffect(() => {
     const listener = () => setRevision((count) => count + 1);
     chats.listeners.add(listener);
@@ -221,7 +261,7 @@ export function ChatPage({ hidden }) {
   }, []);
 
   const chat = (selectedId !== null && chats.get(selectedId)) || draft;
-  const readyModels = models ?? [];
+  const readyModels = (!locked && models) || [];
   const model = readyModels.some((candidate) => candidate.id === chat.model)
     ? chat.model
     : (readyModels[0]?.id ?? "");
@@ -284,9 +324,11 @@ export function ChatPage({ hidden }) {
       "main",
       { id: hidden ? undefined : "content" },
       chat.messages.length === 0
-        ? h(Welcome, {})
+        ? h(Welcome, { about, ready: model !== "", onSend: sendMessage })
         : h("h1", { class: "visually-hidden", dir: "auto" }, chat.title || t("untitled")),
-      h(ChatSettings, { models: readyModels, model, chat, onChange: updateChat }),
+      locked
+        ? h(AccountRequired, { about, reason: "membersOnly" })
+        : h(ChatSettings, { models: readyModels, model, chat, onChange: updateChat }),
       chat.model && model && chat.model !== model && chat.messages.length > 0
         ? h("p", { class: "note" }, t("modelUnavailable", { model: bidiIsolate(model) }))
         : null,

@@ -4,6 +4,7 @@
 import { ApiError, streamEvents } from "./api.js";
 import { activeRequests, chats, titleOf } from "./chats.js";
 import { formatPercent, t } from "./i18n.js";
+import { samplingFields } from "./sampling.js";
 
 /** The minimum time between renders, however fast deltas arrive. */
 const RENDER_INTERVAL_MILLIS = 40;
@@ -166,6 +167,7 @@ export async function requestCompletion(id, model) {
             ? [{ role: "system", content: chat.system }, ...apiMessages]
             : apiMessages,
           ...(chat.quick && { enable_thinking: false }),
+          ...samplingFields(),
           stream: true,
           stream_options: { include_usage: true },
         }),

@@ -1,6 +1,7 @@
 // Problems that need an operator, most urgent first: those derived from pool state, and those that
 // the coordinator detects on its own machine.
 
+import { Copyable } from "./controls.js";
 import {
   bidiIsolate,
   formatBytes,
@@ -11,7 +12,6 @@ import {
   t,
   textForCode,
 } from "./i18n.js";
-import { Command } from "./join.js";
 import { h, useMemo } from "./lib.js";
 import { replicationMessages } from "./pool.js";
 import { useFetch } from "./requests.js";
@@ -151,6 +151,6 @@ export function Findings({ pool }) {
       ),
     ),
     h("p", { class: "muted" }, t("findingsMore")),
-    h(Command, { command: "./sahkar doctor" }),
+    h(Copyable, { text: "sahkar doctor" }),
   );
 }

@@ -1,6 +1,6 @@
 // The governance page: proposals, the pool's policy, and contributors.
 
-import { sendJson, setApiKey } from "./api.js";
+import { sendJson, signOut } from "./api.js";
 import { Contributors } from "./contributors.js";
 import { bidiIsolate, formatNumber, t } from "./i18n.js";
 import { h } from "./lib.js";
@@ -12,9 +12,10 @@ import { useAction, useFetch } from "./requests.js";
  * The account of this browser's API key.
  * @typedef {object} Account
  * @property {string | null} account
- * @property {"operator" | "member" | "service" | null} role
+ * @property {"operator" | "member" | "guest" | "service" | null} role
  * @property {boolean} votes whether the account may vote
- * @property {boolean} invites whether the account may create join tokens
+ * @property {boolean} lends whether the account may create install commands
+ * @property {boolean} invites whether the account may create invitations
  */
 
 const POLL_MILLIS = 15_000;
@@ -44,17 +45,7 @@ export function AccountStatus({ account, promptKey }) {
     t("youAre", { name: bidiIsolate(account.account) }),
     " ",
     account.role === "service" && `${t("serviceKeyNote")} `,
-    h(
-      "button",
-      {
-        type: "button",
-        onClick: () => {
-          setApiKey("");
-          dispatchEvent(new Event("sahkar-key-set"));
-        },
-      },
-      t("keyRemove"),
-    ),
+    h("button", { type: "button", onClick: signOut }, t("keyRemove")),
   );
 }
 

@@ -61,7 +61,8 @@ export function t(textKey, values = {}) {
 /**
  * The localized text for a coordinator's code; empty if the coordinator's own message should be
  * shown.
- * @param {"error" | "finding" | "remedy"} kind an API error, a finding, or a finding's remedy
+ * @param {"error" | "finding" | "remedy" | "invitation"} kind an API error, a finding, a finding's
+ *     remedy, or the state of an invitation that has ended
  * @param {string | null} [code]
  * @param {Record<string, string | number>} [values]
  */
@@ -177,9 +178,8 @@ export async function copyToClipboard(text, button) {
     field.remove();
     button.focus();
   }
-  const originalLabel = button.textContent;
   button.textContent = t("copied");
   setTimeout(() => {
-    button.textContent = originalLabel;
+    button.textContent = t("copy");
   }, 1500);
 }

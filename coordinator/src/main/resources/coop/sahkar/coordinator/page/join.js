@@ -1,146 +1,66 @@
-// The page that shows the commands for contributing a computer to the pool.
+// The page that shows the command for lending a computer to the pool.
 
-import { sendJson } from "./api.js";
-import { copyToClipboard, formatBytes, formatDuration, t } from "./i18n.js";
+import { AccountRequired } from "./about.js";
+import { Copyable } from "./controls.js";
+import { t } from "./i18n.js";
+import { InstallCommand, MemoryChoice, PhoneNotice } from "./install.js";
 import { h, useState } from "./lib.js";
-import { useAction } from "./requests.js";
 
-/** @typedef {"linux" | "macos" | "windows"} System */
-
-const SYSTEMS = { linux: "Linux", macos: "macOS", windows: "Windows" };
-
-/** @returns {System} */
-function detectSystem() {
-  const agent = navigator.userAgent;
-  if (/Windows/.test(agent)) {
-    return "windows";
-  }
-  return /Macintosh|iPhone|iPad/.test(agent) ? "macos" : "linux";
-}
-
-/** A shell command with a copy button. @param {{ command: string }} props */
-export function Command({ command }) {
-  return h(
-    "div",
-    { class: "code command" },
-    h(
-      "div",
-      { class: "codebar" },
-      h("span", {}),
-      h(
-        "button",
-        {
-          type: "button",
-          onClick: (/** @type {any} */ event) => copyToClipboard(command, event.currentTarget),
-        },
-        t("copy"),
-      ),
-    ),
-    h("pre", { tabIndex: 0 }, h("code", {}, command)),
-  );
-}
-
-/**
- * The command that starts a worker for the coordinator that served this page.
- * @param {{ certificates: boolean, gigabytes: number, local: boolean }} options
- */
-export function workerCommand({ certificates, gigabytes, local }) {
-  const parts = ["./sahkar worker", `--memory ${gigabytes}G`];
-  if (certificates) {
-    parts.push("--listen 0.0.0.0:7400", "--join token");
-  } else if (!local) {
-    parts.push(
-      `--coordinator ${location.host}`,
-      "--listen 0.0.0.0:7400",
-      "--expose-without-encryption",
-    );
-  } else if (location.port !== "7311") {
-    parts.push(`--coordinator ${location.host}`);
-  }
-  return parts.join(" ");
-}
-
-/** Creates a join token for this machine. Shown to users who are allowed to create one. */
-function JoinTokenStep() {
-  const action = useAction();
-  const [token, setToken] = useState("");
-  const createToken = () =>
-    action.run(async () => setToken((await sendJson("POST", "v1/join-tokens", {})).token));
-  return h(
-    "li",
-    {},
-    h("p", {}, t("stepTokenOwn", { time: formatDuration(3_600_000) })),
-    token
-      ? h(Command, { command: `echo '${token}' > token` })
-      : h(
-          "button",
-          { type: "button", disabled: action.busy, onClick: createToken },
-          t("createToken"),
-        ),
-    action.error,
-  );
-}
-
-/**
- * @param {{ account: import("./governance.js").Account | null,
- *     pool: import("./pool.js").Pool | null }} props
- */
-export function JoinPage({ account, pool }) {
-  const [system, setSystem] = useState(detectSystem);
-  const [gigabytes, setGigabytes] = useState(4);
+/** A pool without TLS has no join tokens: a worker only needs the coordinator's address. */
+function UnencryptedJoin() {
+  const [gigabytes, setGigabytes] = useState(0);
   const local = ["localhost", "127.0.0.1", "[::1]"].includes(location.hostname);
-  const certificates = pool?.certificates ?? location.protocol === "https:";
+  const command = [
+    "sahkar worker",
+    gigabytes > 0 && `--memory ${gigabytes}G`,
+    (!local || location.port !== "7311") && `--coordinator ${location.host}`,
+    !local && "--listen 0.0.0.0:7400 --expose-without-encryption",
+  ];
+  return [
+    h("p", {}, t(local ? "stepRunHere" : "stepRun")),
+    h(MemoryChoice, { gigabytes, onChange: setGigabytes }),
+    h(Copyable, { label: t("pasteInTerminal"), text: command.filter(Boolean).join(" ") }),
+    !local && h("p", { class: "error" }, t("unencryptedPool")),
+    h("p", { class: "muted" }, t("installerNeedsTls")),
+  ];
+}
+
+/**
+ * How to lend a machine to this pool.
+ * @param {{ immediately: boolean }} props whether to show a command without a click
+ */
+export function LendMachine({ immediately }) {
+  return [
+    h(PhoneNotice, {}),
+    location.protocol === "https:" ? h(InstallCommand, { immediately }) : h(UnencryptedJoin, {}),
+  ];
+}
+
+/**
+ * @param {{ about: import("./about.js").About | null,
+ *     account: import("./governance.js").Account | null }} props
+ */
+export function JoinPage({ about, account }) {
   return h(
     "main",
     { id: "content", class: "page" },
     h("h1", {}, t("joinTitle")),
     h("p", { class: "lead" }, t("joinIntro")),
-    /Android|iPhone|iPad/.test(navigator.userAgent) &&
-      h("p", { class: "byline" }, t("joinPhone", { address: location.host + location.pathname })),
-    h(
-      "div",
-      { class: "toggle-group", role: "group", "aria-label": t("yourSystem") },
-      Object.entries(SYSTEMS).map(([key, name]) =>
-        h(
-          "button",
-          {
-            type: "button",
-            key,
-            "aria-pressed": system === key,
-            onClick: () => setSystem(/** @type {System} */ (key)),
-          },
-          name,
-        ),
-      ),
-    ),
-    h(
-      "label",
-      { class: "slider" },
-      t("memory", { size: formatBytes(gigabytes * 2 ** 30) }),
-      h("input", {
-        type: "range",
-        min: 1,
-        max: 64,
-        value: gigabytes,
-        onInput: (/** @type {any} */ event) => setGigabytes(Number(event.target.value)),
-      }),
-    ),
+    account?.lends || location.protocol !== "https:"
+      ? h(LendMachine, { immediately: false })
+      : [
+          h(PhoneNotice, {}),
+          account?.account
+            ? h("p", { class: "byline" }, t("mayNotLend"))
+            : h(AccountRequired, { about, reason: "joinNeedsAccount" }),
+        ],
+    h("h2", {}, t("joinNext")),
     h(
       "ol",
       { class: "steps" },
-      system === "windows" &&
-        h("li", {}, h("p", {}, t("stepWindows")), h(Command, { command: "wsl --install" })),
-      h("li", {}, h("p", {}, t("stepDownload"))),
-      certificates &&
-        (account?.invites ? h(JoinTokenStep, {}) : h("li", {}, h("p", {}, t("stepToken")))),
-      h(
-        "li",
-        {},
-        h("p", {}, t(local && !certificates ? "stepRunHere" : "stepRun")),
-        h(Command, { command: workerCommand({ certificates, gigabytes, local }) }),
-        !certificates && !local && h("p", { class: "error" }, t("unencryptedPool")),
-      ),
-      h("li", {}, h("p", {}, t("stepVerify"))),
+      location.protocol === "https:" && h("li", {}, t("stepInstall")),
+      h("li", {}, t("stepVerify")),
+      h("li", {}, t("stepLeave")),
     ),
   );
 }

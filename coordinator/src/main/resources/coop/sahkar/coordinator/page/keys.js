@@ -1,8 +1,8 @@
 // Creates, lists and revokes API keys.
 
 import { sendJson } from "./api.js";
+import { Copyable, section, Table } from "./controls.js";
 import { bidiIsolate, formatTime, t } from "./i18n.js";
-import { Command } from "./join.js";
 import { h, useState } from "./lib.js";
 import { ConfirmButton, useAction, useFetch } from "./requests.js";
 
@@ -10,7 +10,7 @@ import { ConfirmButton, useAction, useFetch } from "./requests.js";
  * @typedef {object} Key
  * @property {string} id
  * @property {string} account
- * @property {"member" | "service" | "operator"} role
+ * @property {"member" | "guest" | "service" | "operator"} role
  * @property {string} tier
  * @property {string} label
  * @property {number} created_at
@@ -61,37 +61,9 @@ function NewKeyForm({ onCreated }) {
         "div",
         { class: "card", role: "status" },
         h("p", {}, t("keySecret", { who: bidiIsolate(latest.account) })),
-        h(Command, { command: latest.secret }),
+        h(Copyable, { text: latest.secret }),
       ),
   ];
-}
-
-/** @param {{ apiKey: Key, busy: boolean, onRevoke: () => void }} props */
-function KeyRow({ apiKey, busy, onRevoke }) {
-  return h(
-    "tr",
-    {},
-    h(
-      "th",
-      { scope: "row" },
-      h("bdi", {}, apiKey.account),
-      h("small", {}, h("bdi", {}, apiKey.label)),
-    ),
-    h("td", { "data-label": t("role") }, t(`role_${apiKey.role}`)),
-    h("td", { "data-label": t("since") }, formatTime(apiKey.created_at)),
-    h(
-      "td",
-      {},
-      apiKey.revoked_at === null
-        ? h(ConfirmButton, {
-            label: t("revoke"),
-            name: t("revokeNamed", { who: apiKey.account, id: apiKey.id }),
-            disabled: busy,
-            onConfirm: onRevoke,
-          })
-        : h("small", {}, t("revoked", { when: formatTime(apiKey.revoked_at) })),
-    ),
-  );
 }
 
 export function Keys() {
@@ -99,45 +71,36 @@ export function Keys() {
   const action = useAction();
   /** @type {Key[]} */
   const apiKeys = keys.value?.data ?? [];
-  return h(
-    "section",
-    { "aria-labelledby": "keys" },
-    h("h2", { id: "keys" }, t("keys")),
+  const row = (/** @type {Key} */ apiKey) => ({
+    key: apiKey.id,
+    cells: [
+      [h("bdi", {}, apiKey.account), h("small", {}, h("bdi", {}, apiKey.label))],
+      t(`role_${apiKey.role}`),
+      formatTime(apiKey.created_at),
+      apiKey.revoked_at === null
+        ? h(ConfirmButton, {
+            label: t("revoke"),
+            name: t("revokeNamed", { who: apiKey.account, id: apiKey.id }),
+            disabled: action.busy,
+            onConfirm: () =>
+              action.run(async () => {
+                await sendJson("DELETE", `v1/keys/${apiKey.id}`);
+                keys.reload();
+              }),
+          })
+        : h("small", {}, t("revoked", { when: formatTime(apiKey.revoked_at) })),
+    ],
+  });
+  return section(
+    "keys",
+    t("keys"),
     h(NewKeyForm, { onCreated: keys.reload }),
     keys.error,
     action.error,
-    apiKeys.length > 0 &&
-      h(
-        "table",
-        { class: "machines keys" },
-        h(
-          "thead",
-          {},
-          h(
-            "tr",
-            {},
-            [t("account"), t("role"), t("since")].map((title) =>
-              h("th", { scope: "col", key: title }, title),
-            ),
-            h("td", {}),
-          ),
-        ),
-        h(
-          "tbody",
-          {},
-          apiKeys.map((apiKey) =>
-            h(KeyRow, {
-              key: apiKey.id,
-              apiKey,
-              busy: action.busy,
-              onRevoke: () =>
-                action.run(async () => {
-                  await sendJson("DELETE", `v1/keys/${apiKey.id}`);
-                  keys.reload();
-                }),
-            }),
-          ),
-        ),
-      ),
+    h(Table, {
+      name: "keys",
+      titles: [t("account"), t("role"), t("since"), ""],
+      rows: apiKeys.map(row),
+    }),
   );
 }

@@ -29,6 +29,7 @@ const POLL_MILLIS = 10_000;
  * @property {string} library
  * @property {number} weight_bytes_per_second
  * @property {number} load_percent
+ * @property {boolean} relayed whether other machines reach it through a coordinator
  * @property {Shard[]} parts
  */
 
@@ -38,6 +39,14 @@ function statusText(machine) {
   const done = downloading.reduce((sum, part) => sum + part.bytes_done, 0);
   const total = downloading.reduce((sum, part) => sum + part.bytes_total, 0);
   return t(`status_${machine.doing}`, { percent: formatPercent(done, total) });
+}
+
+/** How other machines reach this one. @param {Machine} machine */
+function renderLink(machine) {
+  if (machine.doing === "away" || machine.doing === "unreachable") {
+    return "–";
+  }
+  return machine.relayed ? h("span", { class: "relayed" }, t("linkRelayed")) : t("linkDirect");
 }
 
 /**
@@ -77,6 +86,7 @@ function MachineRow({ machine, renderActions }) {
       ),
       machine.library && h("small", {}, h("bdi", {}, machine.library)),
     ),
+    h("td", { "data-label": t("link") }, renderLink(machine)),
     h(
       "td",
       { "data-label": t("load") },
@@ -128,8 +138,8 @@ export function Pagination({ page, pageSize, onNavigate }) {
 
 /** The problem states that at least one machine is in. @param {import("./pool.js").Pool} pool */
 function problemStates({ machines }) {
-  const { known, present, failing, unreachable, excluded } = machines;
-  const counts = { failing, unreachable, excluded, away: known - present };
+  const { known, present, failing, unreachable, relayed, excluded } = machines;
+  const counts = { failing, unreachable, relayed, excluded, away: known - present };
   return /** @type {(keyof typeof counts)[]} */ (Object.keys(counts)).filter(
     (state) => counts[state] > 0,
   );
@@ -194,8 +204,8 @@ export function Machines({ pool, revision, renderActions }) {
             h(
               "tr",
               {},
-              [t("machine"), t("status"), t("resources"), t("load"), t("since")].map((title) =>
-                h("th", { scope: "col", key: title }, title),
+              [t("machine"), t("status"), t("resources"), t("link"), t("load"), t("since")].map(
+                (title) => h("th", { scope: "col", key: title }, title),
               ),
               renderActions && h("td", {}),
             ),
@@ -208,6 +218,7 @@ export function Machines({ pool, revision, renderActions }) {
             ),
           ),
         ),
+    pool.machines.relayed > 0 && h("p", { class: "muted" }, t("relayedExplanation")),
     h(Pagination, { page, pageSize: PAGE_SIZE, onNavigate: setFirst }),
   );
 }

@@ -1,30 +1,43 @@
 // The operator page. Everything on it requires an operator's API key.
 
 import { apiFetch, sendJson } from "./api.js";
+import { Copyable, section } from "./controls.js";
 import { Findings } from "./findings.js";
 import { AccountStatus } from "./governance.js";
 import { t } from "./i18n.js";
-import { Command } from "./join.js";
+import { Invitations } from "./invitations.js";
 import { Keys } from "./keys.js";
 import { h, useState } from "./lib.js";
 import { Machines } from "./machines.js";
 import { Models } from "./models.js";
-import { PolicyForm } from "./policy.js";
+import { isAboutSetting, PolicyForm } from "./policy.js";
+import { AtAGlance } from "./pool.js";
 import { ConfirmButton, useAction, useFetch } from "./requests.js";
 
-function PolicyEditor() {
+const SECTIONS = /** @type {const} */ ([
+  "overview",
+  "people",
+  "models",
+  "machines",
+  "settings",
+  "backup",
+]);
+
+/** @param {{ about: boolean }} props whether to edit the pool's description or all other settings */
+function PolicyEditor({ about }) {
   const policy = useFetch("v1/policy/settings");
   const action = useAction();
   const settings = policy.value?.settings;
-  return h(
-    "section",
-    { "aria-labelledby": "limits" },
-    h("h2", { id: "limits" }, t("limits")),
+  return section(
+    about ? "about" : "limits",
+    t(about ? "aboutTitle" : "limits"),
     policy.error,
     settings?.["votes.members_decide"] === "on" && h("p", {}, t("membersDecide")),
     settings?.["votes.members_decide"] === "off" &&
       h(PolicyForm, {
-        settings,
+        settings: Object.fromEntries(
+          Object.entries(settings).filter(([name]) => isAboutSetting(name) === about),
+        ),
         submitLabel: "applyRules",
         busy: action.busy,
         requireReason: false,
@@ -35,6 +48,7 @@ function PolicyEditor() {
             );
             await sendJson("POST", "v1/policy/settings", { settings: changed, expected });
             policy.reload();
+            dispatchEvent(new Event("sahkar-policy-changed"));
           }),
       }),
     action.error,
@@ -101,6 +115,45 @@ function Backup() {
   );
 }
 
+/**
+ * Shows one section at a time; the URL names it. The others stay mounted, so that unsaved edits and
+ * new keys survive a look elsewhere.
+ * @param {{ pool: import("./pool.js").Pool }} props
+ */
+function Sections({ pool }) {
+  const [selected, setSelected] = useState(
+    () => SECTIONS.find((name) => location.search === `?${name}`) ?? SECTIONS[0],
+  );
+  const content = {
+    overview: [h(AtAGlance, { pool }), h(Findings, { pool })],
+    people: [h(Invitations, {}), h(Keys, {})],
+    models: h(Models, { models: pool.models }),
+    machines: h(Workers, { pool }),
+    settings: [h(PolicyEditor, { about: true }), h(PolicyEditor, { about: false })],
+    backup: h(Backup, {}),
+  };
+  const tab = (/** @type {(typeof SECTIONS)[number]} */ name) =>
+    h(
+      "a",
+      {
+        href: `operate?${name}`,
+        "aria-current": name === selected ? "true" : undefined,
+        onClick: (/** @type {MouseEvent} */ event) => {
+          if (!event.ctrlKey && !event.metaKey && !event.shiftKey) {
+            event.preventDefault();
+            history.replaceState(history.state, "", `?${name}`);
+            setSelected(name);
+          }
+        },
+      },
+      t(`section_${name}`),
+    );
+  return [
+    h("nav", { class: "tabs", "aria-label": t("sections") }, SECTIONS.map(tab)),
+    SECTIONS.map((name) => h("div", { key: name, hidden: name !== selected }, content[name])),
+  ];
+}
+
 /** @param {{ account: import("./governance.js").Account | null, pool: import("./pool.js").Pool | null }} props */
 export function OperatePage({ account, pool }) {
   const isOperator = account?.role === "operator";
@@ -110,17 +163,9 @@ export function OperatePage({ account, pool }) {
     h("h1", {}, t("operateTitle")),
     !isOperator && [
       h("p", {}, t("operateKey")),
-      h(Command, { command: "./sahkar keys create --account NAME --role operator" }),
+      h(Copyable, { text: "sahkar keys create --account NAME --role operator" }),
     ],
     h(AccountStatus, { account, promptKey: "keyToOperate" }),
-    isOperator &&
-      pool && [
-        h(Findings, { pool }),
-        h(Keys, {}),
-        h(PolicyEditor, {}),
-        h(Models, { models: pool.models }),
-        h(Workers, { pool }),
-        h(Backup, {}),
-      ],
+    isOperator && pool && h(Sections, { pool }),
   );
 }

@@ -29,8 +29,16 @@ export function settingName(name) {
     : translateOr(`rule_${name.replace(".", "_")}`, name);
 }
 
+/** Whether a setting is free text about the pool. @param {string} name */
+export function isAboutSetting(name) {
+  return name.startsWith("about.");
+}
+
 /** Formats a setting's value for display. @param {string} name @param {string} value */
 export function settingValue(name, value) {
+  if (isAboutSetting(name)) {
+    return `“${bidiIsolate(value)}”`;
+  }
   const amount = Number(value);
   if (value === "on" || value === "off") {
     return t(value);
@@ -64,7 +72,8 @@ function formatChangeCount(count) {
  * @param {{ name: string, current: string, value: string, onChange: (value: string) => void }} props
  */
 function Field({ name, current, value, onChange }) {
-  const isToggle = current === "on" || current === "off";
+  const isText = isAboutSetting(name);
+  const isToggle = !isText && (current === "on" || current === "off");
   return h(
     "li",
     { class: value === current ? undefined : "changed" },
@@ -72,7 +81,7 @@ function Field({ name, current, value, onChange }) {
       "label",
       { for: name },
       settingName(name),
-      !isToggle && h("small", {}, settingValue(name, value)),
+      !isToggle && !isText && h("small", {}, settingValue(name, value)),
     ),
     isToggle
       ? h(
@@ -85,9 +94,11 @@ function Field({ name, current, value, onChange }) {
       : h("input", {
           id: name,
           value,
-          inputMode: "numeric",
+          class: isText ? "text" : undefined,
+          dir: "auto",
+          inputMode: isText ? "text" : "numeric",
           autocomplete: "off",
-          onInput: (/** @type {any} */ event) => onChange(event.target.value.trim()),
+          onInput: (/** @type {any} */ event) => onChange(event.target.value),
         }),
   );
 }
@@ -101,7 +112,9 @@ export function PolicyForm({ settings, submitLabel, busy, requireReason, onSave 
   const [edits, setEdits] = useState(/** @type {Settings} */ ({}));
   const [reason, setReason] = useState("");
   const changed = Object.fromEntries(
-    Object.entries(edits).filter(([name, value]) => value !== settings[name]),
+    Object.entries(edits)
+      .map(([name, value]) => [name, value.trim()])
+      .filter(([name, value]) => value !== settings[name]),
   );
   const count = Object.keys(changed).length;
   /** @type {Map<string, [string, string][]>} */
@@ -125,7 +138,7 @@ export function PolicyForm({ settings, submitLabel, busy, requireReason, onSave 
     [...groups].map(([group, rules]) =>
       h(
         "details",
-        { key: group },
+        { key: group, open: groups.size === 1 || undefined },
         h("summary", {}, translateOr(`group_${group}`, group)),
         h(
           "ul",

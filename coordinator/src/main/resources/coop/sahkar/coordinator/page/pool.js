@@ -1,11 +1,14 @@
 // The page that shows the current state of the pool.
 
+import { AboutPool } from "./about.js";
 import { Chart } from "./chart.js";
+import { Figures, Legend, ToggleGroup } from "./controls.js";
 import {
   bidiIsolate,
   formatBytes,
   formatLayers,
   formatMachineCount,
+  formatNumber,
   formatTime,
   t,
 } from "./i18n.js";
@@ -38,7 +41,7 @@ import { Machines } from "./machines.js";
  * @property {number} running
  * @property {number} waiting
  * @property {{ known: number, present: number, failing: number, unreachable: number,
- *     excluded: number, lent_bytes: number }} machines
+ *     relayed: number, excluded: number, lent_bytes: number }} machines
  * @property {Model[]} models
  * @property {{ at: number, what: import("./i18n.js").TextKey, machines: string[], count: number }[]} events
  * @property {[number, number, number][]} hour
@@ -123,6 +126,17 @@ function ModelCard({ model }) {
       }),
     ),
     h(ReplicationBar, { model }),
+    h(
+      "div",
+      { class: "x-axis", "aria-hidden": "true" },
+      h("span", {}, t("layer", { first: 0 })),
+      h("span", {}, t("layer", { first: model.block_count - 1 })),
+    ),
+    h(Legend, {
+      entries: /** @type {const} */ (["replicas0", "replicas1", "replicas2", "replicas3"]).map(
+        (level) => [level, t(level)],
+      ),
+    }),
     replicationMessages(model).map((message) => h("p", { key: message }, message)),
     model.explanation && h("p", { class: "muted", lang: "en" }, model.explanation),
     model.withdrawn_at > 0 &&
@@ -169,29 +183,39 @@ function Events({ pool }) {
   );
 }
 
-/** @param {{ pool: Pool | null }} props */
-export function PoolPage({ pool }) {
+/** @param {{ pool: Pool }} props */
+export function AtAGlance({ pool }) {
+  const ready = pool.models.filter((model) => model.ready).length;
+  return h(Figures, {
+    figures: [
+      [t("figureMachines"), formatNumber(pool.machines.present)],
+      [t("figureMemory"), formatBytes(pool.machines.lent_bytes)],
+      [t("figureModels"), t("countOf", { count: ready, total: pool.models.length })],
+      [t("figureRunning"), formatNumber(pool.running)],
+      [t("figureWaiting"), formatNumber(pool.waiting)],
+      [
+        t("figureTokens"),
+        formatNumber(
+          pool.day.reduce((sum, bucket) => sum + bucket[1], 0),
+          { notation: "compact" },
+        ),
+      ],
+    ],
+  });
+}
+
+/** @param {{ about: import("./about.js").About | null, pool: Pool | null }} props */
+export function PoolPage({ about, pool }) {
   const [period, setPeriod] = useState(/** @type {"hour" | "day"} */ ("hour"));
   if (pool === null) {
     return h("main", { id: "content", class: "page" });
   }
-  const { present, lent_bytes: lentBytes } = pool.machines;
   return h(
     "main",
     { id: "content", class: "page" },
     h("h1", {}, t("pool")),
-    h(
-      "p",
-      { class: "lead" },
-      present === 0
-        ? t("noMachines")
-        : t("poolSummary", {
-            present: formatMachineCount(present),
-            memory: formatBytes(lentBytes),
-          }),
-      " ",
-      t("traffic", { running: pool.running, waiting: pool.waiting }),
-    ),
+    h(AboutPool, { about }),
+    h(AtAGlance, { pool }),
     h("p", { class: "muted" }, describeCoordinators(pool)),
     h("h2", {}, t("models")),
     pool.models.length === 0 && h("p", {}, t("noModels"), " ", t("noModelsYet")),
@@ -208,23 +232,13 @@ export function PoolPage({ pool }) {
         "section",
         { "aria-labelledby": "activity" },
         h("h2", { id: "activity" }, t("activity")),
-        h(
-          "div",
-          { class: "toggle-group" },
-          /** @type {const} */ (["hour", "day"]).map((option) =>
-            h(
-              "button",
-              {
-                type: "button",
-                key: option,
-                "aria-pressed": period === option,
-                onClick: () => setPeriod(option),
-              },
-              t(option),
-            ),
-          ),
-        ),
-        h(Chart, { buckets: pool[period] }),
+        h(ToggleGroup, {
+          label: t("period"),
+          options: { hour: t("hour"), day: t("day") },
+          selected: period,
+          onSelect: setPeriod,
+        }),
+        h(Chart, { buckets: pool[period], unit: period === "hour" ? "minute" : "hour" }),
       ),
       h(Events, { pool }),
     ),

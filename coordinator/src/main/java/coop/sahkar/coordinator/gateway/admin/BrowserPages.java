@@ -11,10 +11,15 @@ import coop.sahkar.coordinator.gateway.http.HttpErrorHandler;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.coordinator.page.PageFiles;
 import coop.sahkar.coordinator.page.PageFiles.PageFile;
+import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /** Serves the web UI, which shows nothing that the HTTP API does not also provide. */
 public final class BrowserPages {
+    /** The paths of the UI's pages other than the chat, which is at {@code /}. */
+    public static final List<String> PAGE_PATHS =
+            List.of("/pool", "/join", "/together", "/operate", "/account", "/invite");
+
     /** The path pattern of the UI's static assets. */
     public static final String ASSET_PATH = "/page/{digest}/{name}";
 

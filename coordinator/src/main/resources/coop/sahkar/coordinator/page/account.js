@@ -1,0 +1,171 @@
+// The page for the user's own account: usage, API keys, machines and example requests.
+
+import { AccountRequired } from "./about.js";
+import { sendJson, signOut } from "./api.js";
+import { Copyable, Figures, section, Table } from "./controls.js";
+import { AccountStatus } from "./governance.js";
+import { bidiIsolate, formatNumber, formatTime, t } from "./i18n.js";
+import { Invitations } from "./invitations.js";
+import { LendMachine } from "./join.js";
+import { h, useState } from "./lib.js";
+import { ConfirmButton, useAction, useFetch } from "./requests.js";
+import { renderMachineName } from "./ring.js";
+import { Snippets } from "./snippets.js";
+
+/** @typedef {{ id: string, label: string, created_at: number, current: boolean }} OwnKey */
+/** @typedef {{ id: string, joined_at: number, connected: boolean }} OwnMachine */
+
+const POLL_MILLIS = 5_000;
+
+function Usage() {
+  const usage = useFetch("v1/usage", POLL_MILLIS);
+  const used = usage.value?.data[0] ?? {};
+  const fields = /** @type {const} */ ([
+    "tokens_today",
+    "tokens_this_minute",
+    "requests_this_minute",
+    "sessions",
+  ]);
+  return section(
+    "usage",
+    t("usage"),
+    usage.error,
+    h(Figures, {
+      figures: fields.map((field) => [
+        t(`usage_${field}`),
+        usage.value ? formatNumber(used[field] ?? 0) : "…",
+      ]),
+    }),
+  );
+}
+
+function OwnKeys() {
+  const list = useFetch("v1/account/keys");
+  const action = useAction();
+  const [latest, setLatest] = useState(/** @type {{ id: string, key: string } | null} */ (null));
+  /** @type {OwnKey[]} */
+  const keys = list.value?.data ?? [];
+  const create = (/** @type {any} */ event) => {
+    event.preventDefault();
+    const form = event.target;
+    action.run(async () => {
+      const label = form.elements.label.value.trim();
+      setLatest(await sendJson("POST", "v1/account/keys", { label }));
+      form.reset();
+      list.reload();
+    });
+  };
+  const revoke = (/** @type {OwnKey} */ key) =>
+    action.run(async () => {
+      await sendJson("DELETE", `v1/account/keys/${encodeURIComponent(key.id)}`);
+      if (key.current) {
+        signOut();
+      } else {
+        setLatest(latest?.id === key.id ? null : latest);
+        list.reload();
+      }
+    });
+  const row = (/** @type {OwnKey} */ key) => ({
+    key: key.id,
+    cells: [
+      [
+        h("bdi", {}, key.label || key.id),
+        key.current && [" ", h("span", { class: "good" }, t("thisBrowser"))],
+      ],
+      formatTime(key.created_at),
+      // Revoking the only key would lock the user out for good.
+      keys.length === 1
+        ? h("small", {}, t("onlyKey"))
+        : h(ConfirmButton, {
+            label: t(key.current ? "revokeAndSignOut" : "revoke"),
+            name: t("revokeOwnKey", { name: bidiIsolate(key.label || key.id) }),
+            disabled: action.busy,
+            onConfirm: () => revoke(key),
+          }),
+    ],
+  });
+  return section(
+    "keys",
+    t("apiKeys"),
+    list.error,
+    h(Table, { name: "keys", titles: [t("keyLabel"), t("created"), ""], rows: keys.map(row) }),
+    h(
+      "form",
+      { class: "fields", onSubmit: create },
+      h("label", {}, t("keyNote"), h("input", { name: "label", maxLength: 64 })),
+      h("button", { class: "primary", disabled: action.busy }, t("keyNew")),
+    ),
+    action.error,
+    latest &&
+      h(
+        "div",
+        { role: "status" },
+        h(Copyable, { id: "new-key", label: t("keyShownOnce"), text: latest.key }),
+      ),
+  );
+}
+
+/** @param {{ lends: boolean }} props */
+function OwnMachines({ lends }) {
+  const action = useAction();
+  const list = useFetch("v1/account/machines", POLL_MILLIS);
+  /** @type {OwnMachine[]} */
+  const machines = list.value?.data ?? [];
+  return section(
+    "machines",
+    t("yourMachines"),
+    list.error,
+    list.value && machines.length === 0 && h("p", {}, t("noOwnMachines")),
+    h(Table, {
+      name: "own-machines",
+      titles: [t("machine"), t("status"), t("since"), ""],
+      rows: machines.map(({ id, connected, joined_at }) => ({
+        key: id,
+        cells: [
+          renderMachineName(id),
+          h(
+            "span",
+            { class: connected ? "good" : "state" },
+            t(connected ? "online" : "status_away"),
+          ),
+          formatTime(joined_at),
+          h(ConfirmButton, {
+            label: t("removeMachine"),
+            name: t("removeMachineNamed", { id }),
+            disabled: action.busy,
+            onConfirm: () =>
+              action.run(async () => {
+                await sendJson("DELETE", `v1/account/machines/${encodeURIComponent(id)}`);
+                list.reload();
+              }),
+          }),
+        ],
+      })),
+    }),
+    action.error,
+    lends || location.protocol !== "https:"
+      ? h(LendMachine, { immediately: false })
+      : h("p", {}, t("mayNotLend")),
+  );
+}
+
+/**
+ * @param {{ about: import("./about.js").About | null,
+ *     account: import("./governance.js").Account | null }} props
+ */
+export function AccountPage({ about, account }) {
+  return h(
+    "main",
+    { id: "content", class: "page", key: account?.account },
+    h("h1", {}, t("accountTitle")),
+    account?.account
+      ? [
+          h(AccountStatus, { account, promptKey: "accountNeedsKey" }),
+          h(Usage, {}),
+          account.role !== "service" && [h(OwnKeys, {}), h(OwnMachines, { lends: account.lends })],
+          about && h(Snippets, { about }),
+          account.invites && h(Invitations, {}),
+        ]
+      : h(AccountRequired, { about, reason: "accountNeedsKey" }),
+  );
+}

@@ -1,0 +1,123 @@
+// The one-line command that installs a worker and joins it to the user's account.
+
+import { sendJson } from "./api.js";
+import { Copyable, ToggleGroup } from "./controls.js";
+import { formatBytes, formatTime, t } from "./i18n.js";
+import { h, useEffect, useState } from "./lib.js";
+import { useAction, useFetch } from "./requests.js";
+
+/** @typedef {"linux" | "macos" | "windows"} System */
+/** @typedef {{ version: string, platforms: string[], sh: string, powershell: string }} Installer */
+
+const SYSTEMS = { linux: "Linux", macos: "macOS", windows: "Windows" };
+
+/** The choices in GiB. With 0, the worker chooses. */
+const MEMORY_CHOICES = [0, 1, 2, 4, 6, 8, 12, 16, 24, 32, 48, 64, 96, 128];
+
+/** @returns {System} */
+function detectSystem() {
+  const agent = navigator.userAgent;
+  if (/Windows/.test(agent)) {
+    return "windows";
+  }
+  return /Macintosh|iPhone|iPad/.test(agent) ? "macos" : "linux";
+}
+
+/** Tells phone users where to continue; renders nothing on a computer. */
+export function PhoneNotice() {
+  const page = new URL("join", location.href);
+  return /Android|iPhone|iPad/.test(navigator.userAgent)
+    ? h("p", { class: "byline" }, t("joinPhone", { address: page.host + page.pathname }))
+    : null;
+}
+
+/** @param {{ gigabytes: number, onChange: (gigabytes: number) => void }} props */
+export function MemoryChoice({ gigabytes, onChange }) {
+  return h(
+    "label",
+    {},
+    t("memory"),
+    " ",
+    h(
+      "select",
+      {
+        value: gigabytes,
+        onChange: (/** @type {any} */ event) => onChange(Number(event.target.value)),
+      },
+      MEMORY_CHOICES.map((value) =>
+        h("option", { value, key: value }, value ? formatBytes(value * 2 ** 30) : t("automatic")),
+      ),
+    ),
+  );
+}
+
+/**
+ * @param {Installer} installer
+ * @param {{ system: System, gigabytes: number, token: string }} choices
+ */
+function installCommand(installer, { system, gigabytes, token }) {
+  const [template, option] =
+    system === "windows" ? [installer.powershell, "-Memory"] : [installer.sh, "--memory"];
+  const command = template.replaceAll("{token}", () => token);
+  return gigabytes ? `${command} ${option} ${gigabytes}G` : command;
+}
+
+/**
+ * Each command contains a new join token, which admits one machine.
+ * @param {{ immediately: boolean }} props whether to create the first token without a click
+ */
+export function InstallCommand({ immediately }) {
+  const installer = useFetch("v1/installer");
+  const action = useAction();
+  const [system, setSystem] = useState(detectSystem);
+  const [gigabytes, setGigabytes] = useState(0);
+  const [grant, setGrant] = useState(
+    /** @type {{ token: string, expires_at: number } | null} */ (null),
+  );
+  const createToken = () =>
+    action.run(async () => setGrant(await sendJson("POST", "v1/account/machines", {})));
+  useEffect(() => {
+    if (immediately) {
+      createToken();
+    }
+  }, []);
+  /** @type {string[] | undefined} */
+  const platforms = installer.value?.platforms;
+  return h(
+    "div",
+    { class: "install" },
+    h(
+      "div",
+      { class: "choices" },
+      h(ToggleGroup, {
+        label: t("yourSystem"),
+        options: SYSTEMS,
+        selected: system,
+        onSelect: setSystem,
+      }),
+      h(MemoryChoice, { gigabytes, onChange: setGigabytes }),
+    ),
+    platforms?.every((platform) => !platform.startsWith(system)) &&
+      h(
+        "p",
+        { class: "error" },
+        t("noInstaller", { system: SYSTEMS[system], platforms: platforms.join(", ") || "–" }),
+      ),
+    grant &&
+      installer.value && [
+        h(Copyable, {
+          id: "install-command",
+          label: t(system === "windows" ? "pasteInPowerShell" : "pasteInTerminal"),
+          text: installCommand(installer.value, { system, gigabytes, token: grant.token }),
+        }),
+        h("p", { class: "muted" }, t("installValidity", { when: formatTime(grant.expires_at) })),
+      ],
+    h(
+      "button",
+      { type: "button", class: grant ? undefined : "primary", onClick: createToken },
+      t(grant ? "installAnother" : "installCreate"),
+    ),
+    installer.error,
+    action.error,
+  );
+}

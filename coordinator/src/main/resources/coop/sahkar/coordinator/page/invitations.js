@@ -1,0 +1,128 @@
+// Creates, lists and revokes invitation links.
+
+import { sendJson } from "./api.js";
+import { Copyable, section, Table } from "./controls.js";
+import { formatNumber, formatTime, t, textForCode } from "./i18n.js";
+import { h, useState } from "./lib.js";
+import { ConfirmButton, useAction, useFetch } from "./requests.js";
+
+/**
+ * @typedef {object} Invitation
+ * @property {string} id
+ * @property {string | null} created_by null if it was created on the coordinator's machine
+ * @property {number} expires_at
+ * @property {number} uses_left
+ * @property {string} state
+ */
+
+/** @typedef {{ id: string, link: string, expires_at: number, qr: string[] }} NewInvitation */
+
+const POLL_MILLIS = 15_000;
+
+/** The white margin that scanners need, in modules. */
+const QUIET_ZONE = 4;
+
+/** Always dark on white: many scanners cannot read an inverted code. @param {{ rows: string[] }} props */
+function QrCode({ rows }) {
+  const size = rows.length + 2 * QUIET_ZONE;
+  const runs = rows.flatMap((row, y) =>
+    [...row.matchAll(/1+/g)].map((run) => `M${run.index} ${y}h${run[0].length}v1H${run.index}z`),
+  );
+  return h(
+    "svg",
+    {
+      class: "qr",
+      role: "img",
+      "aria-label": t("qrCode"),
+      viewBox: `${-QUIET_ZONE} ${-QUIET_ZONE} ${size} ${size}`,
+    },
+    h("path", { d: runs.join("") }),
+  );
+}
+
+/** @param {{ invitation: NewInvitation }} props */
+function NewLink({ invitation }) {
+  return h(
+    "div",
+    { class: "card new-invitation", role: "status" },
+    h(
+      "div",
+      {},
+      h("p", {}, t("invitationCreated", { when: formatTime(invitation.expires_at) })),
+      h(Copyable, { id: "invitation-link", label: t("invitationLink"), text: invitation.link }),
+    ),
+    h(QrCode, { rows: invitation.qr }),
+  );
+}
+
+/** @param {string} name @param {string} label @param {number} defaultValue */
+function countField(name, label, defaultValue) {
+  return h(
+    "label",
+    {},
+    label,
+    h("input", { name, type: "number", min: 1, required: true, defaultValue }),
+  );
+}
+
+export function Invitations() {
+  const list = useFetch("v1/invitations", POLL_MILLIS);
+  const action = useAction();
+  const [latest, setLatest] = useState(/** @type {NewInvitation | null} */ (null));
+  const create = (/** @type {any} */ event) => {
+    event.preventDefault();
+    const { days, uses } = event.target.elements;
+    action.run(async () => {
+      const request = { days: days.valueAsNumber, uses: uses.valueAsNumber };
+      setLatest(await sendJson("POST", "v1/invitations", request));
+      list.reload();
+    });
+  };
+  const revoke = (/** @type {string} */ id) =>
+    action.run(async () => {
+      await sendJson("DELETE", `v1/invitations/${encodeURIComponent(id)}`);
+      setLatest(latest?.id === id ? null : latest);
+      list.reload();
+    });
+  /** @type {Invitation[]} */
+  const invitations = list.value?.data ?? [];
+  return section(
+    "invitations",
+    t("invitations"),
+    h("p", {}, t("invitationsIntro")),
+    h(
+      "form",
+      { class: "fields", onSubmit: create },
+      countField("days", t("invitationDays"), 7),
+      countField("uses", t("invitationUses"), 1),
+      h("button", { class: "primary", disabled: action.busy }, t("invitationNew")),
+    ),
+    list.error,
+    action.error,
+    latest && h(NewLink, { invitation: latest }),
+    h(Table, {
+      name: "invitations",
+      titles: [t("invitation"), t("createdBy"), t("expires"), t("usesLeft"), ""],
+      rows: invitations.map(({ id, created_by, expires_at, uses_left, state }) => {
+        const ended = textForCode("invitation", state);
+        return {
+          key: id,
+          cells: [
+            h("code", {}, id),
+            h("bdi", {}, created_by ?? t("createdOnHost")),
+            formatTime(expires_at),
+            formatNumber(uses_left),
+            ended
+              ? h("span", { class: "state" }, ended)
+              : h(ConfirmButton, {
+                  label: t("revoke"),
+                  name: t("revokeInvitation", { id }),
+                  disabled: action.busy,
+                  onConfirm: () => revoke(id),
+                }),
+          ],
+        };
+      }),
+    }),
+  );
+}

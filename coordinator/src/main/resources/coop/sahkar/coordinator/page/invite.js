@@ -1,0 +1,242 @@
+// The page that an invitation link opens: choose a name, and get an account.
+//
+// The link's secret is in the URL fragment, which browsers never send to a server. It moves to
+// sessionStorage at once, so that it is not in the address bar or the tab's history but survives a
+// reload. Only submitting the form uses up the invitation.
+
+import { AboutPool, apiBaseUrl, HowToJoin } from "./about.js";
+import { ApiError, setApiKey } from "./api.js";
+import { Copyable, section } from "./controls.js";
+import { bidiIsolate, formatTime, t, textForCode } from "./i18n.js";
+import { LendMachine } from "./join.js";
+import { focusOnMount, h, useEffect, useState } from "./lib.js";
+
+/** @typedef {import("./about.js").About} About */
+/** @typedef {{ invited_by: string | null, role: string, expires_at: number | null }} Invitation */
+/** @typedef {{ account: string, role: string, key: string }} NewAccount */
+
+const SECRET_STORAGE_KEY = "sahkar.invitation";
+
+/** The fallback when sessionStorage is unavailable. */
+let inMemorySecret = "";
+
+/** @param {string} secret empty to forget it */
+function storeSecret(secret) {
+  inMemorySecret = secret;
+  try {
+    sessionStorage.setItem(SECRET_STORAGE_KEY, secret);
+  } catch {
+    // After a reload, the user has to open the link again.
+  }
+}
+
+/** Removes the secret from the URL, and returns it or the one stored earlier. */
+function takeSecret() {
+  if (location.hash.length > 1) {
+    // A link copied from a sentence often ends in that sentence's punctuation.
+    storeSecret(location.hash.slice(1).replace(/(%[0-9a-f]{2}|[^\w-])+$/i, "") || "-");
+    history.replaceState(history.state, "", location.pathname);
+  }
+  try {
+    return inMemorySecret || (sessionStorage.getItem(SECRET_STORAGE_KEY) ?? "");
+  } catch {
+    return "";
+  }
+}
+
+/**
+ * Posts without this browser's API key, which may have been revoked.
+ * @param {string} path
+ * @param {object} body
+ */
+async function postAnonymously(path, body) {
+  const headers = { "content-type": "application/json" };
+  const response = await fetch(path, { method: "POST", headers, body: JSON.stringify(body) });
+  if (!response.ok) {
+    throw await ApiError.of(response);
+  }
+  return response.json();
+}
+
+/** Whether the link can never work, so that trying again is pointless. @param {unknown} error */
+function isDeadLink(error) {
+  return error instanceof ApiError && (error.code ?? "").startsWith("invitation_");
+}
+
+/** @param {unknown} error */
+function renderSignupError(error) {
+  const text =
+    error instanceof ApiError
+      ? textForCode("error", error.code) || error.message
+      : t("connectionFailed");
+  return h("p", { id: "signup-error", class: "error", role: "alert" }, text);
+}
+
+/** @param {{ secret: string, about: About, onCreated: (account: NewAccount) => void }} props */
+function SignupForm({ secret, about, onCreated }) {
+  const [invitation, setInvitation] = useState(/** @type {Invitation | null} */ (null));
+  const [error, setError] = useState(/** @type {unknown} */ (null));
+  const [busy, setBusy] = useState(false);
+  useEffect(() => {
+    if (secret) {
+      postAnonymously("v1/signup/check", { secret }).then(setInvitation, setError);
+    }
+  }, []);
+  const submit = async (/** @type {any} */ event) => {
+    event.preventDefault();
+    if (busy) {
+      return;
+    }
+    setBusy(true);
+    setError(null);
+    const name = event.target.elements.account.value.trim();
+    await postAnonymously("v1/signup", secret ? { name, secret } : { name }).then(
+      onCreated,
+      setError,
+    );
+    setBusy(false);
+  };
+  if (isDeadLink(error)) {
+    storeSecret(""); // so that the link to open sign-up leads to the form
+    return [renderSignupError(error), h(HowToJoin, { about })];
+  }
+  if (secret && !invitation && !error) {
+    return h("p", { class: "progress-text", role: "status" }, t("inviteChecking"));
+  }
+  return h(
+    "form",
+    { class: "card signup", onSubmit: submit },
+    h("p", {}, h("strong", {}, describeInvitation(invitation)), " ", t("signupIntro")),
+    h(
+      "div",
+      { class: "fields" },
+      h(
+        "label",
+        {},
+        t("signupName"),
+        h("input", {
+          id: "signup-name",
+          name: "account",
+          ref: focusOnMount,
+          required: true,
+          maxLength: 64,
+          autocomplete: "username",
+          autocapitalize: "none",
+          spellcheck: false,
+          "aria-describedby": "signup-hint",
+        }),
+      ),
+      h("button", { id: "signup-submit", class: "primary", "aria-busy": busy }, t("signupSubmit")),
+    ),
+    error !== null && renderSignupError(error),
+    h(
+      "p",
+      { id: "signup-hint", class: "muted" },
+      t("signupNameHint"),
+      invitation?.expires_at
+        ? ` ${t("inviteValidity", { when: formatTime(invitation.expires_at) })}`
+        : null,
+    ),
+  );
+}
+
+/** @param {Invitation | null} invitation */
+function describeInvitation(invitation) {
+  if (invitation?.role === "operator") {
+    return t("invitedAsOperator");
+  }
+  return invitation?.invited_by ? t("invitedBy", { who: bidiIsolate(invitation.invited_by) }) : "";
+}
+
+/** @param {{ about: About, created: NewAccount }} props */
+function AccountCreated({ about, created }) {
+  return [
+    h(
+      "h1",
+      { tabIndex: -1, ref: focusOnMount },
+      t("signupDone", { name: bidiIsolate(created.account) }),
+    ),
+    h("p", { class: "lead" }, t("signupSignedIn")),
+    h(
+      "p",
+      { class: "choices" },
+      h("a", { class: "button primary", href: "./" }, t("startChat")),
+      created.role === "operator" &&
+        h("a", { class: "button", href: "operate" }, t("operateTitle")),
+    ),
+    section(
+      "your-key",
+      t("yourKey"),
+      h("p", {}, t("yourKeyIntro")),
+      h(Copyable, { id: "api-key", label: t("keyLabel"), text: created.key }),
+      h(Copyable, { id: "base-url", label: t("baseUrl"), text: apiBaseUrl(about) }),
+    ),
+    section(
+      "lend",
+      t("lendOptional"),
+      h("p", {}, t("joinIntro")),
+      h(LendMachine, { immediately: true }),
+    ),
+  ];
+}
+
+/**
+ * Stays mounted while other pages are shown, so that "back" returns to the new key.
+ * @param {{ about: About | null, account: import("./governance.js").Account | null,
+ *     hidden: boolean }} props
+ */
+export function InvitePage({ about, account, hidden }) {
+  const [created, setCreated] = useState(/** @type {NewAccount | null} */ (null));
+  const [link, setLink] = useState({ secret: "", read: 0 });
+  useEffect(() => {
+    if (hidden) {
+      return undefined;
+    }
+    const readLink = () => {
+      const secret = takeSecret();
+      setLink((last) => ({ secret, read: last.read + 1 }));
+      if (secret) {
+        setCreated(null);
+      }
+    };
+    readLink();
+    addEventListener("hashchange", readLink);
+    return () => removeEventListener("hashchange", readLink);
+  }, [hidden]);
+  const onCreated = (/** @type {NewAccount} */ newAccount) => {
+    storeSecret("");
+    setApiKey(newAccount.key);
+    setCreated(newAccount);
+    dispatchEvent(new Event("sahkar-key-set"));
+  };
+  const props = { id: hidden ? undefined : "content", class: "page narrow", hidden };
+  if (about && created && (!hidden || account?.account === created.account)) {
+    return h("main", props, h(AccountCreated, { about, created }));
+  }
+  if (hidden || about === null || link.read === 0) {
+    return null;
+  }
+  const { secret } = link;
+  const name = account?.account && bidiIsolate(account.account);
+  return h(
+    "main",
+    props,
+    h("h1", {}, about.name ? t("inviteTitle", { pool: bidiIsolate(about.name) }) : t("inviteThis")),
+    h(AboutPool, { about }),
+    name &&
+      h(
+        "p",
+        { class: "byline" },
+        t("youAre", { name }),
+        " ",
+        (secret || about.open_signup) && `${t("signupReplacesKey")} `,
+        h("a", { href: "account" }, t("accountTitle")),
+      ),
+    secret || about.open_signup
+      ? h(SignupForm, { key: link.read, secret, about, onCreated })
+      : !name && [
+          h("p", { id: "signup-error", class: "error" }, t("inviteMissing")),
+          h(HowToJoin, { about }),
+        ],
+  );
+}
