@@ -302,6 +302,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
             StartupSteps.join(options, identity.transport(), directory, raftNode, log, time);
             StartupSteps.catchUp(options, identity.transport(), directory, log, time);
             identity.attach(log);
+            StartupSteps.initializeAccess(log, options.initialAccess());
             StartupSteps.publishKeyAndPolicy(log, signer.publicKey(), options.policy());
             Coordinator coordinator =
                     new Coordinator(
@@ -331,6 +332,12 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
                     ? coordinatorFailure
                     : new CoordinatorException(String.valueOf(e.getMessage()), e);
         }
+    }
+
+    /** Replaces this coordinator's certificate if it does not have exactly these host names. */
+    public void setCertificateHosts(List<String> hosts) {
+        identity.setHosts(
+                hosts, () -> List.copyOf(log.state().cluster().gatewaysExcept(id).values()));
     }
 
     /**

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator;
 
+import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Policy;
 import java.nio.file.Path;
 import java.util.List;
@@ -18,6 +19,7 @@ import org.jspecify.annotations.Nullable;
  * @param advertised the {@code host:port} addresses at which workers reach the pool's gateways;
  *     this coordinator's own comes first, since its relay is reached there
  * @param policy the policy to adopt at start; null keeps the current one
+ * @param initialAccess the access policy if this start creates the pool
  * @param startTimeoutMillis how long to wait for the log to have a leader
  */
 public record CoordinatorOptions(
@@ -28,6 +30,7 @@ public record CoordinatorOptions(
         @Nullable String joinAddress,
         List<String> advertised,
         @Nullable Policy policy,
+        AccessPolicy initialAccess,
         int startTimeoutMillis) {
 
     public static final int DEFAULT_RAFT_PORT = 7312;
@@ -43,6 +46,10 @@ public record CoordinatorOptions(
 
     public CoordinatorOptions withPolicy(Policy newPolicy) {
         return with(b -> b.policy = newPolicy);
+    }
+
+    public CoordinatorOptions withInitialAccess(AccessPolicy access) {
+        return with(b -> b.initialAccess = access);
     }
 
     public CoordinatorOptions withRaft(String host, int port) {
@@ -74,6 +81,7 @@ public record CoordinatorOptions(
         builder.joinAddress = joinAddress;
         builder.advertised = advertised;
         builder.policy = policy;
+        builder.initialAccess = initialAccess;
         builder.startTimeoutMillis = startTimeoutMillis;
         change.accept(builder);
         return builder.build();
@@ -88,6 +96,7 @@ public record CoordinatorOptions(
         @Nullable String joinAddress;
         List<String> advertised = List.of();
         @Nullable Policy policy;
+        AccessPolicy initialAccess = AccessPolicy.DEFAULT;
         int startTimeoutMillis = 30_000;
 
         Builder(String id, Path dataDirectory) {
@@ -104,6 +113,7 @@ public record CoordinatorOptions(
                     joinAddress,
                     advertised,
                     policy,
+                    initialAccess,
                     startTimeoutMillis);
         }
     }

@@ -10,9 +10,11 @@ import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.TicketKeyRecord;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.AddTicketKey;
+import coop.sahkar.coordinator.state.command.Command.SetAccess;
 import coop.sahkar.coordinator.state.command.Command.SetPolicy;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.coordinator.state.command.RemovedException;
+import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
@@ -105,6 +107,16 @@ final class StartupSteps {
                 // voter
                 throw removalReason.isEmpty() ? e : new RemovedException(removalReason, e);
             }
+        }
+    }
+
+    /**
+     * Sets the access policy of a new pool. It precedes the first ticket key, so that a start that
+     * is interrupted cannot leave the pool open.
+     */
+    static void initializeAccess(RatisLog log, AccessPolicy access) {
+        if (log.state().ticketKeys().isEmpty() && !access.equals(AccessPolicy.DEFAULT)) {
+            propose(log, new SetAccess(access));
         }
     }
 

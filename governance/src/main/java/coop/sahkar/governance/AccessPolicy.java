@@ -1,6 +1,7 @@
 package coop.sahkar.governance;
 
 import java.util.Collections;
+import java.util.Map;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.function.Consumer;
@@ -37,6 +38,20 @@ public record AccessPolicy(
 
     /** A new pool allows anonymous access and has no limits. */
     public static final AccessPolicy DEFAULT = new AccessPolicy(true, new TreeMap<>());
+
+    /**
+     * A new public pool requires API keys. The limits let a member run a coding agent but not
+     * occupy the pool; those for anonymous callers apply once an operator admits them.
+     */
+    public static final AccessPolicy PUBLIC =
+            new AccessPolicy(
+                    false,
+                    new TreeMap<>(
+                            Map.of(
+                                    MEMBER,
+                                    new Tier(MEMBER, 60, 0, 5_000_000, 4, 0),
+                                    ANONYMOUS,
+                                    new Tier(ANONYMOUS, 10, 0, 100_000, 1, 0))));
 
     /**
      * Adds the required tiers if they are missing.

@@ -18,24 +18,38 @@ import coop.sahkar.proto.tls.NodeTls;
 import coop.sahkar.proto.tls.Renewal;
 import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.tls.Transport;
+import io.netty.util.NetUtil;
+import java.net.InetAddress;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.security.SecureRandom;
 import java.util.List;
+import java.util.Locale;
 import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * A coordinator's TLS identity. Without a certificate in its data directory, the coordinator is
  * anonymous and all traffic is plaintext.
  */
 public final class CoordinatorIdentity implements AutoCloseable {
+    private static final Logger LOG = LoggerFactory.getLogger(CoordinatorIdentity.class);
+
+    /** The pause between requests for a certificate with new names. */
+    private static final int REISSUE_RETRY_SECONDS = 30;
+
     private final NodeFolder folder;
     private final @Nullable NodeTls tls;
     private final @Nullable CertificateAuthority authority;
     private final Time time;
     private @Nullable Renewal renewal;
+    private @Nullable ScheduledExecutorService reissuer;
 
     private CoordinatorIdentity(
             NodeFolder folder,
@@ -109,8 +123,68 @@ public final class CoordinatorIdentity implements AutoCloseable {
     public void startRenewal(Supplier<List<String>> coordinators) {
         NodeTls nodeTls = tls;
         if (nodeTls != null) {
-            renewal = Renewal.start(nodeTls, current -> renew(current, coordinators.get()), time);
+            renewal = Renewal.start(nodeTls, _ -> renew(nodeTls, null, coordinators.get()), time);
         }
+    }
+
+    /**
+     * Replaces the certificate unless it has exactly these names: at once if this coordinator has
+     * the CA key, otherwise in the background, as soon as a coordinator that has it responds.
+     *
+     * @param hosts host names and IP addresses; those beyond a certificate's limit are dropped
+     * @param others the addresses of the other coordinators
+     */
+    public void setHosts(List<String> hosts, Supplier<List<String>> others) {
+        NodeTls nodeTls = tls;
+        List<String> wanted = normalize(hosts);
+        if (nodeTls == null
+                || Set.copyOf(normalize(Hosts.of(nodeTls.credentials().certificate())))
+                        .equals(Set.copyOf(wanted))) {
+            return;
+        }
+        if (authority != null) {
+            var _ = reissue(nodeTls, wanted, List.of());
+            return;
+        }
+        ScheduledExecutorService scheduler = time.newScheduler("certificate-names");
+        reissuer = scheduler;
+        Runnable attempt =
+                () -> {
+                    if (reissue(nodeTls, wanted, others.get())) {
+                        scheduler.shutdown();
+                    }
+                };
+        var _ =
+                scheduler.scheduleWithFixedDelay(
+                        attempt, 0, REISSUE_RETRY_SECONDS, TimeUnit.SECONDS);
+    }
+
+    private boolean reissue(NodeTls nodeTls, List<String> hosts, List<String> coordinators) {
+        try {
+            var _ = renew(nodeTls, hosts, coordinators);
+            LOG.info("The pool certificate now names {}", String.join(", ", hosts));
+            return true;
+        } catch (IdentityException e) {
+            LOG.warn(
+                    "No certificate for {} was issued: {}",
+                    String.join(", ", hosts),
+                    e.getMessage());
+            return false;
+        }
+    }
+
+    /** Gives every name and IP address one spelling. */
+    private static List<String> normalize(List<String> hosts) {
+        return hosts.stream()
+                .map(host -> {
+                    InetAddress address = NetUtil.createInetAddressFromIpAddressString(host);
+                    return address == null
+                            ? host.toLowerCase(Locale.ROOT)
+                            : NetUtil.toAddressString(address);
+                })
+                .distinct()
+                .limit(MembershipService.MAX_HOSTS)
+                .toList();
     }
 
     private void enrol(ReplicatedLog log, NodeName self) {
@@ -137,9 +211,23 @@ public final class CoordinatorIdentity implements AutoCloseable {
         }
     }
 
-    private Credentials renew(Credentials current, List<String> coordinators)
+    /**
+     * Installs a new certificate. Synchronized, so that a renewal cannot restore replaced names.
+     *
+     * @param newHosts null to keep the names
+     */
+    private synchronized Credentials renew(
+            NodeTls nodeTls, @Nullable List<String> newHosts, List<String> coordinators)
             throws IdentityException {
-        List<String> hosts = Hosts.of(current.certificate());
+        Credentials current = nodeTls.credentials();
+        List<String> hosts = newHosts == null ? Hosts.of(current.certificate()) : newHosts;
+        Credentials renewed = issue(current, hosts, coordinators);
+        nodeTls.renew(renewed);
+        return renewed;
+    }
+
+    private Credentials issue(Credentials current, List<String> hosts, List<String> coordinators)
+            throws IdentityException {
         CertificateAuthority ca = authority;
         if (ca == null) {
             return new Joining(folder, time).renew(current, coordinators, hosts);
@@ -149,7 +237,7 @@ public final class CoordinatorIdentity implements AutoCloseable {
                     CaBootstrap.issue(ca, current.name(), hosts, time.unixMillis());
             folder.keep(renewedCredentials, List.of());
             return renewedCredentials;
-        } catch (GeneralSecurityException e) {
+        } catch (GeneralSecurityException | IllegalArgumentException e) {
             throw new IdentityException(String.valueOf(e.getMessage()), e);
         }
     }
@@ -158,6 +246,9 @@ public final class CoordinatorIdentity implements AutoCloseable {
     public void close() {
         if (renewal != null) {
             renewal.close();
+        }
+        if (reissuer != null) {
+            reissuer.shutdownNow();
         }
     }
 }

@@ -66,7 +66,7 @@ public record SavedAddresses(Endpoint listen, List<String> advertised, boolean r
     }
 
     /** Reads the addresses of the previous start; empty if there was none. */
-    static Optional<SavedAddresses> read(Path folder) {
+    public static Optional<SavedAddresses> read(Path folder) {
         Path file = folder.resolve(FILE_NAME);
         if (!Files.exists(file)) {
             return Optional.empty();

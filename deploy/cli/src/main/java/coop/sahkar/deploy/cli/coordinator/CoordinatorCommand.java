@@ -57,6 +57,7 @@ import picocli.CommandLine.Parameters;
             "Examples:",
             "  sahkar coordinator",
             "  sahkar coordinator --listen 127.0.0.1:8000 --data /srv/sahkar",
+            "  sahkar coordinator init --public pool.example.org",
             "  sahkar coordinator init --name forest --listen 192.168.1.10:7311 --raft-listen 192.168.1.10:7312",
             "  sahkar identity token --role coordinator -c 192.168.1.10:7311 > token",
             "  sahkar coordinator join 192.168.1.10:7311 --join token --listen 192.168.1.11:7311 --raft-listen 192.168.1.11:7312",
@@ -81,12 +82,15 @@ public final class CoordinatorCommand extends Subcommand {
             description = {
                 "Create a co-operative and run its first coordinator.",
                 "",
+                "With --public NAME, the pool serves browsers, the API and workers at https://NAME, requires API keys, and prints a link that creates your account.",
+                "",
                 "Creates the certificate authority in the data folder: anyone who can read that folder can admit nodes. All traffic is encrypted from the start; other nodes join with a token ('sahkar identity token'). If the folder already holds a coordinator's data, this fails without changing it; use 'sahkar identity init' to add certificates to an existing coordinator.",
                 ""
             },
             footer = {
                 "",
                 "Examples:",
+                "  sahkar coordinator init --public pool.example.org",
                 "  sahkar coordinator init --name forest --listen 192.168.1.10:7311 --raft-listen 192.168.1.10:7312",
                 "",
                 "Next steps: 'sahkar identity token' admits workers, coordinators and publishers. To restart this coordinator, omit 'init'."
@@ -110,8 +114,7 @@ public final class CoordinatorCommand extends Subcommand {
                                 "%s already holds the data of coordinator %s; run it with 'sahkar coordinator', or choose another folder with --data."
                                         .formatted(runner.dataPath(), existing.id()));
                     });
-            runner.createCooperative(name, DEFAULT_ID, this::note);
-            return runner.run(DEFAULT_ID, null, out(), this::note);
+            return runner.found(name, DEFAULT_ID, out(), this::note);
         }
     }
 

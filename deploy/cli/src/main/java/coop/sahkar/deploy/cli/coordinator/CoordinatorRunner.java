@@ -10,38 +10,42 @@ import coop.sahkar.coordinator.common.CoordinatorException;
 import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.core.GatewayException;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
+import coop.sahkar.coordinator.gateway.core.PublicAddress;
 import coop.sahkar.coordinator.identity.CaBootstrap;
 import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.page.PageVisibility;
+import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.LogBrokenException;
 import coop.sahkar.coordinator.state.command.RemovedException;
 import coop.sahkar.deploy.cli.connect.ExposeOption;
 import coop.sahkar.deploy.cli.connect.NodeMembership;
-import coop.sahkar.deploy.cli.connect.SavedAddresses;
+import coop.sahkar.deploy.cli.connect.SavedPublicAddress;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.DataOptions;
 import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.deploy.cli.support.FileErrors;
 import coop.sahkar.deploy.cli.support.Logging;
 import coop.sahkar.deploy.cli.support.ParentMonitor;
 import coop.sahkar.deploy.cli.support.ResourceScope;
 import coop.sahkar.deploy.cli.support.TimeoutOption;
+import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Credentials;
+import coop.sahkar.proto.tls.Hosts;
 import coop.sahkar.proto.tls.IdentityException;
 import coop.sahkar.proto.tls.JoinToken;
 import coop.sahkar.proto.tls.Joining;
 import coop.sahkar.proto.tls.NodeFolder;
 import coop.sahkar.proto.tls.Role;
+import java.io.IOException;
 import java.io.PrintWriter;
 import java.nio.file.Path;
 import java.util.LinkedHashMap;
-import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
-import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
@@ -59,21 +63,10 @@ public final class CoordinatorRunner {
     /** How long a group member waits for a quorum at startup; its peers may be started by hand. */
     private static final int QUORUM_TIMEOUT_MILLIS = 10 * 60_000;
 
+    @Mixin private AddressOptions addressOptions = new AddressOptions();
     @Mixin private DataOptions data = new DataOptions();
     @Mixin private ExposeOption expose = new ExposeOption();
     @Mixin private TimeoutOption timeouts = new TimeoutOption();
-
-    @Option(
-            names = "--listen",
-            paramLabel = "HOST:PORT",
-            converter = Endpoint.Converter.class,
-            description = {
-                "Where workers and clients connect (gRPC and HTTP on one port); port 0 picks one.",
-                "Default: the previous address, initially 127.0.0.1:"
-                        + GatewayOptions.DEFAULT_PORT
-                        + ", this machine only."
-            })
-    private @Nullable Endpoint listen;
 
     @Option(
             names = "--raft-listen",
@@ -88,27 +81,11 @@ public final class CoordinatorRunner {
     private @Nullable Endpoint raft;
 
     @Option(
-            names = "--advertise",
-            paramLabel = "HOST:PORT",
-            split = ",",
-            description =
-                    "Addresses at which workers, clients and other coordinators reach this gateway. Default: the previous ones if --listen is unchanged, otherwise --listen, with the machine's host name for 0.0.0.0.")
-    private List<String> advertised = List.of();
-
-    @Option(
             names = "--id",
             paramLabel = "NAME",
             description =
                     "The coordinator's id in the pool. Default: its saved id; initially 'coordinator', or a random id when joining.")
     private @Nullable String id;
-
-    @Option(
-            names = "--host",
-            paramLabel = "NAME",
-            split = ",",
-            description =
-                    "Host names and addresses for its certificate, for browsers and other clients that verify them. Default: those of --listen and --advertise, and localhost. Used only when the first certificate is issued.")
-    private List<String> hosts = List.of();
 
     @Option(
             names = "--no-cors",
@@ -179,6 +156,9 @@ public final class CoordinatorRunner {
             description = "Exit when stdin closes; for programs that spawn coordinators.")
     private boolean exitWithParent;
 
+    /** Whether the coordinator has begun to serve. */
+    private boolean started;
+
     /** The clock, with the timeout factor from the command line. */
     Time time() {
         return timeouts.time();
@@ -213,15 +193,28 @@ public final class CoordinatorRunner {
      * @throws CommandFailure if an address is not allowed or cannot be bound
      */
     private void checkListenAddresses(boolean encrypted) {
-        SavedAddresses addresses = addresses();
+        GatewayEndpoints addresses = addresses();
+        PublicAddress publicAddress = addresses.publicAddress();
+        if (publicAddress != null && !encrypted) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "--public needs a pool with certificates. Create one with 'sahkar coordinator init --public %s', add certificates to an existing pool with 'sahkar identity init', or join one with --join FILE."
+                            .formatted(publicAddress.endpoint()));
+        }
         Endpoint raftEndpoint = resolveRaftEndpoint(LastKnownMembership.read(dataPath()));
-        expose.check(addresses, encrypted);
+        expose.check(addresses.saved(), encrypted);
         expose.check(List.of(raftEndpoint), encrypted);
         List<String> conflicts =
                 Stream.of(addresses.listen(), raftEndpoint)
                         .flatMap(endpoint -> endpoint.bindError().stream())
                         .toList();
         if (!conflicts.isEmpty() && !Coordinator.isRunningIn(dataPath())) {
+            Optional<String> error = addresses.listen().bindError();
+            if (publicAddress != null && error.isPresent()) {
+                throw new CommandFailure(
+                        ExitCode.FAILED,
+                        BindErrors.explain(publicAddress, addresses.listen(), error.get()));
+            }
             throw new CommandFailure(
                     ExitCode.FAILED,
                     "A coordinator cannot listen at %s: stop the process that uses the port, or choose other ports with --listen and --raft-listen."
@@ -229,8 +222,38 @@ public final class CoordinatorRunner {
         }
     }
 
+    /**
+     * Creates a co-operative and runs its first coordinator. If that fails to start, the data
+     * folder is restored, so that the command can be repeated.
+     */
+    int found(String name, String defaultId, PrintWriter out, Consumer<String> note)
+            throws InterruptedException {
+        FolderRollback rollback;
+        try {
+            rollback = FolderRollback.of(dataPath());
+        } catch (IOException e) {
+            throw new CommandFailure(
+                    ExitCode.FAILED,
+                    "The data folder %s cannot be read (%s); choose another with --data."
+                            .formatted(dataPath(), FileErrors.reason(e)),
+                    e);
+        }
+        createCooperative(name, defaultId, note);
+        try {
+            // An interrupted start must resume as a public pool, which is closed.
+            SavedPublicAddress.write(dataPath(), addresses().publicAddress());
+            return run(defaultId, null, out, note);
+        } catch (RuntimeException e) {
+            if (!started && !Coordinator.isRunningIn(dataPath())) {
+                rollback.rollBack();
+                note.accept("The co-operative was not created; you can repeat the command.");
+            }
+            throw e;
+        }
+    }
+
     /** Creates a co-operative (its CA and first certificate) in the data folder. */
-    void createCooperative(String name, String defaultId, Consumer<String> note) {
+    private void createCooperative(String name, String defaultId, Consumer<String> note) {
         checkListenAddresses(true);
         try {
             NodeFolder nodeFolder =
@@ -263,6 +286,14 @@ public final class CoordinatorRunner {
                     ExitCode.USAGE,
                     "The token is for a %s, not for a coordinator.".formatted(token.role().word()));
         }
+        GatewayEndpoints addresses = addresses();
+        if (addresses.publicAddress() != null
+                && token.coordinators().contains(addresses.advertised().getFirst())) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "Another coordinator already advertises %s. Coordinators may share --public, but each needs an address of its own: add --advertise HOST:PORT."
+                            .formatted(addresses.advertised().getFirst()));
+        }
         try {
             Credentials credentials =
                     new Joining(NodeFolder.in(dataPath()), timeouts.time())
@@ -289,15 +320,12 @@ public final class CoordinatorRunner {
     }
 
     private List<String> certificateHosts() {
-        if (!hosts.isEmpty()) {
-            return hosts;
-        }
-        Set<String> names = new LinkedHashSet<>();
-        SavedAddresses addresses = addresses();
-        names.add(addresses.listen().advertised().host());
-        addresses.advertised().forEach(endpoint -> names.add(Endpoint.parse(endpoint).host()));
-        names.addAll(List.of("127.0.0.1", "localhost"));
-        return List.copyOf(names);
+        List<String> previous =
+                NodeMembership.load(dataPath())
+                        .credentials()
+                        .map(credentials -> Hosts.of(credentials.certificate()))
+                        .orElse(List.of());
+        return addressOptions.certificateHosts(addresses(), previous);
     }
 
     /**
@@ -314,7 +342,7 @@ public final class CoordinatorRunner {
         Time time = timeouts.time();
         NodeMembership membership = NodeMembership.load(dataPath());
         List<String> origins = noCors ? List.of() : origins(note);
-        SavedAddresses addresses = addresses();
+        GatewayEndpoints addresses = addresses();
         Endpoint endpoint = addresses.listen();
         checkListenAddresses(membership.hasCertificate());
         Path folder = data.createFolder("coordinator");
@@ -327,9 +355,11 @@ public final class CoordinatorRunner {
                 note.accept("waiting for a majority of the coordinators ...");
             }
             Coordinator coordinator = lifetime.add(Coordinator.start(options, time));
+            coordinator.setCertificateHosts(certificateHosts());
             GatewayOptions gatewayOptions =
                     GatewayOptions.defaults()
                             .withAddress(endpoint.host(), endpoint.port())
+                            .withPublicAddress(addresses.publicAddress())
                             .withCors(origins)
                             .withExposeRoutes(!noRouteHeaders)
                             .withAliases(modelAliases)
@@ -337,26 +367,40 @@ public final class CoordinatorRunner {
             LocalOperatorTools tools =
                     new LocalOperatorTools(coordinator, data.path(""), backupFolder(), publishFrom);
             Gateway gateway = lifetime.add(Gateway.start(coordinator, gatewayOptions, tools));
-            addresses.withPort(gateway.port()).write(folder);
-            String advertisedAddress = advertisedAddress(addresses, gateway);
+            GatewayEndpoints bound = addresses.withPort(gateway.port());
+            bound.write(folder);
+            String advertisedAddress = bound.advertised().getFirst();
             tools.onGatewayStarted(
                     new Endpoint(endpoint.host(), gateway.port()),
                     Endpoint.parse(advertisedAddress).host());
-            coordinator.announce(advertisedAddress, !addresses.advertised().isEmpty());
+            coordinator.announce(advertisedAddress, bound.isAdvertisedExplicitly());
             startBackups(lifetime, coordinator);
-            out.println("Coordinator '%s' is ready at %s".formatted(options.id(), gateway.url()));
-            out.println("  OpenAI API   %s/v1".formatted(gateway.url()));
-            out.println("  Ollama API   %s".formatted(gateway.url()));
-            if (membership.hasCertificate()) {
-                out.println("  encryption   %s".formatted(membership.describe()));
-            }
-            out.println("  data         %s".formatted(folder));
-            out.flush();
+            started = true;
+            printBanner(coordinator, gateway, bound, out, note);
             awaitShutdown(lifetime, coordinator, note);
         } catch (CoordinatorException | GatewayException e) {
             throw new CommandFailure(exitCodeFor(e.getCause()), String.valueOf(e.getMessage()), e);
         }
         return ExitCode.OK;
+    }
+
+    private void printBanner(
+            Coordinator coordinator,
+            Gateway gateway,
+            GatewayEndpoints addresses,
+            PrintWriter out,
+            Consumer<String> note) {
+        PoolState state = coordinator.pool().state();
+        Banner banner =
+                new Banner(coordinator.id(), addresses, state.accounts().access(), dataPath());
+        PublicAddress address = addresses.publicAddress();
+        List<String> lines =
+                address == null
+                        ? banner.lines(gateway.url(), NodeMembership.load(dataPath()))
+                        : banner.publicLines(address, Optional.empty(), !state.models().isEmpty());
+        lines.forEach(out::println);
+        out.flush();
+        banner.openPoolWarning().ifPresent(note);
     }
 
     /** Normalizes the CORS origins to the form that browsers send: lower case, no path. */
@@ -401,13 +445,6 @@ public final class CoordinatorRunner {
         return backup == null ? data.path("backups") : backup;
     }
 
-    /** The address at which other nodes reach the gateway. */
-    private static String advertisedAddress(SavedAddresses addresses, Gateway gateway) {
-        return addresses.advertised().isEmpty()
-                ? new Endpoint(addresses.listen().advertised().host(), gateway.port()).toString()
-                : addresses.advertised().getFirst();
-    }
-
     /**
      * Waits for Ctrl-C, removal or a log failure. Shutdown is delayed after the latter two, so that
      * pending requests get their error before the gateway closes.
@@ -428,26 +465,24 @@ public final class CoordinatorRunner {
         }
     }
 
-    private SavedAddresses addresses() {
-        return SavedAddresses.resolve(
-                dataPath(),
-                listen,
-                advertised,
-                new Endpoint("127.0.0.1", GatewayOptions.DEFAULT_PORT));
+    private GatewayEndpoints addresses() {
+        return addressOptions.resolve(dataPath());
     }
 
     private CoordinatorOptions options(
-            Path folder, SavedAddresses addresses, String defaultId, @Nullable String seedAddress) {
+            Path folder,
+            GatewayEndpoints addresses,
+            String defaultId,
+            @Nullable String seedAddress) {
         Optional<LastKnownMembership> previous = LastKnownMembership.read(folder);
         Endpoint raftEndpoint = resolveRaftEndpoint(previous);
-        List<String> gateways =
-                addresses.advertised().isEmpty() && addresses.listen().port() != 0
-                        ? List.of(addresses.listen().advertised().toString())
-                        : addresses.advertised();
         CoordinatorOptions options =
                 CoordinatorOptions.single(resolveId(defaultId), folder)
                         .withRaft(raftEndpoint.host(), raftEndpoint.port())
-                        .withAdvertised(gateways);
+                        .withAdvertised(addresses.advertised());
+        if (addresses.publicAddress() != null) {
+            options = options.withInitialAccess(AccessPolicy.PUBLIC);
+        }
         if (seedAddress != null) {
             options = options.withJoinAddress(seedAddress);
         }
