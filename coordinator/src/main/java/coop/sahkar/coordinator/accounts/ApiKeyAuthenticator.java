@@ -6,10 +6,8 @@ import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.proto.Problem;
-import java.net.Inet6Address;
+import coop.sahkar.proto.tls.HalfOpen;
 import java.net.InetAddress;
-import java.net.UnknownHostException;
-import java.util.Arrays;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -24,9 +22,6 @@ import org.jspecify.annotations.Nullable;
  */
 public final class ApiKeyAuthenticator {
     private static final String BEARER_PREFIX = "bearer ";
-
-    /** IPv6 callers are identified by their /64 prefix, because they control the remaining bits. */
-    private static final int IPV6_PREFIX_BYTES = 8;
 
     /**
      * After this long without contact to a quorum, only the host key is accepted for new requests:
@@ -139,15 +134,6 @@ public final class ApiKeyAuthenticator {
 
     /** Returns the address, or the /64 prefix of an IPv6 address. */
     static String network(InetAddress address) {
-        if (!(address instanceof Inet6Address) || address.isLoopbackAddress()) {
-            return address.getHostAddress();
-        }
-        byte[] bytes = address.getAddress();
-        Arrays.fill(bytes, IPV6_PREFIX_BYTES, bytes.length, (byte) 0);
-        try {
-            return InetAddress.getByAddress(bytes).getHostAddress();
-        } catch (UnknownHostException e) {
-            throw new IllegalStateException("masking cannot change an address's length", e);
-        }
+        return HalfOpen.network(address).getHostAddress();
     }
 }

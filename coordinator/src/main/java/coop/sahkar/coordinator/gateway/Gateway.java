@@ -241,7 +241,7 @@ public final class Gateway implements AutoCloseable {
             builder.childChannelPipelineCustomizer(
                     pipeline -> pipeline.addFirst(new H2cUpgradeBlocker()));
         } else {
-            GatewayTls.configure(builder, tls, metrics::recordRefusedPeer, pool.time());
+            GatewayTls.configure(builder, tls, options, metrics::recordRefusedPeer, pool.time());
         }
         // With the global registry, a second gateway in this process would trigger a warning.
         builder.meterRegistry(new SimpleMeterRegistry());
@@ -272,6 +272,7 @@ public final class Gateway implements AutoCloseable {
                 new GenerationService(runner, metrics, authenticator, rateLimiter));
         builder.errorHandler(new HttpErrorHandler());
         builder.decorator(inner -> new AuthFilter(authenticator, inner));
+        ForwardedRequests.configure(builder, options.trustedProxies());
         builder.decorator(metrics::serveAndMeasure);
         builder.decorator(RequestIds::new);
         builder.decorator(openRequests::serveAndCount);
@@ -473,11 +474,11 @@ public final class Gateway implements AutoCloseable {
             GatewayMetrics metrics,
             GenerationService generation) {
         GrpcServiceBuilder services = GrpcService.builder();
-        pool.transport()
-                .tls()
-                .ifPresent(tls ->
-                        services.intercept(
-                                GatewayTls.createPeerGate(tls, metrics::recordRefusedPeer)));
+        NodeTls tls = pool.transport().tls().orElse(null);
+        services.intercept(
+                tls == null
+                        ? new ForwardedRequests.NodeMethodGuard()
+                        : GatewayTls.createPeerGate(tls, metrics::recordRefusedPeer));
         GrpcService grpc =
                 services.addServices(pool.services())
                         .addService(generation)

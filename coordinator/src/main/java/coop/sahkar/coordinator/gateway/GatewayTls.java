@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.gateway;
 import com.linecorp.armeria.common.util.TlsEngineType;
 import com.linecorp.armeria.server.ServerBuilder;
 import com.linecorp.armeria.server.ServiceRequestContext;
+import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.identity.MembershipService;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.HalfOpen;
@@ -21,6 +22,7 @@ import coop.sahkar.proto.v1.PoolGrpc;
 import coop.sahkar.proto.v1.RelayGrpc;
 import coop.sahkar.proto.v1.RoutesGrpc;
 import coop.sahkar.proto.v1.WorkerControlGrpc;
+import io.grpc.MethodDescriptor;
 import io.netty.handler.ssl.ClientAuth;
 import java.security.KeyStore;
 import java.util.Map;
@@ -39,14 +41,31 @@ import org.jspecify.annotations.Nullable;
 final class GatewayTls {
     private static final PeerRule PUBLISHERS = PeerRule.any(Role.CLIENT, Role.COORDINATOR);
 
+    /** The gRPC services and methods that need no certificate. */
+    private static final Set<String> PUBLIC_METHODS =
+            Set.of(
+                    GenerationGrpc.SERVICE_NAME,
+                    PoolGrpc.SERVICE_NAME,
+                    LedgerGrpc.SERVICE_NAME,
+                    AccountsGrpc.SERVICE_NAME, // checks for an operator key itself
+                    ClusterGrpc.getGroupMethod().getFullMethodName(),
+                    ModelsGrpc.getListMethod().getFullMethodName(),
+                    IdentityGrpc.getJoinMethod().getFullMethodName(),
+                    IdentityGrpc.getRenewMethod().getFullMethodName());
+
     private GatewayTls() {}
 
     /**
      * Configures a server to present the coordinator's certificate and to verify optional client
      * certificates.
      */
-    static void configure(ServerBuilder builder, NodeTls tls, Runnable onRefusal, Time time) {
-        HalfOpen halfOpen = new HalfOpen();
+    static void configure(
+            ServerBuilder builder,
+            NodeTls tls,
+            GatewayOptions options,
+            Runnable onRefusal,
+            Time time) {
+        HalfOpen halfOpen = new HalfOpen(options.trustedProxies()::contains);
         builder.childChannelPipelineCustomizer(
                 pipeline -> pipeline.addLast(new HandshakeLimiter(halfOpen, onRefusal, time)));
         builder.tls(new FixedKeyManagerFactory(tls.keyManager()))
@@ -78,17 +97,15 @@ final class GatewayTls {
                         Map.entry(LimitsGrpc.SERVICE_NAME, PeerRule.COORDINATOR),
                         Map.entry(ClusterGrpc.SERVICE_NAME, PeerRule.COORDINATOR),
                         Map.entry(IdentityGrpc.SERVICE_NAME, PeerRule.COORDINATOR)),
-                Set.of(
-                        GenerationGrpc.SERVICE_NAME,
-                        PoolGrpc.SERVICE_NAME,
-                        LedgerGrpc.SERVICE_NAME,
-                        AccountsGrpc.SERVICE_NAME, // checks for an operator key itself
-                        ClusterGrpc.getGroupMethod().getFullMethodName(),
-                        ModelsGrpc.getListMethod().getFullMethodName(),
-                        IdentityGrpc.getJoinMethod().getFullMethodName(),
-                        IdentityGrpc.getRenewMethod().getFullMethodName()),
+                PUBLIC_METHODS,
                 PeerRule.COORDINATOR,
                 onRefusal);
+    }
+
+    /** True if the method is for users, and not only for nodes. */
+    static boolean isPublic(MethodDescriptor<?, ?> method) {
+        return PUBLIC_METHODS.contains(method.getFullMethodName())
+                || PUBLIC_METHODS.contains(String.valueOf(method.getServiceName()));
     }
 
     private static @Nullable SSLSession session() {

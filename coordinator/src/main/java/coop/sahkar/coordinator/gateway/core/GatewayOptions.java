@@ -15,6 +15,7 @@ import org.jspecify.annotations.Nullable;
  * @param exposeRoutes whether responses carry route and latency headers
  * @param timeouts the generation timeouts
  * @param aliases maps alias patterns to models of the pool; {@code *} is a wildcard
+ * @param trustedProxies the reverse proxies that may forward a caller's address
  * @param visitorVisibility what callers without an API key may see of the pool
  * @param publicAddress the pool's public name; null if it has none
  */
@@ -25,6 +26,7 @@ public record GatewayOptions(
         boolean exposeRoutes,
         GatewayTimeouts timeouts,
         Map<String, String> aliases,
+        TrustedProxies trustedProxies,
         PageVisibility visitorVisibility,
         @Nullable PublicAddress publicAddress) {
     public static final int DEFAULT_PORT = 7311;
@@ -67,6 +69,10 @@ public record GatewayOptions(
         return with(b -> b.aliases = newAliases);
     }
 
+    public GatewayOptions withTrustedProxies(TrustedProxies proxies) {
+        return with(b -> b.trustedProxies = proxies);
+    }
+
     public GatewayOptions withVisitorVisibility(PageVisibility visibility) {
         return with(b -> b.visitorVisibility = visibility);
     }
@@ -92,6 +98,7 @@ public record GatewayOptions(
         builder.exposeRoutes = exposeRoutes;
         builder.timeouts = timeouts;
         builder.aliases = aliases;
+        builder.trustedProxies = trustedProxies;
         builder.visitorVisibility = visitorVisibility;
         builder.publicAddress = publicAddress;
         change.accept(builder);
@@ -106,6 +113,7 @@ public record GatewayOptions(
         boolean exposeRoutes = true;
         GatewayTimeouts timeouts = GatewayTimeouts.DEFAULT;
         Map<String, String> aliases = Map.of();
+        TrustedProxies trustedProxies = TrustedProxies.NONE;
         PageVisibility visitorVisibility = PageVisibility.POOL;
         @Nullable PublicAddress publicAddress;
 
@@ -117,6 +125,7 @@ public record GatewayOptions(
                     exposeRoutes,
                     timeouts,
                     aliases,
+                    trustedProxies,
                     visitorVisibility,
                     publicAddress);
         }

@@ -66,6 +66,7 @@ public final class CoordinatorRunner {
     @Mixin private AddressOptions addressOptions = new AddressOptions();
     @Mixin private DataOptions data = new DataOptions();
     @Mixin private ExposeOption expose = new ExposeOption();
+    @Mixin private TrustedProxyOption trustedProxies = new TrustedProxyOption();
     @Mixin private TimeoutOption timeouts = new TimeoutOption();
 
     @Option(
@@ -363,6 +364,7 @@ public final class CoordinatorRunner {
                             .withCors(origins)
                             .withExposeRoutes(!noRouteHeaders)
                             .withAliases(modelAliases)
+                            .withTrustedProxies(trustedProxies.resolve(folder))
                             .withVisitorVisibility(visitors);
             LocalOperatorTools tools =
                     new LocalOperatorTools(coordinator, data.path(""), backupFolder(), publishFrom);
