@@ -44,6 +44,8 @@ class SahkarTest {
                 "workers",
                 "drain",
                 "keys",
+                "invite",
+                "join",
                 "policy",
                 "usage",
                 "ledger",

@@ -68,4 +68,13 @@ public record Credentials(
         }
         return of(Pem.key(text, "EC"), chain.get(0), chain.get(chain.size() - 1));
     }
+
+    /** The CA certificate in PEM format. */
+    public String authorityPem() {
+        try {
+            return Pem.encode(authority);
+        } catch (GeneralSecurityException e) {
+            throw new IllegalStateException("the CA certificate cannot be encoded", e);
+        }
+    }
 }

@@ -98,11 +98,12 @@ public record InvitationLink(String baseUrl, String secret, String pin) {
     }
 
     /** Returns a trust manager that accepts only coordinators certified by the pinned CA. */
-    public X509TrustManager trustManager(LongSupplier unixMillis) {
+    public static X509TrustManager trustManager(String pin, LongSupplier unixMillis) {
         return new PinnedTrustManager(Base64.getUrlDecoder().decode(pin), unixMillis);
     }
 
-    private static String pinOf(X509Certificate authority) {
+    /** Returns the pin of a CA certificate. */
+    public static String pinOf(X509Certificate authority) {
         try {
             return encode(Sha256.newDigest().digest(authority.getEncoded()));
         } catch (CertificateEncodingException e) {

@@ -397,6 +397,9 @@ public final class WorkerNode implements AutoCloseable {
             keys.replace(coordinator, welcome.getTicketKeysList());
             repairs.connect(coordinator);
             listener.onAttached(coordinator, welcome.getCoordinatorId());
+            if (!welcome.getVerifiedOwner().isEmpty()) {
+                listener.onOwnerVerified(welcome.getVerifiedOwner(), options.owner());
+            }
         }
 
         @Override

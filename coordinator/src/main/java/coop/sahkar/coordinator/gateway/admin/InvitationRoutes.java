@@ -81,6 +81,10 @@ public final class InvitationRoutes {
         json.put("base_url", options.baseUrl(pool));
         json.put("open_signup", access.openSignup());
         json.put("key_required", !access.anonymous());
+        pool.coordinators().forEach(json.putArray("coordinators")::add);
+        json.put(
+                "ca_certificate",
+                pool.transport().tls().map(tls -> tls.credentials().authorityPem()).orElse(null));
         return Json.response(200, json);
     }
 

@@ -49,6 +49,8 @@ public final class StatusFields {
         fields.put("memory_bytes", WorkerListing.contributedBytes(worker));
         fields.put("card_bytes", worker.getCardBytes());
         fields.put("threads", hello.getThreads());
+        fields.put("owner", hello.getOwner());
+        fields.put("owner_verified", worker.getOwnerVerified());
         fields.put("present", worker.getPresent());
         fields.put("leaving", worker.getLeaving());
         fields.put("excluded", worker.getExcluded());

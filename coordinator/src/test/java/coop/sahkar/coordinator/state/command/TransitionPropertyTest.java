@@ -27,6 +27,7 @@ import coop.sahkar.coordinator.state.command.Command.CastVote;
 import coop.sahkar.coordinator.state.command.Command.ChangeAccount;
 import coop.sahkar.coordinator.state.command.Command.ChangePolicy;
 import coop.sahkar.coordinator.state.command.Command.CloseProposal;
+import coop.sahkar.coordinator.state.command.Command.CreateInvitation;
 import coop.sahkar.coordinator.state.command.Command.EnrolNode;
 import coop.sahkar.coordinator.state.command.Command.ExcludeWorker;
 import coop.sahkar.coordinator.state.command.Command.ForgetCoordinator;
@@ -40,6 +41,7 @@ import coop.sahkar.coordinator.state.command.Command.RaiseLevel;
 import coop.sahkar.coordinator.state.command.Command.ReadmitWorker;
 import coop.sahkar.coordinator.state.command.Command.RecordDayUsage;
 import coop.sahkar.coordinator.state.command.Command.RegisterWorker;
+import coop.sahkar.coordinator.state.command.Command.RevokeInvitation;
 import coop.sahkar.coordinator.state.command.Command.RevokeKey;
 import coop.sahkar.coordinator.state.command.Command.RevokeNode;
 import coop.sahkar.coordinator.state.command.Command.ScheduleWithdrawal;
@@ -47,6 +49,7 @@ import coop.sahkar.coordinator.state.command.Command.SetAccess;
 import coop.sahkar.coordinator.state.command.Command.SetDraftModel;
 import coop.sahkar.coordinator.state.command.Command.SetPolicy;
 import coop.sahkar.coordinator.state.command.Command.Setting;
+import coop.sahkar.coordinator.state.command.Command.SignUp;
 import coop.sahkar.coordinator.state.command.Command.WithdrawModel;
 import coop.sahkar.coordinator.state.rules.Outcome;
 import coop.sahkar.coordinator.state.rules.Transition;
@@ -54,6 +57,7 @@ import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.DailyUsage;
+import coop.sahkar.governance.Invitation;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.governance.Role;
 import coop.sahkar.governance.Tier;
@@ -180,7 +184,7 @@ public class TransitionPropertyTest {
     private static Command command(Random random, PoolState state) {
         String worker = "w" + random.nextInt(5);
         ModelManifest model = model(random);
-        return switch (random.nextInt(36)) {
+        return switch (random.nextInt(40)) {
             case 0, 1 -> new RegisterWorker(Fixtures.worker(worker, random.nextInt(999), 1));
             case 2 -> new ForgetWorker(worker);
             case 3, 34 -> new PublishModel(model, List.of("http://h/f"), random.nextInt(4), 1);
@@ -213,6 +217,9 @@ public class TransitionPropertyTest {
                     new CastVote(proposalId(random), accountId(random), random.nextBoolean(), 2);
             case 30 -> new CloseProposal(proposalId(random), random.nextLong(1L << 30));
             case 31, 32, 33 -> draftModel(random, state);
+            case 36 -> new CreateInvitation(invitation(random));
+            case 37 -> new RevokeInvitation("inv-" + random.nextInt(9));
+            case 38, 39 -> signUp(random);
             default -> new AdoptPlacement(placement(random, state, worker, model));
         };
     }
@@ -297,6 +304,31 @@ public class TransitionPropertyTest {
         return new Account("acct-" + number, "n" + random.nextInt(5), role, tier, number);
     }
 
+    private static Invitation invitation(Random random) {
+        int number = random.nextInt(6);
+        String creator = random.nextInt(4) == 0 ? accountId(random) : Invitation.BY_HOST;
+        return new Invitation(
+                "inv-" + number,
+                "%064x".formatted(number),
+                creator,
+                Role.MEMBER,
+                random.nextInt(4),
+                1,
+                8,
+                false);
+    }
+
+    private static SignUp signUp(Random random) {
+        int key = random.nextInt(30);
+        return new SignUp(
+                "%064x".formatted(random.nextInt(6)),
+                "acct-" + random.nextInt(20),
+                "n" + random.nextInt(20),
+                "key-" + key,
+                "%064x".formatted(key),
+                random.nextInt(9));
+    }
+
     private static ChangeAccount changeAccount(Random random) {
         Optional<Role> role = random.nextBoolean() ? Optional.of(Role.SERVICE) : Optional.empty();
         return new ChangeAccount(
@@ -339,7 +371,10 @@ public class TransitionPropertyTest {
         if (random.nextBoolean()) {
             tiers.put("gold", new Tier("gold", 1, 2, random.nextInt(9), 4, 5));
         }
-        return new AccessPolicy(random.nextBoolean(), random.nextBoolean(), tiers);
+        return new AccessPolicy(random.nextBoolean(), tiers)
+                .withMembersInvite(random.nextBoolean())
+                .withOpenSignup(random.nextBoolean())
+                .withGuestMachines(random.nextInt(3));
     }
 
     private static Proposal proposal(Random random, PoolState state) {

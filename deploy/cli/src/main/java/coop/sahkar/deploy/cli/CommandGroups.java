@@ -12,6 +12,8 @@ import coop.sahkar.deploy.cli.admin.VoteCommand;
 import coop.sahkar.deploy.cli.admin.WorkersCommand;
 import coop.sahkar.deploy.cli.coordinator.CoordinatorCommand;
 import coop.sahkar.deploy.cli.doctor.DoctorCommand;
+import coop.sahkar.deploy.cli.invite.InviteCommand;
+import coop.sahkar.deploy.cli.invite.JoinCommand;
 import coop.sahkar.deploy.cli.model.ModelsCommand;
 import coop.sahkar.deploy.cli.model.PublishCommand;
 import coop.sahkar.deploy.cli.prompt.ChatCommand;
@@ -41,6 +43,7 @@ final class CommandGroups {
                             "Use a pool",
                             List.of(
                                     entry("demo", DemoCommand.class),
+                                    entry("join", JoinCommand.class),
                                     entry("chat", ChatCommand.class),
                                     entry("complete", CompleteCommand.class),
                                     entry("models", ModelsCommand.class),
@@ -56,6 +59,7 @@ final class CommandGroups {
                             List.of(
                                     entry("coordinator", CoordinatorCommand.class),
                                     entry("publish", PublishCommand.class),
+                                    entry("invite", InviteCommand.class),
                                     entry("status", StatusCommand.class),
                                     entry("doctor", DoctorCommand.class),
                                     entry("workers", WorkersCommand.class),

@@ -24,6 +24,13 @@ public interface WorkerListener {
     default void onAttached(String coordinator, String coordinatorId) {}
 
     /**
+     * The worker's certificate proves that it belongs to an account.
+     *
+     * @param claimed the owner in the worker's options, which the pool ignores; may be empty
+     */
+    default void onOwnerVerified(String account, String claimed) {}
+
+    /**
      * A coordinator could not reach the worker's endpoint, so it relays the connections from peers.
      *
      * @param reason a message for the donor

@@ -21,6 +21,8 @@ import coop.sahkar.proto.v1.WorkerStatus;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
+import java.util.Map;
+import java.util.TreeMap;
 import java.util.function.ToLongFunction;
 import java.util.stream.Collectors;
 
@@ -84,7 +86,29 @@ public final class StatusReport {
         for (WorkerStatus worker : status.getWorkersList()) {
             rows(worker).forEach(row -> addRow(table, row));
         }
-        return table + lines(workerProblems(status));
+        return table + owners(status) + lines(workerProblems(status));
+    }
+
+    /** Lists the workers of each owner, and marks owners that no certificate proves. */
+    private static String owners(PoolStatus status) {
+        Map<String, String> workers =
+                status.getWorkersList().stream()
+                        .filter(worker -> !worker.getHello().getOwner().isEmpty())
+                        .collect(
+                                Collectors.groupingBy(
+                                        worker ->
+                                                worker.getHello().getOwner()
+                                                        + (worker.getOwnerVerified()
+                                                                ? ""
+                                                                : " (claimed, not verified)"),
+                                        TreeMap::new,
+                                        Collectors.mapping(
+                                                worker -> worker.getHello().getWorkerId(),
+                                                Collectors.joining(", "))));
+        return lines(
+                workers.entrySet().stream()
+                        .map(entry -> "owner %s: %s".formatted(entry.getKey(), entry.getValue()))
+                        .toList());
     }
 
     /** Describes excluded workers, failed shards and missing draft models. */

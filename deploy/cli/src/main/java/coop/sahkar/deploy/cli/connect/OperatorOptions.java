@@ -15,8 +15,10 @@ import java.io.IOException;
 import java.net.InetAddress;
 import java.net.NetworkInterface;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Optional;
 import java.util.function.Function;
+import java.util.function.UnaryOperator;
 import picocli.CommandLine.Mixin;
 
 /** Options that select a pool and an API key, and calls to its accounts service. */
@@ -36,6 +38,24 @@ public final class OperatorOptions {
     /** Fetches the pool status from the first available coordinator. */
     public PoolStatus status() {
         return PoolCalls.status(pool.addresses(), pool.operatorTransport());
+    }
+
+    /** Creates a client for the HTTP API of the same pool, with the same key. */
+    public PoolHttp http() {
+        List<String> addresses =
+                pool.addresses().stream().map(CoordinatorAddress::toString).toList();
+        UnaryOperator<String> keys = address -> keyFor(CoordinatorAddress.parse(address));
+        Transport transport = pool.transport();
+        String pin = pool.caPin();
+        PoolHttp http =
+                pin.isEmpty() && !transport.equals(Transport.OPEN)
+                        ? PoolHttp.publiclyTrusted(addresses, keys)
+                        : PoolHttp.pinned(pin, addresses, keys);
+        return http.withDiagnosis((address, _) ->
+                String.valueOf(
+                        ConnectionDiagnosis.failure(
+                                        List.of(CoordinatorAddress.parse(address)), transport, null)
+                                .getMessage()));
     }
 
     /** Makes the call on the first available coordinator. */
@@ -74,15 +94,15 @@ public final class OperatorOptions {
 
     /**
      * The explicit key, or else the local coordinator's operator key, which is never sent to
-     * another machine.
+     * another machine, or else the key that {@code sahkar join} saved.
      */
     private String keyFor(CoordinatorAddress address) {
         if (!key.value().isEmpty() || !isLocalHost(address.host())) {
-            return key.value();
+            return pool.keyOrSaved(key.value());
         }
         Path data = pool.data();
         Path base = data == null ? XdgFolders.data(System.getenv()) : data;
-        return HostKey.read(base.resolve("coordinator")).orElse("");
+        return HostKey.read(base.resolve("coordinator")).orElseGet(() -> pool.keyOrSaved(""));
     }
 
     private static boolean isLocalHost(String host) {

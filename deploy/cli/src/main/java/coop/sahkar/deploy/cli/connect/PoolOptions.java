@@ -34,7 +34,7 @@ public class PoolOptions {
             split = ",",
             description = {
                 "A coordinator of the pool; several, separated by commas, are tried in turn.",
-                "Default: this machine's coordinator, otherwise those that its worker knows, otherwise "
+                "Default: the pool of 'sahkar join', otherwise this machine's coordinator, otherwise those that its worker knows, otherwise "
                         + DEFAULT_ADDRESS
                         + "."
             })
@@ -136,6 +136,7 @@ public class PoolOptions {
                         .filter(NodeMembership::hasCertificate)
                         .map(NodeMembership::caCertificate)
                         .findFirst()
+                        .or(() -> savedAccount().flatMap(SavedAccount::caFile))
                         .filter(_ -> !isLocalPlaintext());
         requireTlsForHttps(localCa.isPresent(), "specify it with --ca FILE (ca.pem)");
         return localCa;
@@ -197,6 +198,11 @@ public class PoolOptions {
 
     /** The coordinator addresses that this machine's nodes know. */
     private List<String> knownAddresses() {
+        Optional<SavedAccount> account = savedAccount();
+        if (account.isPresent()
+                && !NodeMembership.load(nodeFolder("coordinator")).hasCertificate()) {
+            return account.get().coordinators();
+        }
         KnownCoordinators attached = KnownCoordinators.load(nodeFolder("worker"));
         Optional<Endpoint> local =
                 SavedAddresses.read(nodeFolder("coordinator")).map(SavedAddresses::listen);
@@ -213,6 +219,36 @@ public class PoolOptions {
                 .orElse(List.of(DEFAULT_ADDRESS));
     }
 
+    /** The account that {@code sahkar join} saved in the data folder. */
+    public Optional<SavedAccount> savedAccount() {
+        return SavedAccount.load(nodeFolder(SavedAccount.FOLDER));
+    }
+
+    /**
+     * Returns the given API key or, if it is empty, the saved one, which is never sent to another
+     * pool.
+     */
+    public String keyOrSaved(String key) {
+        return key.isEmpty()
+                ? savedAccount().filter(this::selectsPoolOf).map(SavedAccount::key).orElse("")
+                : key;
+    }
+
+    private boolean selectsPoolOf(SavedAccount account) {
+        return account.pin().equals(caPin())
+                && (!account.pin().isEmpty()
+                        || account.coordinators()
+                                .containsAll(
+                                        addresses().stream()
+                                                .map(CoordinatorAddress::toString)
+                                                .toList()));
+    }
+
+    /** The pin of the CA certificate in use; empty if there is none. */
+    String caPin() {
+        return caFile().map(PoolHttp::pinOf).orElse("");
+    }
+
     public InferenceClient client() {
         return client("");
     }
@@ -223,7 +259,7 @@ public class PoolOptions {
                 InferenceClient.builder()
                         .addresses(addresses().stream().map(CoordinatorAddress::toString).toList());
         try {
-            return caFile().map(builder::authority).orElse(builder).key(key).build();
+            return caFile().map(builder::authority).orElse(builder).key(keyOrSaved(key)).build();
         } catch (IllegalArgumentException e) {
             throw new CommandFailure(ExitCode.USAGE, "--ca or --key: " + e.getMessage() + ".", e);
         }

@@ -77,7 +77,7 @@ final class FallbackOptions {
                         PoolProvider.NAME,
                         pool.addresses(),
                         CONNECT_TIMEOUT,
-                        key.value(),
+                        pool.keyOrSaved(key.value()),
                         pool.transport()));
         fallbacks.forEach(spec -> providers.add(provider(spec, model)));
         Policy policy = allowTraining ? Policy.FALLBACK.allowTraining() : Policy.FALLBACK;

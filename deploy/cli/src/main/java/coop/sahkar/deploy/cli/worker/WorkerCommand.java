@@ -6,6 +6,7 @@ import coop.sahkar.deploy.cli.connect.JoinTokenOption;
 import coop.sahkar.deploy.cli.connect.ListenOptions;
 import coop.sahkar.deploy.cli.connect.NodeMembership;
 import coop.sahkar.deploy.cli.connect.PoolOptions;
+import coop.sahkar.deploy.cli.connect.SavedAccount;
 import coop.sahkar.deploy.cli.connect.SavedAddresses;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.DataOptions;
@@ -23,6 +24,7 @@ import coop.sahkar.deploy.cli.support.VersionCommand;
 import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.JoinToken;
+import coop.sahkar.proto.tls.Role;
 import coop.sahkar.worker.agent.WorkerDrain;
 import coop.sahkar.worker.agent.WorkerNode;
 import coop.sahkar.worker.agent.config.GpuOffload;
@@ -33,6 +35,7 @@ import coop.sahkar.worker.agent.config.WorkerOptions;
 import coop.sahkar.worker.agent.control.KnownCoordinators;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -77,8 +80,8 @@ public final class WorkerCommand extends Subcommand {
             paramLabel = "ACCOUNT",
             defaultValue = "",
             description = {
-                "Ledger account that earns the credits for this worker; 'commons' gives them to everybody. Ownership is not verified: anyone can credit their work to your account.",
-                "Default: an account of its own, worker/ID."
+                "Ledger account that earns the credits for this worker; 'commons' gives them to everybody. This is an unverified claim, and is ignored if the worker joined with an account's token.",
+                "Default: the account that it joined with, otherwise one of its own, worker/ID."
             })
     private String owner = "";
 
@@ -203,10 +206,11 @@ public final class WorkerCommand extends Subcommand {
         if (drainSeconds < 0) {
             throw new CommandFailure(ExitCode.USAGE, "--drain-timeout takes seconds, 0 or more");
         }
-        JoinToken joinToken = token.token();
+
         NodeMembership membership = NodeMembership.load(data.path("worker"));
         Time time = timeouts.time();
         pool.withDataFolder(data.explicitFolder());
+        JoinToken joinToken = joinToken(membership);
         SavedAddresses addresses = listen.resolveWithSaved(data.path("worker"));
         boolean encrypted = joinToken != null || membership.hasCertificate();
         pool.requireTlsForHttps(encrypted, "join it with a token, --join FILE");
@@ -230,6 +234,22 @@ public final class WorkerCommand extends Subcommand {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
         }
         return ExitCode.OK;
+    }
+
+    /** The token from {@code --join}, or else a new one for the account of {@code sahkar join}. */
+    private @Nullable JoinToken joinToken(NodeMembership membership) {
+        JoinToken given = token.token();
+        if (given != null || membership.hasCertificate()) {
+            return given;
+        }
+        return savedAccount()
+                .filter(account -> !account.pin().isEmpty())
+                .map(account -> account.http().joinToken(Role.WORKER))
+                .orElse(null);
+    }
+
+    private Optional<SavedAccount> savedAccount() {
+        return pool.usesDefaultAddresses() ? pool.savedAccount() : Optional.empty();
     }
 
     /**
@@ -293,7 +313,13 @@ public final class WorkerCommand extends Subcommand {
                             .metrics(metrics == null ? null : metrics.socketAddress())
                             .relayMode(relaying)
                             .joinToken(joinToken)
-                            .owner(owner)
+                            .owner(
+                                    owner.isEmpty()
+                                            ? savedAccount()
+                                                    .filter(account -> account.pin().isEmpty())
+                                                    .map(SavedAccount::name)
+                                                    .orElse("")
+                                            : owner)
                             .software(VersionCommand.software());
             if (offer.memoryBytes() != null) {
                 options.memoryBytes(offer.memoryBytes());

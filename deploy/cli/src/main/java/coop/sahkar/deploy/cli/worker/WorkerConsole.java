@@ -19,6 +19,7 @@ import java.util.HashMap;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
 
 /**
@@ -34,6 +35,7 @@ final class WorkerConsole implements WorkerListener {
     private final Consumer<String> output;
     private final ConnectionReporter connections;
     private final MessageThrottle throttle = new MessageThrottle();
+    private final AtomicReference<String> reportedOwner = new AtomicReference<>("");
     private final Map<ShardKey, ShardPhase> lastPhases = new HashMap<>();
     private final Map<ShardKey, Progress> bars = new HashMap<>();
 
@@ -83,6 +85,19 @@ final class WorkerConsole implements WorkerListener {
     public void onAttached(String coordinator, String coordinatorId) {
         connections.onAttached(coordinator);
         output.accept("Attached to coordinator %s at %s".formatted(coordinatorId, coordinator));
+    }
+
+    @Override
+    public void onOwnerVerified(String account, String claimed) {
+        if (!account.equals(reportedOwner.getAndSet(account))) {
+            String ignored =
+                    claimed.isEmpty() || claimed.equals(account)
+                            ? ""
+                            : "; --owner %s is ignored".formatted(claimed);
+            output.accept(
+                    "This machine belongs to the account %s, which earns its credits%s"
+                            .formatted(account, ignored));
+        }
     }
 
     @Override

@@ -1,0 +1,263 @@
+package coop.sahkar.deploy.cli.connect;
+
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.deploy.cli.support.Json;
+import coop.sahkar.proto.tls.InvitationLink;
+import coop.sahkar.proto.tls.JoinToken;
+import coop.sahkar.proto.tls.Role;
+import java.io.IOException;
+import java.io.InputStream;
+import java.net.ConnectException;
+import java.net.URI;
+import java.net.http.HttpClient;
+import java.net.http.HttpConnectTimeoutException;
+import java.net.http.HttpRequest;
+import java.net.http.HttpRequest.BodyPublishers;
+import java.net.http.HttpResponse;
+import java.net.http.HttpResponse.BodyHandlers;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.security.GeneralSecurityException;
+import java.security.cert.CertificateFactory;
+import java.security.cert.X509Certificate;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.function.BiFunction;
+import java.util.function.UnaryOperator;
+import javax.net.ssl.SSLContext;
+import javax.net.ssl.SSLException;
+import javax.net.ssl.SSLHandshakeException;
+import javax.net.ssl.SSLParameters;
+import javax.net.ssl.TrustManager;
+import org.jspecify.annotations.Nullable;
+import tools.jackson.core.JacksonException;
+import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.json.JsonMapper;
+
+/**
+ * Calls a pool's HTTP API. The next coordinator is tried only if a request certainly did not reach
+ * the previous one, so nothing is created twice.
+ */
+public final class PoolHttp {
+    private static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(10);
+    private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(60);
+    private static final int MAX_RESPONSE_BYTES = 1 << 20;
+    private static final JsonMapper MAPPER = new JsonMapper();
+
+    private final String scheme;
+    private final List<String> addresses;
+    private final UnaryOperator<String> keys;
+    private final HttpClient.Builder client;
+    private final BiFunction<String, IOException, String> diagnosis;
+
+    /** The pool's error response; the cause of the {@link CommandFailure} that reports it. */
+    public static final class ApiError extends Exception {
+        private static final long serialVersionUID = 1;
+
+        ApiError(String code) {
+            super(code);
+        }
+
+        /** The API's error code behind a failure; empty if there is none. */
+        public static String codeOf(CommandFailure failure) {
+            return failure.getCause() instanceof ApiError error
+                    ? String.valueOf(error.getMessage())
+                    : "";
+        }
+    }
+
+    private PoolHttp(
+            String scheme,
+            List<String> addresses,
+            UnaryOperator<String> keys,
+            HttpClient.Builder client,
+            BiFunction<String, IOException, String> diagnosis) {
+        this.scheme = scheme;
+        this.addresses = addresses;
+        this.keys = keys;
+        this.client = client;
+        this.diagnosis = diagnosis;
+    }
+
+    /**
+     * Trusts only coordinators of the pool with this CA certificate.
+     *
+     * @param pin as in an invitation link; empty for plain HTTP
+     * @param keys the API key for each address; empty for none
+     */
+    public static PoolHttp pinned(String pin, List<String> addresses, UnaryOperator<String> keys) {
+        if (pin.isEmpty()) {
+            return new PoolHttp("http://", addresses, keys, newClient(), PoolHttp::describe);
+        }
+        // Without the second protocol, a gateway presents its public certificate.
+        SSLParameters parameters = new SSLParameters();
+        parameters.setApplicationProtocols(new String[] {"http/1.1", "sahkar-node"});
+        SSLContext context =
+                contextTrusting(InvitationLink.trustManager(pin, System::currentTimeMillis));
+        return new PoolHttp(
+                "https://",
+                addresses,
+                keys,
+                newClient().sslContext(context).sslParameters(parameters),
+                PoolHttp::describe);
+    }
+
+    /** Trusts the public certificate authorities and verifies the host name, as a browser does. */
+    public static PoolHttp publiclyTrusted(List<String> addresses, UnaryOperator<String> keys) {
+        return new PoolHttp("https://", addresses, keys, newClient(), PoolHttp::describe);
+    }
+
+    static String pinOf(Path caFile) {
+        try (InputStream in = Files.newInputStream(caFile)) {
+            return InvitationLink.pinOf(
+                    (X509Certificate)
+                            CertificateFactory.getInstance("X.509").generateCertificate(in));
+        } catch (IOException | GeneralSecurityException e) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "%s is not a readable CA certificate; specify the pool's ca.pem with --ca."
+                            .formatted(caFile),
+                    e);
+        }
+    }
+
+    /** Returns a copy that explains a failed connection to an address in another way. */
+    public PoolHttp withDiagnosis(BiFunction<String, IOException, String> other) {
+        return new PoolHttp(scheme, addresses, keys, client, other);
+    }
+
+    /** Returns a copy that sends this API key. */
+    public PoolHttp withKey(String key) {
+        return new PoolHttp(scheme, addresses, _ -> key, client, diagnosis);
+    }
+
+    private static HttpClient.Builder newClient() {
+        return HttpClient.newBuilder()
+                .version(HttpClient.Version.HTTP_1_1)
+                .connectTimeout(CONNECT_TIMEOUT);
+    }
+
+    private static SSLContext contextTrusting(TrustManager trust) {
+        try {
+            SSLContext context = SSLContext.getInstance("TLS");
+            context.init(null, new TrustManager[] {trust}, null);
+            return context;
+        } catch (GeneralSecurityException e) {
+            throw new IllegalStateException("TLS is unavailable in this JVM", e);
+        }
+    }
+
+    public JsonNode get(String path) {
+        return send("GET", path, null);
+    }
+
+    public JsonNode post(String path, Map<String, ?> body) {
+        return send("POST", path, body);
+    }
+
+    public JsonNode delete(String path) {
+        return send("DELETE", path, null);
+    }
+
+    /** Requests a join token for a node that will belong to the caller's account. */
+    public JoinToken joinToken(Role role) {
+        return JoinToken.parse(
+                post("/v1/account/machines", Map.of("role", role.word()))
+                        .path("token")
+                        .asString(""));
+    }
+
+    private JsonNode send(String method, String path, @Nullable Map<String, ?> body) {
+        StringBuilder problems = new StringBuilder();
+        IOException last = null;
+        try (HttpClient http = client.build()) {
+            for (String address : addresses) {
+                try {
+                    return read(
+                            address,
+                            http.send(
+                                    request(address, method, path, body),
+                                    BodyHandlers.ofInputStream()));
+                } catch (IOException e) {
+                    last = e;
+                    problems.append(diagnosis.apply(address, e)).append(' ');
+                    if (!method.equals("GET") && !failedBeforeSending(e)) {
+                        break;
+                    }
+                }
+            }
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw new CommandFailure(ExitCode.INTERRUPTED, "Interrupted.", e);
+        }
+        throw new CommandFailure(ExitCode.UNREACHABLE, problems.toString().strip(), last);
+    }
+
+    private static boolean failedBeforeSending(IOException e) {
+        return e instanceof ConnectException
+                || e instanceof HttpConnectTimeoutException
+                || e instanceof SSLHandshakeException;
+    }
+
+    private HttpRequest request(
+            String address, String method, String path, @Nullable Map<String, ?> body) {
+        try {
+            HttpRequest.Builder request =
+                    HttpRequest.newBuilder(URI.create(scheme + address + path))
+                            .timeout(REQUEST_TIMEOUT)
+                            .header("content-type", "application/json")
+                            .method(
+                                    method,
+                                    body == null
+                                            ? BodyPublishers.noBody()
+                                            : BodyPublishers.ofString(Json.write(body)));
+            String key = keys.apply(address);
+            return (key.isEmpty() ? request : request.header("authorization", "Bearer " + key))
+                    .build();
+        } catch (IllegalArgumentException _) {
+            // The exception's message would quote the key.
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "The address %s or the API key is malformed.".formatted(address));
+        }
+    }
+
+    private static JsonNode read(String address, HttpResponse<InputStream> response)
+            throws IOException {
+        JsonNode json;
+        try (InputStream in = response.body()) {
+            json = MAPPER.readTree(in.readNBytes(MAX_RESPONSE_BYTES));
+        } catch (JacksonException _) {
+            json = MAPPER.missingNode();
+        }
+        if (response.statusCode() == 200 && json.isObject()) {
+            return json;
+        }
+        String code = json.at("/error/code").asString("");
+        String message = json.at("/error/message").asString("").replaceAll("\\p{Cc}", " ");
+        if (code.equals("unknown_path")) {
+            message =
+                    "The pool at %s runs an older release without this feature; upgrade its coordinators."
+                            .formatted(address);
+        } else if (message.isEmpty()) {
+            message =
+                    "The server at %s responded with HTTP %d, and not as a pool does; check the address, or try again later."
+                            .formatted(address, response.statusCode());
+        }
+        throw new CommandFailure(ExitCode.FAILED, message, new ApiError(code));
+    }
+
+    private static String describe(String address, IOException failure) {
+        if (failure instanceof SSLException) {
+            return "The server at %s could not be verified as this pool's, so nothing was sent to it; check the address and, for a link, that it was copied exactly."
+                    .formatted(address);
+        }
+        return failedBeforeSending(failure)
+                ? "No pool responds at %s; check the address and your network, or ask the pool's operator whether it is running."
+                        .formatted(address)
+                : "The connection to %s broke before the pool responded; try again."
+                        .formatted(address);
+    }
+}

@@ -1,0 +1,202 @@
+package coop.sahkar.deploy.cli.invite;
+
+import coop.sahkar.coordinator.accounts.InvitationService;
+import coop.sahkar.deploy.cli.connect.OperatorOptions;
+import coop.sahkar.deploy.cli.connect.PoolHttp;
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.Endpoint;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.deploy.cli.support.OutputOption;
+import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.deploy.terminal.HumanFormat;
+import coop.sahkar.deploy.terminal.QrCode;
+import coop.sahkar.deploy.terminal.StandardStreams;
+import coop.sahkar.deploy.terminal.Table;
+import java.net.URI;
+import java.util.Locale;
+import java.util.Map;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+import tools.jackson.databind.JsonNode;
+
+/** {@code sahkar invite}. */
+@Command(
+        name = "invite",
+        description = {
+            "Create, list and revoke invitation links.",
+            "",
+            "A person who opens the link chooses a name, and gets an account, an API key and the command that lends a machine. Share it like a password. The link goes to stdout; a terminal also shows it as a QR code.",
+            "",
+            OperatorOptions.AUTH_HELP,
+            "Members may invite too if the policy setting members_invite is on.",
+            ""
+        },
+        footer = {
+            "",
+            "Examples:",
+            "  sahkar invite                          one person, within seven days",
+            "  sahkar invite --uses 20 --days 2       one link for a group",
+            "  sahkar invite --role operator",
+            "  sahkar invite list",
+            "  sahkar invite revoke inv-0f3a6c1d",
+            "",
+            "Next steps: send the link. It opens in a browser, or with 'sahkar join LINK'."
+        })
+public final class InviteCommand extends Subcommand {
+    private static final String PATH = "/v1/invitations";
+
+    enum Action {
+        CREATE,
+        LIST,
+        REVOKE
+    }
+
+    @Mixin private OperatorOptions operator = new OperatorOptions();
+
+    @Parameters(
+            index = "0",
+            paramLabel = "ACTION",
+            arity = "0..1",
+            defaultValue = "create",
+            description = "create (the default), list or revoke.")
+    private Action action = Action.CREATE;
+
+    @Parameters(
+            index = "1",
+            paramLabel = "ID",
+            arity = "0..1",
+            defaultValue = "",
+            description = "revoke: the invitation's id, as shown by 'list'.")
+    private String id = "";
+
+    @Option(
+            names = "--days",
+            paramLabel = "N",
+            defaultValue = "" + InvitationService.DEFAULT_DAYS,
+            description =
+                    "create: how many days the link is valid, at most "
+                            + InvitationService.MAX_DAYS
+                            + ". Default: ${DEFAULT-VALUE}.")
+    private int days = InvitationService.DEFAULT_DAYS;
+
+    @Option(
+            names = "--uses",
+            paramLabel = "N",
+            defaultValue = "1",
+            description =
+                    "create: how many people may sign up with the link. Default: ${DEFAULT-VALUE}.")
+    private int uses = 1;
+
+    @Option(
+            names = "--role",
+            paramLabel = "ROLE",
+            defaultValue = "member",
+            description =
+                    "create: the role of the new accounts, member or operator. Default: ${DEFAULT-VALUE}.")
+    private String role = "member";
+
+    @Mixin private OutputOption output = new OutputOption();
+
+    @Override
+    public Integer call() {
+        switch (action) {
+            case CREATE -> create(operator.http());
+            case LIST -> list(operator.http());
+            case REVOKE -> revoke();
+        }
+        return ExitCode.OK;
+    }
+
+    private void create(PoolHttp pool) {
+        JsonNode created =
+                pool.post(
+                        PATH,
+                        Map.of("days", days, "uses", uses, "role", role.toLowerCase(Locale.ROOT)));
+        String link = created.path("link").asString("");
+        if (StandardStreams.isStderrTerminal()) {
+            note(QrCode.render(created.path("qr").valueStream().map(JsonNode::asString).toList()));
+        }
+        output.print(out(), () -> created, () -> link);
+        note(
+                "This link admits %d %s%s until %s. It is shown only once; to revoke it, run 'sahkar invite revoke %s'."
+                        .formatted(
+                                uses,
+                                created.path("role").asString(""),
+                                uses == 1 ? "" : "s",
+                                expiry(created),
+                                created.path("id").asString("")));
+        warnAboutLink(pool, link);
+    }
+
+    private void warnAboutLink(PoolHttp pool, String link) {
+        String host = URI.create(link).getHost();
+        if (host != null && new Endpoint(host.replaceAll("[\\[\\]]", ""), 0).isLoopback()) {
+            note(
+                    "The link works only on the coordinator's machine. To invite others, start the coordinator with --public NAME.");
+        }
+        if (link.startsWith("http:")) {
+            note(
+                    "This pool has no TLS: the link and API keys travel unencrypted, and machines cannot prove their owner. To add TLS, stop the coordinator and run 'sahkar identity init'.");
+        } else if (!hasTrustedCertificate(pool)) {
+            note(
+                    "This pool has no publicly trusted certificate, so browsers first warn \"Your connection is not private\". 'sahkar join LINK' needs none: the link identifies the pool's own CA.");
+        }
+    }
+
+    private static boolean hasTrustedCertificate(PoolHttp pool) {
+        try {
+            return pool.get("/health/certificate").path("trusted").asBoolean(false);
+        } catch (CommandFailure _) {
+            return false; // The link exists already, so the command must not fail.
+        }
+    }
+
+    private void list(PoolHttp pool) {
+        JsonNode invitations = pool.get(PATH).path("data");
+        output.print(
+                out(),
+                () -> invitations,
+                () ->
+                        invitations.isEmpty()
+                                ? "No invitations yet; create one with 'sahkar invite'."
+                                : table(invitations));
+    }
+
+    private static Table table(JsonNode invitations) {
+        Table table = new Table("INVITATION", "BY", "ROLE", "USES LEFT", "EXPIRES", "STATE");
+        for (JsonNode invitation : invitations) {
+            table.row(
+                    invitation.path("id").asString(""),
+                    invitation.hasNonNull("created_by")
+                            ? invitation.path("created_by").asString("")
+                            : "(coordinator)",
+                    invitation.path("role").asString(""),
+                    invitation.path("uses_left").asInt(0),
+                    expiry(invitation),
+                    invitation.path("state").asString(""));
+        }
+        return table;
+    }
+
+    private static String expiry(JsonNode invitation) {
+        return HumanFormat.timestamp(invitation.path("expires_at").asLong(0) * 1_000);
+    }
+
+    private void revoke() {
+        // Anything else could be the link itself, which must stay out of URLs.
+        if (!id.strip().matches("inv-[0-9a-f]{1,32}")) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "Specify the invitation's id, such as inv-0f3a6c1d; 'sahkar invite list' shows the ids.");
+        }
+        JsonNode revoked = operator.http().delete(PATH + "/" + id.strip());
+        output.print(
+                out(),
+                () -> revoked,
+                () ->
+                        "Revoked %s. Accounts that it has created remain; 'sahkar keys' manages them."
+                                .formatted(id.strip()));
+    }
+}

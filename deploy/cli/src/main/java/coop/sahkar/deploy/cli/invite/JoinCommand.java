@@ -1,0 +1,266 @@
+package coop.sahkar.deploy.cli.invite;
+
+import coop.sahkar.deploy.cli.connect.ApiKeyOption;
+import coop.sahkar.deploy.cli.connect.NodeMembership;
+import coop.sahkar.deploy.cli.connect.PoolHttp;
+import coop.sahkar.deploy.cli.connect.SavedAccount;
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.DataOptions;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.deploy.cli.support.FileErrors;
+import coop.sahkar.deploy.cli.support.Json;
+import coop.sahkar.deploy.cli.support.OutputOption;
+import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.deploy.terminal.StandardStreams;
+import coop.sahkar.proto.tls.IdentityException;
+import coop.sahkar.proto.tls.InvitationLink;
+import coop.sahkar.proto.tls.Joining;
+import coop.sahkar.proto.tls.Role;
+import java.io.BufferedReader;
+import java.io.IOException;
+import java.io.InputStreamReader;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.UUID;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+import tools.jackson.databind.JsonNode;
+
+/** {@code sahkar join}. */
+@Command(
+        name = "join",
+        description = {
+            "Join a pool with an invitation link.",
+            "",
+            "Creates your account, and saves its API key, the pool's address and its CA certificate, so that other commands need no options. The link identifies the pool's CA, so no public certificate is needed.",
+            "",
+            "If you already have an account, for example from opening the link in a browser, set SAHKAR_API_KEY and omit --name. Any link to the pool works for that, even a used one.",
+            ""
+        },
+        footer = {
+            "",
+            "Examples:",
+            "  sahkar join 'https://pool.example.org/invite#...' --name asha",
+            "  sahkar join - --name asha < link.txt",
+            "",
+            "Next steps: 'sahkar chat' uses the pool; 'sahkar worker' lends this machine."
+        })
+public final class JoinCommand extends Subcommand {
+    @Parameters(
+            paramLabel = "LINK",
+            description =
+                    "The invitation link, or - to read it from stdin, which hides it from other users of this machine.")
+    private String linkText = "";
+
+    @Option(
+            names = "--name",
+            paramLabel = "NAME",
+            description = "The name of your new account. Default: a terminal asks for it.")
+    private String name = "";
+
+    @Mixin private ApiKeyOption key = new ApiKeyOption();
+    @Mixin private DataOptions data = new DataOptions();
+    @Mixin private OutputOption output = new OutputOption();
+
+    private final BufferedReader stdin =
+            new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
+
+    @Override
+    public Integer call() throws IOException {
+        InvitationLink link = readLink();
+        InvitedPool pool = InvitedPool.connect(link);
+        Path folder = data.path(SavedAccount.FOLDER);
+        Optional<SavedAccount> saved = SavedAccount.load(folder);
+        requireSamePool(pool, saved);
+        try {
+            SavedAccount.prepare(folder, pool.caPem());
+        } catch (IOException e) {
+            throw new CommandFailure(
+                    ExitCode.FAILED,
+                    "%s is not writable (%s), so the link was not used; free some space, or choose another folder with --data."
+                            .formatted(folder, FileErrors.reason(e)),
+                    e);
+        }
+        String knownKey = knownKey(saved);
+        JsonNode account = knownKey.isEmpty() ? signUp(pool, link) : signIn(pool, knownKey);
+        SavedAccount joined =
+                new SavedAccount(
+                        folder,
+                        account.path("account").asString(""),
+                        account.path("key").asString(knownKey),
+                        pool.coordinators(),
+                        link.pin());
+        String role = account.path("role").asString("");
+        // The key is printed first, so that it is not lost if saving fails.
+        report(pool, joined, role, knownKey.isEmpty());
+        save(joined);
+        boolean publishes = role.equals("operator") && !link.pin().isEmpty();
+        if (publishes) {
+            enrolPublisher(pool.http().withKey(joined.key()));
+        }
+        note(
+                "Next: 'sahkar chat' uses the pool; 'sahkar worker' lends this machine%s."
+                        .formatted(publishes ? "; 'sahkar publish FILE' adds a model" : ""));
+        return ExitCode.OK;
+    }
+
+    private InvitationLink readLink() throws IOException {
+        try {
+            return InvitationLink.parse(linkText.equals("-") ? readLine() : linkText);
+        } catch (IllegalArgumentException e) {
+            String problem =
+                    linkText.contains("sahkar-join-")
+                            ? "that is a join token for a machine; use it with 'sahkar worker --join'"
+                            : e.getMessage();
+            throw new CommandFailure(ExitCode.USAGE, "LINK: " + problem + ".", e);
+        }
+    }
+
+    private String readLine() throws IOException {
+        String line = stdin.readLine();
+        return line == null ? "" : line;
+    }
+
+    /** Commands take their defaults from the data folder, so it must belong to one pool. */
+    private void requireSamePool(InvitedPool pool, Optional<SavedAccount> saved) {
+        if (saved.isPresent() && !pool.isPoolOf(saved.get())) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "This machine is signed in to another pool as %s. Delete %s to sign out, or keep both by using --data DIR for this one."
+                            .formatted(saved.get().name(), saved.get().folder()));
+        }
+        for (Role role : Role.values()) {
+            Path node = data.path(role.word());
+            if (NodeMembership.load(node)
+                    .credentials()
+                    .filter(c -> !pool.hasAuthority(c.authority()))
+                    .isPresent()) {
+                throw new CommandFailure(
+                        ExitCode.USAGE,
+                        "The %s in %s belongs to another pool; use --data DIR to keep this one in a separate folder."
+                                .formatted(role.word(), node));
+            }
+        }
+    }
+
+    /** Returns the key to sign in with; empty to sign up. */
+    private String knownKey(Optional<SavedAccount> saved) {
+        if (name.isBlank()) {
+            return key.value().isEmpty() ? saved.map(SavedAccount::key).orElse("") : key.value();
+        }
+        if (saved.isPresent()) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "This machine is already signed in to this pool as %s, so the link was not used. For another account, use --data DIR, or delete %s, which holds your API key."
+                            .formatted(saved.get().name(), saved.get().folder()));
+        }
+        return "";
+    }
+
+    private JsonNode signUp(InvitedPool pool, InvitationLink link) throws IOException {
+        try {
+            pool.http().post("/v1/signup/check", Map.of("secret", link.fragment()));
+            return pool.http()
+                    .post("/v1/signup", Map.of("name", chosenName(), "secret", link.fragment()));
+        } catch (CommandFailure refused) {
+            String hint =
+                    switch (PoolHttp.ApiError.codeOf(refused)) {
+                        case "invitation_used" ->
+                                " To sign in, set SAHKAR_API_KEY and run this command without --name.";
+                        case "name_taken", "name_invalid" -> " The link was not used.";
+                        default -> throw refused;
+                    };
+            throw new CommandFailure(refused.exitCode(), refused.getMessage() + hint, refused);
+        }
+    }
+
+    private String chosenName() throws IOException {
+        if (!name.isBlank()) {
+            return name;
+        }
+        if (!StandardStreams.isStdinTerminal()) {
+            throw new CommandFailure(
+                    ExitCode.USAGE, "Choose a name for your account with --name NAME.");
+        }
+        note("Choose a name for your account:");
+        return readLine();
+    }
+
+    private static JsonNode signIn(InvitedPool pool, String apiKey) {
+        JsonNode account = pool.http().withKey(apiKey).get("/v1/account");
+        if (!account.hasNonNull("account")) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "The API key is not one of this pool's, which begin with sk-sahkar-. To create an account, add --name NAME.");
+        }
+        return account;
+    }
+
+    private void report(InvitedPool pool, SavedAccount account, String role, boolean isNew) {
+        String baseUrl = pool.baseUrl() + "/v1";
+        output.print(
+                out(),
+                () ->
+                        Json.object(
+                                "account",
+                                account.name(),
+                                "role",
+                                role,
+                                "base_url",
+                                baseUrl,
+                                "key",
+                                account.key()),
+                () ->
+                        "%s %s as %s (%s).%nBase URL: %s%s"
+                                .formatted(
+                                        isNew ? "Joined" : "Signed in to",
+                                        pool.name(),
+                                        account.name(),
+                                        role,
+                                        baseUrl,
+                                        isNew
+                                                ? System.lineSeparator()
+                                                        + "API key:  "
+                                                        + account.key()
+                                                : ""));
+    }
+
+    private void save(SavedAccount account) {
+        try {
+            account.save();
+            note("The key is saved in %s.".formatted(account.folder()));
+        } catch (IOException e) {
+            throw new CommandFailure(
+                    ExitCode.FAILED,
+                    "The account cannot be saved in %s (%s). Keep the API key; then put it in SAHKAR_API_KEY, and run this command without --name."
+                            .formatted(account.folder(), FileErrors.reason(e)),
+                    e);
+        }
+    }
+
+    /** Publishing needs a client certificate, unless a coordinator runs here. */
+    private void enrolPublisher(PoolHttp pool) {
+        NodeMembership client = NodeMembership.load(data.path(Role.CLIENT.word()));
+        if (client.hasCertificate()
+                || NodeMembership.load(data.path(Role.COORDINATOR.word())).hasCertificate()) {
+            return;
+        }
+        data.createFolder(Role.CLIENT.word());
+        String id = "publisher-" + UUID.randomUUID().toString().substring(0, 8);
+        try {
+            new Joining(client.folder(), System::currentTimeMillis)
+                    .join(pool.joinToken(Role.CLIENT), id, List.of());
+        } catch (IdentityException | CommandFailure e) {
+            throw new CommandFailure(
+                    ExitCode.FAILED,
+                    "You are signed in, but got no certificate for publishing (%s). To retry, run this command without --name."
+                            .formatted(e.getMessage()),
+                    e);
+        }
+    }
+}
