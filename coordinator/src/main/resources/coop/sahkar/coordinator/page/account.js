@@ -143,9 +143,7 @@ function OwnMachines({ lends }) {
       })),
     }),
     action.error,
-    lends || location.protocol !== "https:"
-      ? h(LendMachine, { immediately: false })
-      : h("p", {}, t("mayNotLend")),
+    h(LendMachine, { permitted: lends }),
   );
 }
 
@@ -162,7 +160,10 @@ export function AccountPage({ about, account }) {
       ? [
           h(AccountStatus, { account, promptKey: "accountNeedsKey" }),
           h(Usage, {}),
-          account.role !== "service" && [h(OwnKeys, {}), h(OwnMachines, { lends: account.lends })],
+          (account.votes || account.role === "guest") && [
+            h(OwnKeys, {}),
+            h(OwnMachines, { lends: account.lends }),
+          ],
           about && h(Snippets, { about }),
           account.invites && h(Invitations, {}),
         ]

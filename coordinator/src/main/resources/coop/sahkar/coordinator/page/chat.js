@@ -188,6 +188,17 @@ function Welcome({ about, ready, onSend }) {
   );
 }
 
+/** @param {{ about: import("./about.js").About }} props */
+function MembersOnly({ about }) {
+  return h(
+    "div",
+    { class: "welcome" },
+    h("h1", {}, t("welcomeTo", { pool: bidiIsolate(about.name || "Sahkar") })),
+    about.description && h("p", { dir: "auto" }, about.description),
+    h(AccountRequired, { about, reason: "membersOnly" }),
+  );
+}
+
 /** @param {{ models: Model[], model: string, chat: Chat, onChange: (chat: Partial<Chat>) => void }} props */
 function ChatSettings({ models, model, chat, onChange }) {
   return h(
@@ -323,12 +334,12 @@ export function ChatPage({ about, hidden }) {
     h(
       "main",
       { id: hidden ? undefined : "content" },
-      chat.messages.length === 0
-        ? h(Welcome, { about, ready: model !== "", onSend: sendMessage })
-        : h("h1", { class: "visually-hidden", dir: "auto" }, chat.title || t("untitled")),
       locked
-        ? h(AccountRequired, { about, reason: "membersOnly" })
-        : h(ChatSettings, { models: readyModels, model, chat, onChange: updateChat }),
+        ? h(MembersOnly, { about })
+        : chat.messages.length === 0
+          ? h(Welcome, { about, ready: model !== "", onSend: sendMessage })
+          : h("h1", { class: "visually-hidden", dir: "auto" }, chat.title || t("untitled")),
+      !locked && h(ChatSettings, { models: readyModels, model, chat, onChange: updateChat }),
       chat.model && model && chat.model !== model && chat.messages.length > 0
         ? h("p", { class: "note" }, t("modelUnavailable", { model: bidiIsolate(model) }))
         : null,

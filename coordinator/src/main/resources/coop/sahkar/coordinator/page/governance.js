@@ -6,7 +6,7 @@ import { bidiIsolate, formatNumber, t } from "./i18n.js";
 import { h } from "./lib.js";
 import { PolicyForm, settingValue, tierName } from "./policy.js";
 import { Proposal } from "./proposal.js";
-import { useAction, useFetch } from "./requests.js";
+import { ConfirmButton, useAction, useFetch } from "./requests.js";
 
 /**
  * The account of this browser's API key.
@@ -45,7 +45,13 @@ export function AccountStatus({ account, promptKey }) {
     t("youAre", { name: bidiIsolate(account.account) }),
     " ",
     account.role === "service" && `${t("serviceKeyNote")} `,
-    h("button", { type: "button", onClick: signOut }, t("keyRemove")),
+    h(ConfirmButton, {
+      label: t("keyRemove"),
+      name: t("keyRemove"),
+      warning: t("signOutWarning"),
+      disabled: false,
+      onConfirm: signOut,
+    }),
   );
 }
 

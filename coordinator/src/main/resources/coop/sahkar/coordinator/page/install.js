@@ -23,6 +23,10 @@ function detectSystem() {
   return /Macintosh|iPhone|iPad/.test(agent) ? "macos" : "linux";
 }
 
+export function isEncrypted() {
+  return location.protocol === "https:";
+}
+
 /** Tells phone users where to continue; renders nothing on a computer. */
 export function PhoneNotice() {
   const page = new URL("join", location.href);
@@ -63,7 +67,7 @@ function installCommand(installer, { system, gigabytes, token }) {
 }
 
 /**
- * Each command contains a new join token, which admits one machine.
+ * Each command contains a new join token, which admits one machine. A pool without TLS has no tokens.
  * @param {{ immediately: boolean }} props whether to create the first token without a click
  */
 export function InstallCommand({ immediately }) {
@@ -77,7 +81,7 @@ export function InstallCommand({ immediately }) {
   const createToken = () =>
     action.run(async () => setGrant(await sendJson("POST", "v1/account/machines", {})));
   useEffect(() => {
-    if (immediately) {
+    if (immediately && isEncrypted()) {
       createToken();
     }
   }, []);
@@ -103,20 +107,22 @@ export function InstallCommand({ immediately }) {
         { class: "error" },
         t("noInstaller", { system: SYSTEMS[system], platforms: platforms.join(", ") || "–" }),
       ),
+    (grant || !isEncrypted()) &&
+      installer.value &&
+      h(Copyable, {
+        id: "install-command",
+        label: t(system === "windows" ? "pasteInPowerShell" : "pasteInTerminal"),
+        text: installCommand(installer.value, { system, gigabytes, token: grant?.token ?? "" }),
+      }),
     grant &&
-      installer.value && [
-        h(Copyable, {
-          id: "install-command",
-          label: t(system === "windows" ? "pasteInPowerShell" : "pasteInTerminal"),
-          text: installCommand(installer.value, { system, gigabytes, token: grant.token }),
-        }),
-        h("p", { class: "muted" }, t("installValidity", { when: formatTime(grant.expires_at) })),
-      ],
-    h(
-      "button",
-      { type: "button", class: grant ? undefined : "primary", onClick: createToken },
-      t(grant ? "installAnother" : "installCreate"),
-    ),
+      h("p", { class: "muted" }, t("installValidity", { when: formatTime(grant.expires_at) })),
+    isEncrypted()
+      ? h(
+          "button",
+          { type: "button", class: grant ? undefined : "primary", onClick: createToken },
+          t(grant ? "installAnother" : "installCreate"),
+        )
+      : h("p", { class: "error" }, t("unencryptedPool")),
     installer.error,
     action.error,
   );

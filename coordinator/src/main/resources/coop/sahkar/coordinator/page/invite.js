@@ -5,7 +5,7 @@
 // reload. Only submitting the form uses up the invitation.
 
 import { AboutPool, apiBaseUrl, HowToJoin } from "./about.js";
-import { ApiError, setApiKey } from "./api.js";
+import { ApiError, getApiKey, setApiKey } from "./api.js";
 import { Copyable, section } from "./controls.js";
 import { bidiIsolate, formatTime, t, textForCode } from "./i18n.js";
 import { LendMachine } from "./join.js";
@@ -148,8 +148,8 @@ function describeInvitation(invitation) {
   return invitation?.invited_by ? t("invitedBy", { who: bidiIsolate(invitation.invited_by) }) : "";
 }
 
-/** @param {{ about: About, created: NewAccount }} props */
-function AccountCreated({ about, created }) {
+/** @param {{ about: About, created: NewAccount, account: import("./governance.js").Account | null }} props */
+function AccountCreated({ about, created, account }) {
   return [
     h(
       "h1",
@@ -175,13 +175,13 @@ function AccountCreated({ about, created }) {
       "lend",
       t("lendOptional"),
       h("p", {}, t("joinIntro")),
-      h(LendMachine, { immediately: true }),
+      account && h(LendMachine, { permitted: account.lends, immediately: true }),
     ),
   ];
 }
 
 /**
- * Stays mounted while other pages are shown, so that "back" returns to the new key.
+ * Keeps its state while other pages are shown, so that "back" returns to the new key.
  * @param {{ about: About | null, account: import("./governance.js").Account | null,
  *     hidden: boolean }} props
  */
@@ -203,18 +203,25 @@ export function InvitePage({ about, account, hidden }) {
     addEventListener("hashchange", readLink);
     return () => removeEventListener("hashchange", readLink);
   }, [hidden]);
+  useEffect(() => {
+    // After signing out, the next user of this browser must not find the key here.
+    const forgetKey = () => setCreated((last) => (last?.key === getApiKey() ? last : null));
+    addEventListener("sahkar-key-set", forgetKey);
+    return () => removeEventListener("sahkar-key-set", forgetKey);
+  }, []);
   const onCreated = (/** @type {NewAccount} */ newAccount) => {
     storeSecret("");
     setApiKey(newAccount.key);
     setCreated(newAccount);
     dispatchEvent(new Event("sahkar-key-set"));
   };
-  const props = { id: hidden ? undefined : "content", class: "page narrow", hidden };
-  if (about && created && (!hidden || account?.account === created.account)) {
-    return h("main", props, h(AccountCreated, { about, created }));
-  }
   if (hidden || about === null || link.read === 0) {
     return null;
+  }
+  const props = { id: "content", class: "page narrow" };
+  if (created) {
+    const loaded = account?.account === created.account ? account : null;
+    return h("main", props, h(AccountCreated, { about, created, account: loaded }));
   }
   const { secret } = link;
   const name = account?.account && bidiIsolate(account.account);

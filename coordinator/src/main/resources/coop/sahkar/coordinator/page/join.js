@@ -3,36 +3,40 @@
 import { AccountRequired } from "./about.js";
 import { Copyable } from "./controls.js";
 import { t } from "./i18n.js";
-import { InstallCommand, MemoryChoice, PhoneNotice } from "./install.js";
+import { InstallCommand, isEncrypted, MemoryChoice, PhoneNotice } from "./install.js";
 import { h, useState } from "./lib.js";
 
-/** A pool without TLS has no join tokens: a worker only needs the coordinator's address. */
-function UnencryptedJoin() {
+/** Whether the pool serves only this computer, which therefore has Sahkar already. */
+function isLocalPool() {
+  return !isEncrypted() && ["localhost", "127.0.0.1", "[::1]"].includes(location.hostname);
+}
+
+function LocalWorkerCommand() {
   const [gigabytes, setGigabytes] = useState(0);
-  const local = ["localhost", "127.0.0.1", "[::1]"].includes(location.hostname);
   const command = [
     "sahkar worker",
     gigabytes > 0 && `--memory ${gigabytes}G`,
-    (!local || location.port !== "7311") && `--coordinator ${location.host}`,
-    !local && "--listen 0.0.0.0:7400 --expose-without-encryption",
+    location.port !== "7311" && `--coordinator ${location.host}`,
   ];
   return [
-    h("p", {}, t(local ? "stepRunHere" : "stepRun")),
+    h("p", {}, t("stepRunHere")),
     h(MemoryChoice, { gigabytes, onChange: setGigabytes }),
     h(Copyable, { label: t("pasteInTerminal"), text: command.filter(Boolean).join(" ") }),
-    !local && h("p", { class: "error" }, t("unencryptedPool")),
-    h("p", { class: "muted" }, t("installerNeedsTls")),
   ];
 }
 
 /**
  * How to lend a machine to this pool.
- * @param {{ immediately: boolean }} props whether to show a command without a click
+ * @param {{ permitted: boolean, immediately?: boolean }} props whether the account may create join
+ *     tokens, and whether to create one without a click
  */
-export function LendMachine({ immediately }) {
+export function LendMachine({ permitted, immediately = false }) {
+  if (isEncrypted() && !permitted) {
+    return h("p", { class: "byline" }, t("mayNotLend"));
+  }
   return [
     h(PhoneNotice, {}),
-    location.protocol === "https:" ? h(InstallCommand, { immediately }) : h(UnencryptedJoin, {}),
+    isLocalPool() ? h(LocalWorkerCommand, {}) : h(InstallCommand, { immediately }),
   ];
 }
 
@@ -46,19 +50,14 @@ export function JoinPage({ about, account }) {
     { id: "content", class: "page" },
     h("h1", {}, t("joinTitle")),
     h("p", { class: "lead" }, t("joinIntro")),
-    account?.lends || location.protocol !== "https:"
-      ? h(LendMachine, { immediately: false })
-      : [
-          h(PhoneNotice, {}),
-          account?.account
-            ? h("p", { class: "byline" }, t("mayNotLend"))
-            : h(AccountRequired, { about, reason: "joinNeedsAccount" }),
-        ],
+    account?.account || !isEncrypted()
+      ? h(LendMachine, { permitted: account?.lends === true })
+      : [h(PhoneNotice, {}), h(AccountRequired, { about, reason: "joinNeedsAccount" })],
     h("h2", {}, t("joinNext")),
     h(
       "ol",
       { class: "steps" },
-      location.protocol === "https:" && h("li", {}, t("stepInstall")),
+      !isLocalPool() && h("li", {}, t("stepInstall")),
       h("li", {}, t("stepVerify")),
       h("li", {}, t("stepLeave")),
     ),

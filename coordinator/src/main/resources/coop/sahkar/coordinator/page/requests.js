@@ -113,15 +113,16 @@ export function useAction() {
 
 /**
  * A button that asks for confirmation, for actions that are hard or impossible to undo.
- * @param {{ label: string, name: string, disabled: boolean, onConfirm: () => void }} props `name` is the
- *     accessible name; `onConfirm` runs after confirmation
+ * @param {{ label: string, name: string, warning?: string, disabled: boolean,
+ *     onConfirm: () => void }} props `name` is the accessible name; `onConfirm` runs after confirmation
  */
-export function ConfirmButton({ label, name, disabled, onConfirm }) {
+export function ConfirmButton({ label, name, warning, disabled, onConfirm }) {
   const [step, setStep] = useState(/** @type {"" | "confirming" | "closed"} */ (""));
   return step === "confirming"
     ? h(
         "span",
         { class: "confirm" },
+        warning && h("strong", { role: "alert" }, warning),
         h(
           "button",
           {

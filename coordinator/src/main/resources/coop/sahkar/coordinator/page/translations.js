@@ -334,8 +334,8 @@ export const TEXTS = {
     "कंप्यूटर साझा करने के लिए खाता चाहिए।",
   ],
   mayNotLend: [
-    "This account may not add machines. Ask the operator for an invitation link.",
-    "यह खाता मशीनें नहीं जोड़ सकता। संचालक से निमंत्रण लिंक माँगें।",
+    "This key may not add machines. Use an account that was created with an invitation link.",
+    "इस कुंजी से मशीनें नहीं जुड़ सकतीं। निमंत्रण लिंक से बना खाता इस्तेमाल करें।",
   ],
   joinNext: ["What happens next", "इसके बाद क्या होगा"],
   memory: ["Memory to lend", "देने के लिए मेमोरी"],
@@ -350,14 +350,6 @@ export const TEXTS = {
   noInstaller: [
     "This pool has no download for {system}. It has: {platforms}.",
     "इस पूल के पास {system} के लिए डाउनलोड नहीं है। उपलब्ध: {platforms}।",
-  ],
-  installerNeedsTls: [
-    "The one-line installer needs a pool with TLS, which “sahkar coordinator init” creates.",
-    "एक पंक्ति वाले इंस्टॉलर के लिए TLS वाला पूल चाहिए, जो “sahkar coordinator init” से बनता है।",
-  ],
-  stepRun: [
-    "On a computer that has Sahkar installed, run:",
-    "जिस कंप्यूटर पर सहकार इंस्टॉल है, उस पर चलाएँ:",
   ],
   stepInstall: [
     "The installer downloads Sahkar from this pool into your home folder and verifies its checksums. It needs neither root nor Java.",
@@ -382,6 +374,7 @@ export const TEXTS = {
   ],
 
   contact: ["Contact: {contact}", "संपर्क: {contact}"],
+  welcomeTo: ["Welcome to {pool}", "{pool} में आपका स्वागत है"],
   membersOnly: ["This pool is for members only.", "यह पूल केवल सदस्यों के लिए है।"],
   askForLink: [
     "To get an account, ask the pool’s operator for an invitation link.",
@@ -508,6 +501,10 @@ export const TEXTS = {
   ],
   keyEnter: ["Enter my key", "अपनी कुंजी डालें"],
   keyRemove: ["Sign out", "साइन आउट करें"],
+  signOutWarning: [
+    "You need your API key to sign in again.",
+    "फिर से साइन इन करने के लिए आपकी API कुंजी चाहिए होगी।",
+  ],
   keyToVote: ["To vote, you need your key.", "मत देने के लिए आपकी कुंजी चाहिए।"],
   keyToOperate: ["You need an operator’s key.", "संचालक की कुंजी चाहिए।"],
 
@@ -576,7 +573,7 @@ export const TEXTS = {
   allRules: ["All settings, and how to change one", "सारी सेटिंग, और उन्हें कैसे बदलें"],
   reason: ["Why? In a sentence or two", "क्यों? एक-दो वाक्यों में"],
   propose: ["Put {count} to the vote", "मतदान कराएँ: {count}"],
-  applyRules: ["Change {count} for everybody", "सबके लिए लागू करें: {count}"],
+  applyRules: ["Apply {count}", "सबके लिए लागू करें: {count}"],
   oneChange: ["1 change", "1 बदलाव"],
   changes: ["{count} changes", "{count} बदलाव"],
 

@@ -85,6 +85,26 @@ class PoolSummaryTest {
                 .contains("memory_bytes=28000, card_bytes=24000");
     }
 
+    @Test
+    void relayedWorkersAreCountedAndFoundWhileTheyAreOnline() {
+        WorkerStatus.Builder relayed =
+                worker("b", 0, 4, ShardState.SHARD_STATE_SERVING).toBuilder()
+                        .setReach(ReachState.REACH_STATE_RELAYED);
+        PoolStatus status =
+                PoolStatus.newBuilder()
+                        .addWorkers(worker("a", 0, 4, ShardState.SHARD_STATE_SERVING))
+                        .addWorkers(relayed.build())
+                        .addWorkers(
+                                relayed.setPresent(false)
+                                        .setHello(WorkerHello.newBuilder().setWorkerId("c")))
+                        .build();
+        assertThat(PoolSummary.workerTotals(status)).containsEntry("relayed", 1);
+        Map<String, Object> found =
+                new WorkerListing(status, id -> id, _ -> 0).page(0, 10, "relayed");
+        assertThat(found).containsEntry("total", 1);
+        assertThat(found.toString()).contains("machine=b,", "relayed=true");
+    }
+
     private static List<Object> activities(PoolStatus status) {
         WorkerListing listing = new WorkerListing(status, id -> id, _ -> 0);
         List<Object> activities = new ArrayList<>();

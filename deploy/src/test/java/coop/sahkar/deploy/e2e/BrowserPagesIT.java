@@ -150,6 +150,7 @@ class BrowserPagesIT extends InBrowser {
             Page page = dara.page();
             dara.setApiKey(operator);
             dara.open("/operate");
+            page.locator(".tabs").getByText("People").press("Enter");
             page.getByLabel("Owner").fill("emil");
             page.getByText("Make a key").click();
             String created = page.locator("[role=status] code").textContent();
@@ -161,9 +162,14 @@ class BrowserPagesIT extends InBrowser {
             row.getByText("Yes, I am sure").click();
             row.getByText("revoked").waitFor();
             assertThat(status("/v1/account", created)).isEqualTo(401);
-            page.locator(".machines:not(.keys) tbody tr").first().waitFor();
             dara.assertNoProblems();
             dara.screenshot("operate");
+            page.locator(".tabs").getByText("Machines").click();
+            page.reload();
+            page.locator("[aria-labelledby=machines] tbody tr").first().waitFor();
+            assertThat(page.getByLabel("Owner").isVisible()).as("another section").isFalse();
+            dara.assertNoProblems();
+            page.locator(".tabs").getByText("Backup").click();
             Path backup =
                     page.waitForDownload(() -> page.getByText("Download a backup").click()).path();
             assertThat(PoolBackup.read(Files.readAllBytes(backup)).models()).isNotEmpty();
@@ -194,7 +200,8 @@ class BrowserPagesIT extends InBrowser {
                 assertThat(((Number) page.evaluate(PAGE_BYTES_SCRIPT)).intValue())
                         .as("bytes of the first page")
                         .isBetween(10_000, 150_000);
-                for (String path : List.of("/", "/pool", "/join", "/together", "/operate")) {
+                for (String path :
+                        List.of("/", "/pool", "/join", "/together", "/operate", "/account")) {
                     chen.open(path);
                     page.locator("h1:visible").waitFor();
                     if (path.equals("/pool")) {

@@ -55,6 +55,37 @@ class ChatsPageIT extends InBrowser {
             """;
 
     @Test
+    void aStarterPromptIsSentWithTheRememberedSamplingSettings() throws Exception {
+        try (Visitor hema = visitor(1000, 720, ColorScheme.LIGHT)) {
+            Page page = hema.page();
+            hema.open("/");
+            page.locator(".sampling summary").press("Enter");
+            page.getByLabel("Temperature").fill("0,5");
+            page.getByLabel("Max tokens").fill("3");
+            page.getByLabel("Top-p").fill("90");
+            page.getByText("Ignored: enter a number from 0 to 1.").waitFor();
+            hema.assertNoProblems();
+            hema.screenshot("sampling");
+
+            page.reload();
+            Locator starter = page.locator(".starters button").first();
+            String prompt = starter.textContent();
+            String request =
+                    page.waitForRequest("**/v1/chat/completions", () -> starter.press("Enter"))
+                            .postData();
+            assertThat(request)
+                    .contains(prompt, "\"temperature\":0.5", "\"max_tokens\":3")
+                    .doesNotContain("top_p", "seed");
+            hema.awaitReply();
+
+            page.getByText("Sampling (2 set)").click();
+            page.getByText("Reset to defaults").click();
+            page.reload();
+            assertThat(page.locator(".sampling summary").textContent()).isEqualTo("Sampling");
+        }
+    }
+
+    @Test
     void aChatCanBeFoundByItsContentAndRenamed() throws Exception {
         try (Visitor hema = visitor(1000, 640, ColorScheme.LIGHT)) {
             Page page = hema.page();

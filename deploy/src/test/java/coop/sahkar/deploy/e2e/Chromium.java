@@ -56,7 +56,7 @@ record Chromium(Playwright playwright, Browser browser) implements AutoCloseable
 
     /** Returns a visitor with a fresh browser context. */
     Visitor visitor(Pool pool, int width, int height, ColorScheme colours) {
-        return new Visitor(browser, pool.address(), width, height, colours);
+        return new Visitor(browser, "http://" + pool.address(), width, height, colours);
     }
 
     @Override

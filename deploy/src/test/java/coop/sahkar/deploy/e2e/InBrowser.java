@@ -31,4 +31,9 @@ abstract class InBrowser extends WithPool {
     final Visitor visitor(Pool other, int width, int height, ColorScheme colours) {
         return chromium.visitor(other, width, height, colours);
     }
+
+    /** Like {@link #visitor(int, int, ColorScheme)}, for the pool at this origin. */
+    final Visitor visitor(String origin, int width, int height, ColorScheme colours) {
+        return new Visitor(chromium.browser(), origin, width, height, colours);
+    }
 }

@@ -188,6 +188,11 @@ class PageContentIT extends InBrowser {
             assertThat(page.locator(".card .replication-bar").textContent())
                     .as("layers are numbered as in the coordinator's messages")
                     .contains("layers 0 to 3");
+            assertThat(page.locator(".machines .relayed").textContent()).isEqualTo("relayed");
+            assertThat(page.locator(".y-axis span").allTextContents())
+                    .containsExactly("800", "400", "0");
+            assertThat(page.locator(".chart .x-axis span").allTextContents())
+                    .containsExactly("60 min ago", "30 min ago", "now");
             hari.assertNoProblems();
             hari.screenshot("long-name");
         }
@@ -267,27 +272,31 @@ class PageContentIT extends InBrowser {
                         1,
                         "bytes_total",
                         1);
-        return Map.of(
-                "machine",
-                name,
-                "doing",
-                "serving",
-                "since",
-                1,
-                "memory_bytes",
-                5_000_000_000L,
-                "card_bytes",
-                4_000_000_000L,
-                "threads",
-                1,
-                "library",
-                name,
-                "weight_bytes_per_second",
-                1,
-                "load_percent",
-                1,
-                "parts",
-                List.of(part));
+        Map<String, Object> fields =
+                new LinkedHashMap<>(
+                        Map.of(
+                                "machine",
+                                name,
+                                "doing",
+                                "serving",
+                                "since",
+                                1,
+                                "memory_bytes",
+                                5_000_000_000L,
+                                "card_bytes",
+                                4_000_000_000L,
+                                "threads",
+                                1,
+                                "library",
+                                name,
+                                "weight_bytes_per_second",
+                                1,
+                                "load_percent",
+                                1,
+                                "parts",
+                                List.of(part)));
+        fields.put("relayed", true);
+        return fields;
     }
 
     private static Map<String, Object> poolWith(String name) {
@@ -296,7 +305,7 @@ class PageContentIT extends InBrowser {
         summary.put("led", true);
         summary.put("running", 0);
         summary.put("waiting", 0);
-        summary.put("machines", Map.of("known", 1, "present", 1, "lent_bytes", 1));
+        summary.put("machines", Map.of("known", 1, "present", 1, "relayed", 1, "lent_bytes", 1));
         summary.put(
                 "models",
                 List.of(
@@ -322,7 +331,9 @@ class PageContentIT extends InBrowser {
         summary.put(
                 "events",
                 List.of(Map.of("at", 1, "what", "joined", "machines", List.of(name), "count", 1)));
-        summary.put("hour", List.of(List.of(0, 0, 0)));
+        summary.put(
+                "hour",
+                IntStream.range(0, 60).mapToObj(at -> List.of(1, 12 * at, at / 50)).toList());
         summary.put("day", List.of(List.of(0, 0, 0)));
         return summary;
     }

@@ -43,7 +43,7 @@ class PublishPageIT {
             try (Visitor gita = chromium.visitor(pool, 1000, 640, ColorScheme.LIGHT)) {
                 Page page = gita.page();
                 gita.setApiKey(key);
-                gita.open("/operate");
+                gita.open("/operate?models");
                 publish(page, hub.model());
                 page.getByText("Reading it: ").waitFor();
                 gita.assertNoProblems();
@@ -62,11 +62,10 @@ class PublishPageIT {
                         .isEqualTo(small.toString());
                 publish(page, small.toString());
                 served.nth(1).waitFor();
-                page.evaluate("scrollTo(0, 0)");
                 gita.assertNoProblems();
+                page.locator(".tabs").getByText("Overview").click();
+                page.evaluate("scrollTo(0, 0)");
                 gita.screenshot("operate-light");
-                gita.open("/join");
-                gita.screenshot("join");
             }
             assertThat(pool.client().models()).hasSize(2).allMatch(ModelInfo::ready);
         }

@@ -135,7 +135,7 @@ class RealModelIT {
             asha.screenshot("real-chat");
             asha.assertNoProblems();
 
-            page.setViewportSize(1000, 860);
+            page.setViewportSize(1000, 1320);
             asha.open("/pool");
             page.locator(".machines").getByText(lost).waitFor();
             asha.screenshot("real-pool");

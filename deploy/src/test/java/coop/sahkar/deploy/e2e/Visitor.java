@@ -40,11 +40,13 @@ final class Visitor implements AutoCloseable {
     private final String origin;
     private final List<String> problems = new CopyOnWriteArrayList<>();
 
-    Visitor(Browser browser, String address, int width, int height, ColorScheme colours) {
-        this.origin = "http://" + address;
+    /** An {@code https} origin is a test pool's, whose certificate no browser trusts. */
+    Visitor(Browser browser, String origin, int width, int height, ColorScheme colours) {
+        this.origin = origin;
         this.context =
                 browser.newContext(
                         new Browser.NewContextOptions()
+                                .setIgnoreHTTPSErrors(origin.startsWith("https:"))
                                 .setViewportSize(width, height)
                                 .setColorScheme(colours));
         context.setDefaultTimeout((double) TestDefaults.HANG.toMillis());
@@ -94,6 +96,14 @@ final class Visitor implements AutoCloseable {
     Locator awaitReply() {
         page.locator("li.assistant:last-child .reply[aria-busy=false]").waitFor();
         return page.locator("li.assistant:last-child");
+    }
+
+    /**
+     * Waits for the browser's console message about a response with this status, and accepts it.
+     */
+    void expectStatus(int status) {
+        page.waitForCondition(
+                () -> problems.removeIf(text -> text.contains("status of " + status)));
     }
 
     /** Saves a screenshot for manual review. */

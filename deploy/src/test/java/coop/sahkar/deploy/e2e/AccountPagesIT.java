@@ -1,0 +1,303 @@
+package coop.sahkar.deploy.e2e;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import com.microsoft.playwright.Locator;
+import com.microsoft.playwright.Page;
+import com.microsoft.playwright.options.ColorScheme;
+import com.microsoft.playwright.options.WaitForSelectorState;
+import coop.sahkar.coordinator.FreePort;
+import coop.sahkar.coordinator.accounts.HostKey;
+import coop.sahkar.deploy.cli.InProcessCli;
+import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.testing.ManualTime;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CopyOnWriteArrayList;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import tools.jackson.databind.ObjectMapper;
+
+/** The invitation and account pages of a pool that requires API keys. */
+class AccountPagesIT extends InBrowser {
+    private static final String CONTACT = "asha@example.org";
+
+    @Override
+    void populate(InProcessPool empty) throws Exception {
+        empty.serve(1);
+        empty.run("policy", "set", "anonymous=off", "about.contact=" + CONTACT);
+    }
+
+    @Test
+    void aLinkIsUsedOnlyBySubmittingANameAndItsSecretStaysOutOfUrls() throws Exception {
+        String secret = invite(pool());
+        List<String> sent = new CopyOnWriteArrayList<>();
+        try (Visitor bela = visitor(360, 740, ColorScheme.DARK)) {
+            Page page = bela.page();
+            page.onRequest(request ->
+                    sent.add(request.url() + request.headers().getOrDefault("referer", "")));
+            bela.open("/invite#" + secret + ").");
+            page.locator("#signup-name").waitFor();
+            assertThat(page.url()).endsWith("/invite");
+            page.reload();
+            pool().createKey("chen");
+            signUp(page, "chen");
+            assertThat(page.locator("#signup-error").textContent()).contains("name is taken");
+            bela.expectStatus(409);
+            bela.assertNoProblems();
+            bela.screenshot("invite-phone");
+
+            signUp(page, " Bela Devi ");
+            String key = page.locator("#api-key").textContent();
+            assertThat(page.locator("h1:visible").textContent()).contains("bela-devi");
+            assertThat(page.locator("#base-url").textContent())
+                    .isEqualTo("http://" + pool().address() + "/v1");
+            bela.assertNoProblems();
+            page.getByText("Start chatting").click();
+            bela.ask("Hello");
+            assertThat(bela.awaitReply().locator(".markdown").textContent()).isNotBlank();
+            page.goBack();
+            page.getByText(key).waitFor();
+
+            page.reload();
+            page.getByText("You are \u2068bela-devi").waitFor();
+            assertThat(page.content()).doesNotContain(key);
+            assertThat(
+                            page.evaluate(
+                                            "JSON.stringify([sessionStorage, localStorage, history.state])")
+                                    .toString())
+                    .doesNotContain(secret);
+            assertThat(sent).isNotEmpty().noneMatch(text -> text.contains(secret));
+
+            bela.open("/invite#" + secret);
+            page.getByText("has already been used").waitFor();
+        }
+    }
+
+    @Test
+    void linksThatDoNotWorkSayWhy(@TempDir Path folder) throws Exception {
+        try (InProcessPool idle = InProcessPool.start(folder, ManualTime.START);
+                Visitor dara = visitor(idle, 1000, 760, ColorScheme.LIGHT)) {
+            String expired = invite(idle);
+            idle.time().jump(Duration.ofDays(8));
+            Page page = dara.page();
+            dara.setApiKey(idle.createKey("dara", "--role", "operator"));
+            dara.open("/operate?people");
+            page.getByText("Create an invitation").click();
+            String revoked = fragment(page.locator("#invitation-link").textContent());
+            page.locator(".invitations").getByText("Revoke").click();
+            page.getByText("Yes, I am sure").click();
+            page.locator(".invitations").getByText("revoked").waitFor();
+            assertThat(page.locator("#invitation-link").count()).isZero();
+
+            assertRefused(dara, expired, "has expired");
+            assertRefused(dara, revoked, "was revoked");
+            assertRefused(dara, revoked.substring(5), "mistyped or cut short");
+            page.locator("header select").selectOption("hi");
+            assertRefused(dara, expired, "अवधि समाप्त");
+        }
+    }
+
+    private static void assertRefused(Visitor visitor, String secret, String message) {
+        visitor.open("/invite#" + secret);
+        visitor.page().locator("#signup-error").getByText(message).waitFor();
+        assertThat(visitor.page().locator("#signup-name").count()).isZero();
+    }
+
+    @Test
+    void aVisitorLearnsHowToGetInAndSignsUpOnceThePolicyAllows() throws Exception {
+        String name = "<img src=x onerror=alert(1)> pool";
+        try (Visitor emil = visitor(320, 740, ColorScheme.LIGHT);
+                Visitor gita = visitor(1000, 740, ColorScheme.DARK)) {
+            Page page = emil.page();
+            emil.open("/");
+            assertThat(page.locator(".account-required").textContent())
+                    .contains("members only", "invitation link", CONTACT);
+            emil.assertNoProblems();
+            emil.screenshot("closed");
+            emil.open("/invite");
+            page.getByText("contains no invitation").waitFor();
+
+            gita.setApiKey(pool().createKey("gita", "--role", "operator"));
+            gita.open("/operate?settings");
+            gita.page().getByLabel("Pool name").pressSequentially(name);
+            gita.page().getByLabel("Pool description").fill("<b>Ours</b>");
+            gita.page().getByText("Apply 2 changes").click();
+            gita.page().locator(".brand").getByText(name).waitFor();
+            gita.assertNoProblems();
+            gita.screenshot("settings");
+            pool().run("policy", "set", "signup.open=on");
+
+            emil.open("/");
+            assertThat(page.locator(".about").textContent()).contains("<b>Ours</b>");
+            page.getByText("Create an account").click();
+            signUp(page, "emil");
+            page.locator("#api-key").waitFor();
+            page.locator("header").getByText("Account").click();
+            page.locator(".keys").getByText("this browser").waitFor();
+            assertThat(page.locator("img, b").count()).isZero();
+            emil.assertNoProblems();
+        } finally {
+            pool().run("policy", "set", "signup.open=off");
+        }
+    }
+
+    @Test
+    void aMemberCreatesAKeyRunsTheSnippetsAndRevokesIt(@TempDir Path folder) throws Exception {
+        try (Visitor hari = visitor(320, 740, ColorScheme.DARK)) {
+            Page page = hari.page();
+            hari.setApiKey(pool().createKey("hari"));
+            hari.open("/account");
+            page.getByLabel("Purpose").fill("scripts");
+            page.getByLabel("Purpose").press("Enter");
+            String key = page.locator("#new-key").textContent();
+
+            assertThat(run(key, "sh", "-c", snippet(page, "curl"))).contains("chat.completion");
+            Path source = Files.writeString(folder.resolve("Chat.java"), snippet(page, "Java"));
+            String java = Path.of(System.getProperty("java.home"), "bin", "java").toString();
+            assertThat(run(key, java, source.toString())).contains("chat.completion");
+            assertThat(snippet(page, "Python")).contains(pool().address() + "/v1");
+            Locator tokensToday = page.locator(".figures dd").first();
+            page.waitForCondition(() -> tokensToday.textContent().matches("[1-9][\\d,]*"));
+            assertThat(page.getByText("Create an invitation").count()).isZero();
+            page.locator("header select").selectOption("hi");
+            hari.assertNoProblems();
+            hari.screenshot("account-phone");
+            page.locator("header select").selectOption("en");
+
+            page.getByLabel("Revoke the key \u2068scripts").click();
+            page.getByText("Yes, I am sure").click();
+            page.locator("#new-key")
+                    .waitFor(new Locator.WaitForOptions().setState(WaitForSelectorState.DETACHED));
+            assertThat(run(key, "sh", "-c", snippet(page, "curl"))).contains("invalid_api_key");
+        }
+    }
+
+    @Test
+    void aPoolWithTlsGivesEachMachineItsOwnInstallCommand(@TempDir Path folder) throws Exception {
+        String address = Pool.LOOPBACK + ":" + FreePort.pick(Pool.LOOPBACK);
+        String data = folder.resolve("data").toString();
+        List<String> init =
+                List.of(
+                        "coordinator",
+                        "init",
+                        "--name",
+                        "forest",
+                        "--listen",
+                        address,
+                        "--raft-listen",
+                        Pool.LOOPBACK + ":" + FreePort.pick(Pool.LOOPBACK),
+                        "--data",
+                        data);
+        try (Node _ = Node.start(new Distribution(folder).command(init), "coordinator", folder);
+                Visitor asha = visitor("https://" + address, 1000, 830, ColorScheme.LIGHT);
+                Visitor bela = visitor("https://" + address, 1000, 1000, ColorScheme.LIGHT)) {
+            Map<String, String> home = Map.of("HOME", folder.toString());
+            await("the pool to accept settings")
+                    .until(() ->
+                            InProcessCli.run(
+                                                    home,
+                                                    "policy",
+                                                    "set",
+                                                    "about.name=Forest",
+                                                    "about.description=Language models on our own computers.",
+                                                    "about.contact=" + CONTACT,
+                                                    "-c",
+                                                    address,
+                                                    "--data",
+                                                    data)
+                                            .exitCode()
+                                    == 0);
+            asha.setApiKey(
+                    Pool.succeeded(
+                                    InProcessCli.run(
+                                            home,
+                                            "keys",
+                                            "create",
+                                            "--account",
+                                            "asha",
+                                            "--role",
+                                            "operator",
+                                            "-c",
+                                            address,
+                                            "--data",
+                                            data))
+                            .strip());
+            asha.open("/operate?people");
+            asha.page().getByText("Create an invitation").click();
+            String link = asha.page().locator("#invitation-link").textContent();
+            asha.page().locator(".invitations tbody tr").first().waitFor();
+            asha.assertNoProblems();
+            asha.screenshot("invitations");
+
+            bela.page().navigate(link);
+            bela.page().getByText("asha\u2069 invited you").waitFor();
+            bela.screenshot("invite-form");
+            signUp(bela.page(), "bela");
+            assertInstallCommands(bela);
+        }
+    }
+
+    private static void assertInstallCommands(Visitor member) throws Exception {
+        Page page = member.page();
+        Locator command = page.locator("#install-command");
+        String first = command.textContent();
+        assertThat(first).contains("sahkar-join-", "/install.sh").doesNotContain("{token}");
+        member.assertNoProblems();
+        member.screenshot("invite");
+        page.getByLabel("Memory to lend").selectOption("8");
+        page.waitForCondition(() -> command.textContent().equals(first + " --memory 8G"));
+        page.getByText("Windows").click();
+        command.getByText("-Memory 8G").waitFor();
+        assertThat(command.textContent()).contains("sahkar-join-", "/install.ps1");
+
+        page.setViewportSize(1000, 1280);
+        member.open("/account");
+        page.locator("#snippet").waitFor();
+        page.getByText("You are not lending a computer yet").waitFor();
+        member.assertNoProblems();
+        member.screenshot("account");
+
+        page.setViewportSize(1000, 720);
+        member.open("/join");
+        page.getByText("Get an install command").click();
+        assertThat(command.textContent()).contains("sahkar-join-").isNotEqualTo(first);
+        member.screenshot("join");
+    }
+
+    private static void signUp(Page page, String name) {
+        page.locator("#signup-name").fill(name);
+        page.locator("#signup-name").press("Enter");
+    }
+
+    private static String snippet(Page page, String language) {
+        page.locator(".toggle-group").getByText(language).click();
+        page.locator(".codebar").getByText(language).waitFor();
+        return page.locator("#snippet").textContent();
+    }
+
+    private static String run(String key, String... command) throws Exception {
+        ProcessBuilder builder = new ProcessBuilder(command).redirectErrorStream(true);
+        builder.environment().put("SAHKAR_API_KEY", key);
+        return new String(builder.start().getInputStream().readAllBytes(), StandardCharsets.UTF_8);
+    }
+
+    /** Creates an invitation, and returns the secret part of its link. */
+    private static String invite(Pool pool) throws Exception {
+        String key = HostKey.read(pool.scratch().resolve("coordinator/coordinator")).orElseThrow();
+        String body =
+                new Http(pool.address(), "authorization", "Bearer " + key)
+                        .post("/v1/invitations", "{}")
+                        .body();
+        return fragment(new ObjectMapper().readTree(body).get("link").asString());
+    }
+
+    private static String fragment(String link) {
+        return link.substring(link.indexOf('#') + 1);
+    }
+}
