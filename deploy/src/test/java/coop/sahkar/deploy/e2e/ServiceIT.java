@@ -56,16 +56,22 @@ class ServiceIT {
             pool.awaitPresent(1);
 
             long first = machine.mainPid();
+            int attachments = pool.status().getWorkers(0).getAttachments();
             ProcessHandle.of(first).orElseThrow().destroyForcibly();
             await("the worker to start again")
-                    .until(() -> machine.mainPid() > 0 && machine.mainPid() != first);
-            await("the worker to reconnect").until(() -> pool.present() == 1);
+                    .until(machine::mainPid, pid -> pid > 0 && pid != first);
+            await("the new process to attach")
+                    .until(
+                            () -> pool.status().getWorkers(0),
+                            worker -> worker.getPresent() && worker.getAttachments() > attachments);
             assertThat(machine.sahkar(0, "service", "--user", "show", "worker"))
                     .contains("active (running)");
 
             assertThat(machine.sahkar(0, "service", "--user", "remove", "worker"))
                     .contains("The worker service was removed");
-            assertThat(pool.present()).isZero();
+            assertThat(machine.mainPid()).isZero();
+            // The worker's exit does not wait for a slow coordinator to record it.
+            pool.awaitPresent(0);
         }
     }
 
