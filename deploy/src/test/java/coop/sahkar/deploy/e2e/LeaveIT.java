@@ -58,7 +58,12 @@ class LeaveIT {
 
     @BeforeAll
     void start() throws Exception {
-        running = TestPool.serving(scratch, Distribution.bundledModel(), STAGES, STAGES);
+        running =
+                TestPool.serving(
+                        TestPool.start(scratch).withProxies(),
+                        Distribution.bundledModel(),
+                        STAGES,
+                        STAGES);
         pool().awaitTwoReplicas(STAGES);
         baseline = pool().client().complete(Questions.steady(pool().model())).text();
     }
@@ -119,8 +124,9 @@ class LeaveIT {
         }
         List<Long> recomputed = new ArrayList<>();
         for (int stage = 0; stage < STAGES; stage++) {
-            pool().awaitTwoReplicas(2 * STAGES);
+            pool().awaitOneShardEach(2 * STAGES);
             Map<String, Long> rows = recomputedRows();
+            pool().slowLinks();
             StringBuilder before = new StringBuilder();
             Node worker =
                     generateWithAction(
@@ -128,6 +134,15 @@ class LeaveIT {
                             node -> {
                                 before.append(node.output());
                                 node.signal("TERM");
+                                await("the drain to begin")
+                                        .until(() ->
+                                                !node.alive()
+                                                        || node.output()
+                                                                        .indexOf(
+                                                                                WAITING,
+                                                                                before.length())
+                                                                >= 0);
+                                pool().restoreLinks();
                             });
             awaitCleanExit(worker);
             assertThat(worker.output().substring(before.length()))
@@ -139,7 +154,7 @@ class LeaveIT {
         assertThat(recomputed.subList(1, STAGES))
                 .as("every stage but the head hands over its KV cache")
                 .allSatisfy(rows -> assertThat(rows).isLessThanOrEqualTo(MAX_RECOMPUTED_ROWS));
-        pool().awaitTwoReplicas(2 * STAGES);
+        pool().awaitOneShardEach(2 * STAGES);
         await().until(() -> pool().idle());
     }
 

@@ -50,7 +50,8 @@ class StreamErrorIT {
 
     @Test
     void aMiddleThatStaysDeadIsAnError() throws Exception {
-        running = TestPool.tight(TestPool.start(scratch), 3);
+        running = TestPool.tight(TestPool.start(scratch).withProxies(), 3);
+        pool().slowLinks();
         StreamResult result = streamWithFault(1, Node::kill);
         assertError(result.events());
         TimeLimit.check("to the error", result.took(), ERROR_BOUND);
@@ -60,7 +61,8 @@ class StreamErrorIT {
     @Test
     @CampaignOnly
     void aTailThatStaysDeadIsAnError() throws Exception {
-        running = TestPool.tight(TestPool.start(scratch), 3);
+        running = TestPool.tight(TestPool.start(scratch).withProxies(), 3);
+        pool().slowLinks();
         StreamResult result = streamWithFault(2, Node::kill);
         assertError(result.events());
         TimeLimit.check("to the error", result.took(), ERROR_BOUND);
@@ -70,7 +72,10 @@ class StreamErrorIT {
     @Test
     @CampaignOnly
     void aTailThatIsStoppedIsAnError() throws Exception {
-        running = TestPool.tight(TestPool.withDefaultTimeouts(scratch, Pool.LOOPBACK), 3);
+        running =
+                TestPool.tight(
+                        TestPool.withDefaultTimeouts(scratch, Pool.LOOPBACK).withProxies(), 3);
+        pool().slowLinks();
         String tail = pool().chain().get(2);
         try {
             StreamResult result = streamWithFault(2, worker -> worker.signal("STOP"));
@@ -137,6 +142,7 @@ class StreamErrorIT {
                             events.add(line);
                             if (events.size() == EVENTS_BEFORE_FAULT) {
                                 inject(fault, victim);
+                                pool().restoreLinks();
                                 faultNanos[0] = System.nanoTime();
                             }
                         });

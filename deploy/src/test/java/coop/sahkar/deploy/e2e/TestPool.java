@@ -4,13 +4,17 @@ import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.deploy.network.LatencyProxy;
 import java.io.IOException;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.UnaryOperator;
 import org.junit.jupiter.api.Assertions;
 
@@ -25,12 +29,20 @@ final class TestPool extends Pool {
     /** Enough worker memory for exactly one of two or three shards, with 2,048 positions. */
     static final String ONE_SHARD_MEMORY = "38M";
 
+    /** The proxies listen on this loopback address, on the ports of their workers. */
+    private static final String PROXY_HOST = "127.0.0.2";
+
+    /** On three links, this stretches a generation of 120 tokens to about nine seconds. */
+    private static final int SLOW_LINK_MILLIS = 25;
+
     private final Distribution sahkar;
     private final int raftPort;
     private final Map<String, Node> nodes = new ConcurrentHashMap<>();
     private final Thread shutdownHook = new Thread(this::killAll, "kill-test-pool");
     private final Map<String, String> environment = new ConcurrentHashMap<>();
+    private final List<LatencyProxy> proxies = new CopyOnWriteArrayList<>();
     private String memory = AMPLE_MEMORY;
+    private boolean proxied;
 
     private TestPool(Path scratch, String host, Distribution sahkar) throws IOException {
         super(scratch, host, FreePort.pick(host));
@@ -89,6 +101,26 @@ final class TestPool extends Pool {
     TestPool withTightWorkers() {
         memory = ONE_SHARD_MEMORY;
         return this;
+    }
+
+    /** Puts workers started from now on behind proxies, for {@link #slowLinks}. */
+    TestPool withProxies() {
+        proxied = true;
+        return this;
+    }
+
+    /**
+     * Delays all traffic to and from the workers' endpoints. A generation does not wait for its
+     * client, and on fast links it can end before a briefly stalled test has injected its fault.
+     */
+    void slowLinks() {
+        Assertions.assertTrue(proxied, "the pool has no proxies");
+        proxies.forEach(proxy -> proxy.setDelayMillis(SLOW_LINK_MILLIS));
+    }
+
+    /** Undoes {@link #slowLinks}. */
+    void restoreLinks() {
+        proxies.forEach(proxy -> proxy.setDelayMillis(0));
     }
 
     /** Sets the lent memory and extra environment variables of nodes started from now on. */
@@ -166,7 +198,7 @@ final class TestPool extends Pool {
         return Node.start(command, args[0], scratch());
     }
 
-    private List<String> workerArguments(String id, String... more) {
+    private List<String> workerArguments(String id, String... more) throws IOException {
         List<String> arguments =
                 new ArrayList<>(
                         List.of("worker", "--exit-with-parent", "--id", id, "--threads", "1"));
@@ -174,6 +206,14 @@ final class TestPool extends Pool {
                 List.of("--coordinator", address(), "--speed", Long.toString(WORKER_SPEED)));
         arguments.addAll(List.of("--data", scratch().resolve(id).toString()));
         arguments.addAll(List.of("--memory", memory));
+        if (proxied) {
+            int port = FreePort.pick(LOOPBACK);
+            proxies.add(
+                    LatencyProxy.open(
+                            PROXY_HOST,
+                            new InetSocketAddress(InetAddress.getLoopbackAddress(), port)));
+            arguments.addAll(List.of("--listen", LOOPBACK + ":" + port, "--advertise", PROXY_HOST));
+        }
         arguments.addAll(List.of(more));
         return arguments;
     }
@@ -239,6 +279,7 @@ final class TestPool extends Pool {
         super.close();
         killAll();
         nodes.values().forEach(Node::close);
+        proxies.forEach(LatencyProxy::close);
         Runtime.getRuntime().removeShutdownHook(shutdownHook);
     }
 }

@@ -61,10 +61,12 @@ class WorkerLossIT {
 
     @Test
     void withoutASpareTheClientGetsAnErrorAndThePoolRecovers() throws Exception {
-        serve(TestPool.start(scratch));
+        serve(TestPool.start(scratch).withProxies());
         String victim = pool().chain().getFirst();
 
+        pool().slowLinks();
         Outcome outcome = generate(_ -> victim, worker -> pool().node(worker).kill());
+        pool().restoreLinks();
 
         report("killed the head without a spare", outcome);
         TimeLimit.check("time to the error", outcome.took(), ERROR_BOUND);
