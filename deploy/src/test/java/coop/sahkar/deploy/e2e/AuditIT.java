@@ -3,6 +3,7 @@ package coop.sahkar.deploy.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import coop.sahkar.client.Completion;
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.proto.v1.WorkerStatus;
 import coop.sahkar.testing.SystemStage;
@@ -27,8 +28,10 @@ class AuditIT {
         Path model = Distribution.bundledModel();
         try (TestPool pool = TestPool.serving(scratch, model, WORKERS, STAGES)) {
             pool.awaitOneShardEach(WORKERS);
-            String expected = complete(pool);
-            String faulty = pool.chain().getLast();
+            Completion baseline = pool.client().complete(Questions.steady(pool.model()));
+            String expected = baseline.text();
+            String faulty = baseline.answering().route().getLast().workerId();
+            await("earnings that can be withheld").until(() -> hasEarned(pool, faulty));
             assertThat(BadMemory.corrupt(pool.node(faulty).pid(), model)).isPositive();
 
             pool.run("policy", "set", "pool.audit_interval_millis=1000");
@@ -59,6 +62,13 @@ class AuditIT {
             pool.awaitOneShardEach(WORKERS);
             assertThat(exclusionReason(pool, faulty)).isEmpty();
         }
+    }
+
+    private static boolean hasEarned(TestPool pool, String worker) {
+        return pool.ledger().getAccountsList().stream()
+                .anyMatch(account ->
+                        account.getName().equals("worker/" + worker)
+                                && account.getBalanceMicros() > 0);
     }
 
     /** Returns the recent postings of the commons account. */

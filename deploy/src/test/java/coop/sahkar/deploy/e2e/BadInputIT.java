@@ -188,8 +188,8 @@ class BadInputIT extends WithPool {
         Manifest.Builder forged = original.toBuilder().setName("forged");
         forged.getTensorsBuilder(3).getDataBuilder().setSha256(ByteString.copyFrom(new byte[32]));
         String id = publish(forged);
-        await().until(() -> failures(id).size() >= 1);
-        assertThat(failures(id)).allSatisfy(message -> assertThat(message).contains("digest"));
+        List<String> failures = await().until(() -> failures(id), found -> !found.isEmpty());
+        assertThat(failures).allSatisfy(message -> assertThat(message).contains("digest"));
         pool().withdraw(id);
     }
 

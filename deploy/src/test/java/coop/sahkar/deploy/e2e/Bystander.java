@@ -36,13 +36,13 @@ final class Bystander {
     }
 
     private void requestLoop() {
-        while (!stopped) {
+        do { // at least once: a short test can end before this thread runs
             try {
                 completions.add(story(pool));
             } catch (InferenceException e) {
                 failures.add(e);
             }
-        }
+        } while (!stopped);
     }
 
     /** Stops the loop, and asserts that every request succeeded with the baseline text. */

@@ -42,7 +42,7 @@ class GpuIT {
             pool.startWorker("worker-2", "--gpu", "off");
             pool.awaitPresent(3);
             pool.publish(Distribution.bundledModel(), 3);
-            pool.awaitOneShardEach(3);
+            await("the GPU worker to serve a shard").until(() -> pool.chain().contains("card"));
             awaitOutput(gpuWorker, "offloading 999 layers");
             assertThat(gpuWorker.output()).doesNotContain("GPU disabled, falling back to the CPU");
 
