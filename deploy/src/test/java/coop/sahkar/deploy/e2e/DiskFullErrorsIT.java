@@ -14,13 +14,10 @@ import coop.sahkar.worker.store.piece.StoreException;
 import coop.sahkar.worker.store.publish.Publication;
 import coop.sahkar.worker.store.publish.PublishOptions;
 import coop.sahkar.worker.store.publish.Publisher;
-import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -63,25 +60,17 @@ class DiskFullErrorsIT {
             pool.awaitPresent(1);
             try (Publication model = publish(pool, "tiny")) {
                 await().until(() -> explanation(pool).contains("lend more with --disk"));
-                assertThat(bytesUnder(scratch.resolve("worker-1/worker/shards")))
+                assertThat(Folders.size(scratch.resolve("worker-1/worker/shards")))
                         .isLessThanOrEqualTo(2_000_000);
 
                 worker.close();
                 pool.startWorker("worker-1", "--disk", "20M");
 
                 await().until(() -> ready(pool));
-                assertThat(bytesUnder(scratch.resolve("worker-1/worker/shards")))
+                assertThat(Folders.size(scratch.resolve("worker-1/worker/shards")))
                         .isBetween(2_000_000L, 20L << 20);
                 assertThat(model.modelId()).isEqualTo(pool.shards().getFirst().getModelId());
             }
-        }
-    }
-
-    private static long bytesUnder(Path folder) throws IOException {
-        try (Stream<Path> files = Files.walk(folder)) {
-            return files.filter(Files::isRegularFile)
-                    .mapToLong(file -> file.toFile().length())
-                    .sum();
         }
     }
 

@@ -18,8 +18,6 @@ import java.nio.file.Path;
 import java.security.DigestInputStream;
 import java.security.MessageDigest;
 import java.util.HexFormat;
-import java.util.List;
-import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -86,7 +84,7 @@ class HubIT {
                             "read once by the publisher and once by the workers; no download starts over")
                     .isBetween(2 * bytes - (1 << 20), 2 * bytes + bytes / 4);
             for (int i = 1; i <= WORKERS; i++) {
-                assertThat(bytesUnder(scratch.resolve("worker-" + i))).isLessThan(bytes / 2);
+                assertThat(Folders.size(scratch.resolve("worker-" + i))).isLessThan(bytes / 2);
             }
         }
     }
@@ -134,12 +132,5 @@ class HubIT {
             in.transferTo(OutputStream.nullOutputStream());
         }
         return HexFormat.of().formatHex(digest.digest());
-    }
-
-    private static long bytesUnder(Path folder) throws IOException {
-        try (Stream<Path> files = Files.walk(folder)) {
-            List<Path> all = files.filter(Files::isRegularFile).toList();
-            return all.stream().mapToLong(file -> file.toFile().length()).sum();
-        }
     }
 }

@@ -8,7 +8,6 @@ import coop.sahkar.proto.v1.LedgerPart;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.WorkerStatus;
 import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.FileTime;
 import java.util.List;
@@ -156,11 +155,12 @@ class RestartIT {
 
     private Map<Path, FileTime> shardFiles() throws IOException {
         Map<Path, FileTime> times = new TreeMap<>();
-        try (Stream<Path> all = Files.walk(scratch)) {
-            for (Path file : all.filter(path -> path.toString().endsWith(".gguf")).toList()) {
-                times.put(file, Files.getLastModifiedTime(file));
-            }
-        }
+        Folders.files(scratch)
+                .forEach((file, attributes) -> {
+                    if (file.toString().endsWith(".gguf")) {
+                        times.put(file, attributes.lastModifiedTime());
+                    }
+                });
         return times;
     }
 
