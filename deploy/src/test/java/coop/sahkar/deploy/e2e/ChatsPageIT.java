@@ -59,9 +59,7 @@ class ChatsPageIT extends InBrowser {
         try (Visitor hema = visitor(1000, 640, ColorScheme.LIGHT)) {
             Page page = hema.page();
             hema.open("/");
-            assertThat(page.evaluate("document.activeElement.id"))
-                    .as("the focused element")
-                    .isEqualTo("message-input");
+            page.locator("#message-input:focus").waitFor();
             page.evaluate(MANY_CHATS);
             Locator titles = page.locator(".sidebar .title bdi");
             assertThat(titles.count()).isEqualTo(50);
