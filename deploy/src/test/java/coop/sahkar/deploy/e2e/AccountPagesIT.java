@@ -134,7 +134,7 @@ class AccountPagesIT extends InBrowser {
             pool().run("policy", "set", "signup.open=on");
 
             emil.open("/");
-            assertThat(page.locator(".about").textContent()).contains("<b>Ours</b>");
+            assertThat(page.getByText("Ours").textContent()).contains("<b>Ours</b>");
             page.getByText("Create an account").click();
             signUp(page, "emil");
             page.locator("#api-key").waitFor();
