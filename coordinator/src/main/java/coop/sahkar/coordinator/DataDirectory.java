@@ -21,6 +21,9 @@ import org.jspecify.annotations.Nullable;
 final class DataDirectory implements AutoCloseable {
     private static final String LOCK_FILE = "lock";
 
+    /** The files that may exist before the first start. */
+    private static final String OWN_FILES = "lock|identity.*|surroundings.*|tls|public-address";
+
     private final Path path;
     private final FileChannel lockChannel;
     private final Identity identity;
@@ -80,10 +83,7 @@ final class DataDirectory implements AutoCloseable {
         }
         try (Stream<Path> files = Files.list(path)) {
             Path foreignFile =
-                    files.filter(f ->
-                                    !f.getFileName()
-                                            .toString()
-                                            .matches("lock|identity.*|surroundings.*|tls"))
+                    files.filter(f -> !f.getFileName().toString().matches(OWN_FILES))
                             .findFirst()
                             .orElse(null);
             if (foreignFile != null) {
