@@ -206,7 +206,9 @@ public final class Joining {
         }
         throw new IdentityException(
                 "no coordinator issued a certificate (%s): check that one is running there and is reachable from this machine"
-                        .formatted(lastError));
+                        .formatted(lastError),
+                null,
+                coordinators);
     }
 
     private void pause() {

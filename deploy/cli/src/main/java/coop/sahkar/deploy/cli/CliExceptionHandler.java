@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.cli;
 
+import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.client.InferenceException;
 import coop.sahkar.deploy.cli.connect.ConnectionDiagnosis;
 import coop.sahkar.deploy.cli.connect.PoolOptions;
@@ -10,10 +11,12 @@ import coop.sahkar.deploy.cli.support.Logging;
 import coop.sahkar.deploy.cli.support.ResourceScope;
 import coop.sahkar.deploy.cli.support.UsageErrors;
 import coop.sahkar.proto.SpokenStatus;
+import coop.sahkar.proto.tls.IdentityException;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
 import java.io.PrintWriter;
 import java.util.List;
+import java.util.Optional;
 import picocli.CommandLine;
 import picocli.CommandLine.IExecutionExceptionHandler;
 import picocli.CommandLine.IParameterExceptionHandler;
@@ -23,6 +26,7 @@ import picocli.CommandLine.ParseResult;
 
 /** Reports any failure as a one-line message and an exit code; {@code -vv} adds the stack trace. */
 final class CliExceptionHandler implements IExecutionExceptionHandler, IParameterExceptionHandler {
+    private static final int MAX_CAUSES = 16;
 
     @Override
     public int handleExecutionException(
@@ -30,7 +34,9 @@ final class CliExceptionHandler implements IExecutionExceptionHandler, IParamete
         return report(withDiagnosis(failure, command.getCommandSpec()), command.getErr());
     }
 
-    /** Replaces a full-disk or unreachable-pool failure with a more specific local diagnosis. */
+    /**
+     * Replaces a full-disk, proxy or unreachable-pool failure with a more specific local diagnosis.
+     */
     private static Exception withDiagnosis(Exception failure, CommandSpec command) {
         String message = failure.getMessage();
         if (message != null && DiskFullErrors.lacksPath(message)) {
@@ -40,11 +46,32 @@ final class CliExceptionHandler implements IExecutionExceptionHandler, IParamete
                             message, DiskFullErrors.writeFolders(command, System.getenv())),
                     failure);
         }
+        Optional<String> proxy = ConnectionDiagnosis.findProxy(failedAddresses(failure, command));
+        if (proxy.isPresent()) {
+            return new CommandFailure(exitCode(failure), proxy.get(), failure);
+        }
         return failure instanceof InferenceException.Unreachable
                 ? PoolOptions.find(command)
                         .<Exception>map(CliExceptionHandler::diagnoseUnreachable)
                         .orElse(failure)
                 : failure;
+    }
+
+    /** The coordinators at which a join or a call failed below gRPC, as it does at a proxy. */
+    private static List<CoordinatorAddress> failedAddresses(
+            Exception failure, CommandSpec command) {
+        Throwable cause = failure;
+        for (int i = 0; cause != null && i < MAX_CAUSES; i++, cause = cause.getCause()) {
+            if (cause instanceof IdentityException join) {
+                return join.unreachable().stream().map(CoordinatorAddress::parse).toList();
+            }
+            if (cause instanceof InferenceException.PoolFault
+                    || (cause instanceof StatusRuntimeException call
+                            && call.getStatus().getCode() == Status.Code.INTERNAL)) {
+                return PoolOptions.find(command).map(PoolOptions::addresses).orElse(List.of());
+            }
+        }
+        return List.of();
     }
 
     private static CommandFailure diagnoseUnreachable(PoolOptions pool) {

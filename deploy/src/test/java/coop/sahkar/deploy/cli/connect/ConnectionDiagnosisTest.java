@@ -19,6 +19,8 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 class ConnectionDiagnosisTest {
+    private static final String SETTINGS_FRAME = "\0\0\0\4\0\0\0\0\0";
+
     @AutoClose private final ClosedPorts closed = new ClosedPorts();
 
     @ParameterizedTest
@@ -27,6 +29,8 @@ class ConnectionDiagnosisTest {
         "CONNECTION_REFUSED, false, '', nothing listens there",
         "NO_RESPONSE, true, '', firewall",
         "OTHER_SERVICE, true, '', something else listens",
+        "TLS_PROXY, true, '', terminates TLS",
+        "HTTP_PROXY, false, '', own port",
         "TLS, false, '', requires TLS",
         "TLS, true, '', running but not ready",
         "TLS, true, no leader, 'is running but cannot handle this request now: no leader.'",
@@ -48,6 +52,8 @@ class ConnectionDiagnosisTest {
     @CsvSource({
         "'HTTP/1.1 200 OK\r\n', PLAINTEXT",
         "'HTTP/1.1 503 Service Unavailable\r\n', PLAINTEXT_NO_QUORUM",
+        "'HTTP/1.1 301 Moved Permanently\r\n', HTTP_PROXY",
+        "'HTTP/1.1 502 Bad Gateway\r\n', HTTP_PROXY",
         "'220 mail.example ready\r\n', OTHER_SERVICE",
         "'', OTHER_SERVICE"
     })
@@ -63,8 +69,9 @@ class ConnectionDiagnosisTest {
     private static void respond(ServerSocket listener, String response) {
         while (!listener.isClosed()) {
             try (Socket caller = listener.accept()) {
-                caller.getInputStream().readNBytes(10);
-                caller.getOutputStream().write(response.getBytes(StandardCharsets.US_ASCII));
+                boolean http2 = caller.getInputStream().readNBytes(10)[0] == 'P';
+                String reply = http2 ? SETTINGS_FRAME : response;
+                caller.getOutputStream().write(reply.getBytes(StandardCharsets.US_ASCII));
                 caller.shutdownOutput();
                 caller.getInputStream().readAllBytes();
             } catch (IOException expected) {

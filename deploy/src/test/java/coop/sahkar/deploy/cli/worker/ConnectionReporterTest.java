@@ -78,6 +78,14 @@ class ConnectionReporterTest {
     }
 
     @Test
+    void aProxysCertificateIsNotBlamedOnTheCoordinator() {
+        probeResult = AddressProbe.TLS_PROXY;
+        reporter(true).onDetached(AT, "certificate_unknown", DetachCause.CERTIFICATE_REJECTED);
+        runProbes();
+        assertThat(lines).singleElement().asString().contains("A proxy is in the way at " + AT);
+    }
+
+    @Test
     void theCoordinatorsRefusalIsQuoted() {
         reporter(false).onDetached(AT, "its answers are garbled", DetachCause.REFUSED);
         runProbes();

@@ -2,18 +2,23 @@ package coop.sahkar.deploy.cli.connect;
 
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.tls.NodeName;
+import coop.sahkar.proto.tls.NodeTls;
 import java.io.IOException;
 import java.net.ConnectException;
 import java.net.InetSocketAddress;
 import java.net.Socket;
 import java.nio.charset.StandardCharsets;
 import java.security.GeneralSecurityException;
+import java.security.cert.CertificateException;
 import java.security.cert.X509Certificate;
 import java.util.Optional;
 import javax.net.ssl.SSLContext;
+import javax.net.ssl.SSLParameters;
 import javax.net.ssl.SSLSocket;
 import javax.net.ssl.TrustManager;
 import javax.net.ssl.X509TrustManager;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -31,12 +36,27 @@ public enum AddressProbe {
     PLAINTEXT,
     /** A plaintext coordinator that is not ready, because it cannot reach a majority. */
     PLAINTEXT_NO_QUORUM,
+    /** A server that terminates TLS, but not with a coordinator's certificate and HTTP/2. */
+    TLS_PROXY,
+    /** A plaintext HTTP server that is not a coordinator, or does not pass on HTTP/2. */
+    HTTP_PROXY,
     /** Something other than a coordinator listens on the port. */
     OTHER_SERVICE;
 
     private static final Logger LOG = LoggerFactory.getLogger(AddressProbe.class);
     private static final int TIMEOUT_MILLIS = 2_000;
     private static final int STATUS_LINE_BYTES = 12;
+    private static final String HTTP1 = "HTTP/1.";
+    private static final String HTTP2 = "h2";
+
+    /** The HTTP/2 client preface and an empty SETTINGS frame. */
+    private static final String HTTP2_PREFACE =
+            "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + "\0\0\0\4\0\0\0\0\0";
+
+    /** True if nodes and commands cannot get through to a coordinator because of a proxy. */
+    public boolean isProxy() {
+        return this == TLS_PROXY || this == HTTP_PROXY;
+    }
 
     /** Probes the address without sending credentials or user data. */
     public static AddressProbe probe(CoordinatorAddress address) {
@@ -48,10 +68,15 @@ public enum AddressProbe {
      * time}.
      */
     public static AddressProbe probe(CoordinatorAddress address, Time time) {
-        try (Socket socket = connect(address, time)) {
-            Optional<String> statusLine = requestHealth(socket, address);
-            if (statusLine.isPresent()) {
-                return statusLine.get().endsWith(" 503") ? PLAINTEXT_NO_QUORUM : PLAINTEXT;
+        String statusLine;
+        try {
+            String request = "GET /health/ready HTTP/1.1\r\nHost: %s\r\n\r\n".formatted(address);
+            statusLine = exchange(address, request, time);
+            if (statusLine.matches("HTTP/1\\.. (200|503)")) {
+                if (exchange(address, HTTP2_PREFACE, time).startsWith(HTTP1)) {
+                    return HTTP_PROXY;
+                }
+                return statusLine.endsWith(" 503") ? PLAINTEXT_NO_QUORUM : PLAINTEXT;
             }
         } catch (ConnectException e) {
             return CONNECTION_REFUSED;
@@ -60,7 +85,9 @@ public enum AddressProbe {
         } catch (IOException e) {
             return NO_RESPONSE;
         }
-        return presentsCertificate(address, time) ? TLS : OTHER_SERVICE;
+        // HTTPS servers reply to plain HTTP with an error or a redirect.
+        return probeTls(address, time)
+                .orElse(statusLine.startsWith(HTTP1) ? HTTP_PROXY : OTHER_SERVICE);
     }
 
     private static Socket connect(CoordinatorAddress address, Time time) throws IOException {
@@ -81,27 +108,29 @@ public enum AddressProbe {
     }
 
     /**
-     * Returns the start of the status line, such as {@code HTTP/1.1 200}; empty if the server does
-     * not speak HTTP.
+     * Sends a request on a new connection, and returns the start of the reply, such as {@code
+     * HTTP/1.1 200}; empty if there is none.
+     *
+     * @throws IOException if the connection cannot be opened
      */
-    private static Optional<String> requestHealth(Socket socket, CoordinatorAddress address) {
-        try {
-            String request = "GET /health/ready HTTP/1.1\r\nHost: %s\r\n\r\n".formatted(address);
+    private static String exchange(CoordinatorAddress address, String request, Time time)
+            throws IOException {
+        Socket socket = connect(address, time);
+        try (socket) {
             socket.getOutputStream().write(request.getBytes(StandardCharsets.US_ASCII));
             byte[] prefix = socket.getInputStream().readNBytes(STATUS_LINE_BYTES);
-            String statusLine = new String(prefix, StandardCharsets.ISO_8859_1);
-            return statusLine.startsWith("HTTP/1.") ? Optional.of(statusLine) : Optional.empty();
+            return new String(prefix, StandardCharsets.ISO_8859_1);
         } catch (IOException e) {
-            LOG.debug("{} does not speak plaintext HTTP", address, e);
-            return Optional.empty();
+            LOG.debug("{} does not reply to plaintext HTTP", address, e);
+            return "";
         }
     }
 
     /**
-     * True if the server presents any TLS certificate. The handshake is aborted before data is
-     * sent.
+     * Starts a handshake as a node does, and aborts it at the server's certificate. Empty if the
+     * server does not use TLS.
      */
-    private static boolean presentsCertificate(CoordinatorAddress address, Time time) {
+    private static Optional<AddressProbe> probeTls(CoordinatorAddress address, Time time) {
         CertificateDetector detector = new CertificateDetector();
         try (Socket socket = connect(address, time)) {
             SSLContext context = SSLContext.getInstance("TLS");
@@ -110,33 +139,37 @@ public enum AddressProbe {
                     (SSLSocket)
                             context.getSocketFactory()
                                     .createSocket(socket, address.host(), address.port(), true)) {
+                SSLParameters parameters = tls.getSSLParameters();
+                parameters.setProtocols(new String[] {NodeTls.PROTOCOL});
+                parameters.setApplicationProtocols(new String[] {HTTP2});
+                tls.setSSLParameters(parameters);
                 tls.startHandshake();
             }
         } catch (IOException | GeneralSecurityException e) {
             LOG.debug("TLS probe handshake with {} ended", address, e);
+            // A coordinator accepts this hello. A proxy may lack TLS 1.3, HTTP/2 or the host name.
+            if (String.valueOf(e.getMessage()).contains("Received fatal alert")) {
+                return Optional.of(TLS_PROXY);
+            }
         }
-        return detector.sawCertificate;
+        return Optional.ofNullable(detector.result);
     }
 
-    /**
-     * A trust manager that records whether a certificate was presented, and rejects all of them.
-     */
+    /** A trust manager that records what kind of certificate it saw, and rejects all of them. */
     private static final class CertificateDetector implements X509TrustManager {
-        private boolean sawCertificate;
+        private @Nullable AddressProbe result;
 
         @Override
         public void checkClientTrusted(X509Certificate[] chain, String type)
-                throws java.security.cert.CertificateException {
-            throw new java.security.cert.CertificateException(
-                    "client certificates are not expected");
+                throws CertificateException {
+            throw new CertificateException("client certificates are not expected");
         }
 
         @Override
         public void checkServerTrusted(X509Certificate[] chain, String type)
-                throws java.security.cert.CertificateException {
-            sawCertificate = true;
-            throw new java.security.cert.CertificateException(
-                    "probe only; the handshake is aborted");
+                throws CertificateException {
+            result = NodeName.of(chain[0]).isPresent() ? TLS : TLS_PROXY;
+            throw new CertificateException("probe only; the handshake is aborted");
         }
 
         @Override

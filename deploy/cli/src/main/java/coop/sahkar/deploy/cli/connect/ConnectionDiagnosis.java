@@ -9,11 +9,15 @@ import coop.sahkar.proto.tls.Transport;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
 import java.util.List;
+import java.util.Optional;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /** Diagnoses why no coordinator could be reached, and builds an error that names the fix. */
 public final class ConnectionDiagnosis {
+    private static final String BYPASS_PROXY =
+            "Use the coordinator's own port, or ask the pool's operator to --advertise it or to pass TCP through (docs/proxy.md).";
+
     private ConnectionDiagnosis() {}
 
     /**
@@ -42,6 +46,17 @@ public final class ConnectionDiagnosis {
             failure.addSuppressed(last);
         }
         return failure;
+    }
+
+    /** Returns a message if a proxy is in the way at any of the addresses. */
+    public static Optional<String> findProxy(List<CoordinatorAddress> coordinators) {
+        for (CoordinatorAddress address : coordinators) {
+            AddressProbe probe = AddressProbe.probe(address);
+            if (probe.isProxy()) {
+                return Optional.of(describe(address, probe, false, ""));
+            }
+        }
+        return Optional.empty();
     }
 
     private static String diagnose(
@@ -81,6 +96,12 @@ public final class ConnectionDiagnosis {
             case OTHER_SERVICE ->
                     "No coordinator answers at %s: something else listens there; check --coordinator."
                             .formatted(address);
+            case TLS_PROXY ->
+                    "A proxy is in the way at %s, or another web server listens there: it terminates TLS, but workers and commands need TLS with the coordinator itself. %s"
+                            .formatted(address, BYPASS_PROXY);
+            case HTTP_PROXY ->
+                    "A proxy is in the way at %s, or another web server listens there: it replies with HTTP/1, but workers and commands need HTTP/2 with the coordinator itself. %s"
+                            .formatted(address, BYPASS_PROXY);
             case TLS -> encrypted ? notReady(address, serverMessage) : tlsRequired(address);
             case PLAINTEXT, PLAINTEXT_NO_QUORUM ->
                     encrypted

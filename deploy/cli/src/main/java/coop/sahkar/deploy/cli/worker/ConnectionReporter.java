@@ -95,10 +95,11 @@ final class ConnectionReporter {
             report(coordinator, outage, message, duration);
             return;
         }
+        AddressProbe probeResult = probe.apply(address);
         String message =
-                detach == DetachCause.CERTIFICATE_REJECTED
+                detach == DetachCause.CERTIFICATE_REJECTED && !probeResult.isProxy()
                         ? ConnectionDiagnosis.certificateRejected(address)
-                        : describe(address, probe.apply(address), reason);
+                        : describe(address, probeResult, reason);
         report(coordinator, outage, message, duration);
     }
 
@@ -123,7 +124,12 @@ final class ConnectionReporter {
                         ? notAdmittedYet(address, reason)
                         : ConnectionDiagnosis.describe(address, probeResult, false, "");
             }
-            case UNKNOWN_HOST, CONNECTION_REFUSED, NO_RESPONSE, OTHER_SERVICE ->
+            case UNKNOWN_HOST,
+                    CONNECTION_REFUSED,
+                    NO_RESPONSE,
+                    TLS_PROXY,
+                    HTTP_PROXY,
+                    OTHER_SERVICE ->
                     ConnectionDiagnosis.describe(address, probeResult, encrypted, "");
         };
     }
