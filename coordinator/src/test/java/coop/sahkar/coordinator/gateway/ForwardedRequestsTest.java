@@ -1,20 +1,29 @@
 package coop.sahkar.coordinator.gateway;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import coop.sahkar.coordinator.Coordinator;
+import coop.sahkar.coordinator.CoordinatorOptions;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.gateway.core.TrustedProxies;
+import coop.sahkar.proto.v1.ClusterGrpc;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.GenerationGrpc;
+import coop.sahkar.proto.v1.GroupRequest;
+import coop.sahkar.proto.v1.RemoveRequest;
+import coop.sahkar.testing.TestDefaults;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import io.grpc.stub.MetadataUtils;
 import java.net.http.HttpRequest;
+import java.nio.file.Path;
 import java.util.List;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
@@ -90,13 +99,7 @@ class ForwardedRequestsTest {
 
     @Test
     void grpcCallsUseTheForwardedAddress() {
-        Metadata headers = new Metadata();
-        headers.put(Metadata.Key.of(HEADER, Metadata.ASCII_STRING_MARSHALLER), "192.0.2.1");
-        ManagedChannel channel =
-                NettyChannelBuilder.forAddress("127.0.0.1", fixture.gateway.port())
-                        .usePlaintext()
-                        .intercept(MetadataUtils.newAttachHeadersInterceptor(headers))
-                        .build();
+        ManagedChannel channel = forwardingChannel(fixture.gateway);
         try {
             GenerateRequest request =
                     GenerateRequest.newBuilder()
@@ -108,6 +111,33 @@ class ForwardedRequestsTest {
             channel.shutdownNow();
         }
         assertThat(callers(fixture)).containsExactly("192.0.2.1");
+    }
+
+    @Test
+    void withoutTlsNodeServicesAreNotServedThroughAProxy(@TempDir Path data) {
+        CoordinatorOptions options = CoordinatorOptions.single("c1", data).withRaft("127.0.0.1", 0);
+        try (Coordinator coordinator = Coordinator.start(options, TestDefaults.TIME);
+                Gateway gateway = Gateway.start(coordinator, trusting("127.0.0.1"))) {
+            ManagedChannel channel = forwardingChannel(gateway);
+            try {
+                ClusterGrpc.ClusterBlockingStub cluster = ClusterGrpc.newBlockingStub(channel);
+                assertThat(cluster.group(GroupRequest.getDefaultInstance()).getCoordinatorId())
+                        .isEqualTo("c1");
+                assertThatThrownBy(() -> cluster.remove(RemoveRequest.getDefaultInstance()))
+                        .hasMessageContaining("PERMISSION_DENIED: a proxy is in the way");
+            } finally {
+                channel.shutdownNow();
+            }
+        }
+    }
+
+    private static ManagedChannel forwardingChannel(Gateway gateway) {
+        Metadata headers = new Metadata();
+        headers.put(Metadata.Key.of(HEADER, Metadata.ASCII_STRING_MARSHALLER), "192.0.2.1");
+        return NettyChannelBuilder.forAddress("127.0.0.1", gateway.port())
+                .usePlaintext()
+                .intercept(MetadataUtils.newAttachHeadersInterceptor(headers))
+                .build();
     }
 
     private static Caller.Reply chat(GatewayFixture server, String... headers) {
