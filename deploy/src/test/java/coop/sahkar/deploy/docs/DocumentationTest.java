@@ -141,7 +141,7 @@ class DocumentationTest {
         assertAllKnown(
                 ROUTE,
                 path -> routes.stream().anyMatch(route -> under(route, path)),
-                code -> !code.matches("/(data|srv|v3).*"));
+                code -> !code.matches("/(data|etc|srv|v3).*"));
         Set<String> types = product.types();
         assertAllKnown(TYPE, name -> types.contains(name) || JDK.contains(name), _ -> true);
     }
