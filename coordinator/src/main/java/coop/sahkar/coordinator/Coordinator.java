@@ -6,15 +6,13 @@ import coop.sahkar.coordinator.audit.AuditLoop;
 import coop.sahkar.coordinator.audit.ModelFaults;
 import coop.sahkar.coordinator.cluster.ClusterMonitor;
 import coop.sahkar.coordinator.cluster.ClusterService;
-import coop.sahkar.coordinator.cluster.GatewayAddresses;
 import coop.sahkar.coordinator.cluster.LeaderTransferMonitor;
 import coop.sahkar.coordinator.common.CoordinatorException;
-import coop.sahkar.coordinator.common.HmacSecret;
+import coop.sahkar.coordinator.control.GatewayAddresses;
 import coop.sahkar.coordinator.control.LimitsManager;
 import coop.sahkar.coordinator.control.ModelsService;
 import coop.sahkar.coordinator.control.PoolService;
 import coop.sahkar.coordinator.control.PoolStatusView;
-import coop.sahkar.coordinator.control.RelayService;
 import coop.sahkar.coordinator.control.RoutesService;
 import coop.sahkar.coordinator.control.TicketSigner;
 import coop.sahkar.coordinator.control.TicketVerifier;
@@ -27,13 +25,10 @@ import coop.sahkar.coordinator.identity.MembershipService;
 import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.LeaseTable;
 import coop.sahkar.coordinator.liveness.Liveness;
-import coop.sahkar.coordinator.liveness.SourceMonitor;
 import coop.sahkar.coordinator.placement.PlacementLoop;
 import coop.sahkar.coordinator.raft.RaftMembers;
 import coop.sahkar.coordinator.raft.RaftNode;
 import coop.sahkar.coordinator.raft.RatisLog;
-import coop.sahkar.coordinator.relay.RelayManager;
-import coop.sahkar.coordinator.relay.RelayTokens;
 import coop.sahkar.coordinator.routing.PoolRouteRepairer;
 import coop.sahkar.coordinator.routing.PoolRouteSelector;
 import coop.sahkar.coordinator.routing.RecentLosses;
@@ -97,8 +92,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     private final ModelsService models;
     private final WithdrawalLoop withdrawals;
     private final VoteLoop votes;
-    private final RelayManager relay;
-    private final RelayService relayService;
+    private final RelayComponents relay;
     private final CoordinatorIdentity identity;
     private final MembershipService members;
     private final LimitsManager limits;
@@ -138,13 +132,12 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         this.directory = directory;
         this.identity = identity;
         this.log = log;
-        this.placement = new PlacementLoop(log, liveness, new SourceMonitor(log, time), time);
+        this.gateways = new GatewayAddresses(id, options.advertised(), log);
+        this.relay = RelayComponents.of(id, gateways, log, liveness, random, unixMillis, time);
+        this.placement = new PlacementLoop(log, liveness, relay.monitor(), time);
         this.routes =
                 createRouter(
                         log, liveness, latencies, losses, placement::reason, signer, random, clock);
-        RelayTokens tokens = new RelayTokens(HmacSecret.generate(random));
-        this.relay = createRelay(options, leases, log, time);
-        this.relayService = new RelayService(relay, tokens, liveness, log, unixMillis);
         this.tickets = new TicketVerifier(log, unixMillis);
         this.sealer = signer;
         this.repairLog = new RepairLog(time::monotonicMillis);
@@ -152,19 +145,19 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         this.routesService = new RoutesService(tickets, repairs, repairLog);
         this.audits = new AuditLoop(log, liveness, unixMillis, time);
         this.modelFaults = new ModelFaults(model -> log.state().models().containsKey(model), time);
-        this.statusView =
-                createStatusView(log, liveness, latencies, repairLog, placement::reason, relay);
-        this.gateways = new GatewayAddresses(id, options.advertised(), log);
-        this.members = new MembershipService(identity, log, gateways, unixMillis, random, time);
+        this.statusView = createStatusView(log, liveness, latencies, repairLog, placement::reason);
+        this.members =
+                new MembershipService(identity, log, gateways::shared, unixMillis, random, time);
         this.workerControl =
                 new WorkerControlService(
                         id,
                         gateways,
+                        relay.sources(),
                         log,
                         liveness,
                         latencies,
                         unixMillis,
-                        tokens,
+                        relay.tokens(),
                         identity.transport(),
                         model -> placement.shortfall(model).isEmpty(),
                         time);
@@ -224,8 +217,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
             Liveness liveness,
             LatencyTable latencies,
             RepairLog repairs,
-            Function<String, String> shortfalls,
-            RelayManager relays) {
+            Function<String, String> shortfalls) {
         return new PoolStatusView(
                 id,
                 softwareVersion(),
@@ -236,7 +228,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
                 audits.counts(),
                 modelFaults,
                 shortfalls,
-                relays::relayedBytes);
+                relay.manager()::relayedBytes);
     }
 
     /** Skips the first gateway, which is this coordinator's own; only the others are queried. */
@@ -253,15 +245,6 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
                 transport,
                 () -> gateways.get().stream().skip(1).toList(),
                 unixMillis,
-                time);
-    }
-
-    private static RelayManager createRelay(
-            CoordinatorOptions options, LeaseTable leases, RatisLog log, Time time) {
-        return new RelayManager(
-                options.advertised().stream().findFirst().orElse(""),
-                leases,
-                () -> log.state().policy().relayBytesPerSecond(),
                 time);
     }
 
@@ -315,6 +298,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
                             random,
                             time);
             identity.startRenewal(coordinator.gateways);
+            coordinator.relay.onSourcesChanged(coordinator.workerControl::requestSend);
             coordinator.placement.start();
             coordinator.limits.start();
             coordinator.ledger.loop().start();
@@ -410,8 +394,8 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     }
 
     /**
-     * WorkerControl, Models, Pool, Relay, Routes, Limits, Ledger, Cluster and Identity, to be
-     * mounted on the gateway's port.
+     * WorkerControl, Models, Pool, Relay, Publishers, Routes, Limits, Ledger, Cluster and Identity,
+     * to be mounted on the gateway's port.
      */
     @Override
     public List<BindableService> services() {
@@ -419,7 +403,8 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
                 workerControl,
                 models,
                 new PoolService(statusView, time),
-                relayService,
+                relay.service(),
+                relay.publishers(),
                 routesService,
                 limits.service(),
                 ledger.service(),
@@ -452,7 +437,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
      */
     @Override
     public Optional<InetSocketAddress> relayAddress(String workerId) {
-        return relay.proxyAddress(workerId);
+        return relay.manager().proxyAddress(workerId);
     }
 
     /** Returns the ticket of a running session; null if no coordinator has signed it. */
@@ -617,7 +602,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         audits.close();
         modelFaults.close();
         workerControl.close();
-        relay.close();
+        relay.manager().close();
         models.close();
         withdrawals.close();
         votes.close();

@@ -103,7 +103,11 @@ class AccessControlTest extends TlsCoordinatorTest {
                                 "WorkerControl/Attach"));
         assertThat(allowedMethods(publisher))
                 .containsExactlyElementsOf(
-                        publicMethodsPlus("Models/GetManifest", "Models/Publish"));
+                        publicMethodsPlus(
+                                "Models/GetManifest",
+                                "Models/Publish",
+                                "Publishers/Offer",
+                                "Relay/Carry"));
     }
 
     private static SortedSet<String> publicMethodsPlus(String... more) {

@@ -1,15 +1,27 @@
 package coop.sahkar.proto;
 
 import java.util.Optional;
+import java.util.regex.Pattern;
 
 /**
  * The address of a worker that accepts no direct connections: {@code relay://host:port/worker}.
  *
  * @param coordinator the relaying coordinator, {@code host:port}
- * @param workerId the worker's id
+ * @param workerId the id of the worker, or of a publisher
  */
 public record RelayEndpoint(String coordinator, String workerId) {
     private static final String SCHEME = "relay://";
+    private static final Pattern PUBLISHER_ID = Pattern.compile("publisher:[0-9a-f]{16}");
+
+    /** Formats a random number as the id under which a publisher uses the relay. */
+    public static String publisherId(long random) {
+        return "publisher:%016x".formatted(random);
+    }
+
+    /** Whether a relay target is a publisher. Worker ids contain no colon. */
+    public static boolean isPublisher(String id) {
+        return PUBLISHER_ID.matcher(id).matches();
+    }
 
     /** Whether a route's endpoint is a relay address. */
     public static boolean relayed(String endpoint) {

@@ -7,6 +7,7 @@ import io.grpc.Status;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Function;
+import java.util.regex.Pattern;
 
 /**
  * The coordinators that a client knows: the configured ones and those discovered from them. The one
@@ -15,6 +16,8 @@ import java.util.function.Function;
 final class CoordinatorRing {
     private static final System.Logger LOG = System.getLogger(CoordinatorRing.class.getName());
     private static final int MAX_COORDINATORS = 32;
+    private static final Pattern LOCAL_HOST =
+            Pattern.compile("(?i)localhost|127(\\.\\d+){3}|0\\.0\\.0\\.0|\\[?[0:]+1?]?");
 
     private final Function<CoordinatorAddress, CoordinatorChannel> channelFactory;
     private final List<CoordinatorChannel> coordinators; // guarded by this
@@ -46,19 +49,28 @@ final class CoordinatorRing {
         preferred = Math.max(0, coordinators.indexOf(coordinator));
     }
 
-    /** Adds the unknown addresses from a coordinator's list of its peers, as failover targets. */
+    /**
+     * Adds the unknown addresses from a coordinator's list of its peers, as failover targets.
+     * Loopback addresses of a remote pool are skipped, since they would lead to this machine.
+     */
     synchronized void addDiscovered(List<String> addresses) {
+        boolean localPool = coordinators.stream().anyMatch(c -> isLocalOnly(c.address()));
         for (String address : addresses) {
             try {
                 CoordinatorAddress parsed = CoordinatorAddress.parse(address);
                 boolean known = coordinators.stream().anyMatch(c -> c.address().equals(parsed));
-                if (!known && !closed && coordinators.size() < MAX_COORDINATORS) {
+                boolean usable = localPool || !isLocalOnly(parsed);
+                if (usable && !known && !closed && coordinators.size() < MAX_COORDINATORS) {
                     coordinators.add(channelFactory.apply(parsed));
                 }
             } catch (IllegalArgumentException e) {
                 LOG.log(System.Logger.Level.DEBUG, "ignoring an invalid coordinator address", e);
             }
         }
+    }
+
+    private static boolean isLocalOnly(CoordinatorAddress address) {
+        return LOCAL_HOST.matcher(address.host()).matches();
     }
 
     synchronized void close() {

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.cluster;
 
+import coop.sahkar.coordinator.common.AddressScope;
 import coop.sahkar.coordinator.raft.RaftMembers;
 import coop.sahkar.coordinator.raft.RatisLog;
 import coop.sahkar.coordinator.state.Cluster;
@@ -157,8 +158,8 @@ public final class ClusterMonitor implements AutoCloseable {
     static CoordinatorRecord recordToAnnounce(
             CoordinatorRecord own, @Nullable CoordinatorRecord stored) {
         if (stored == null
-                || !LoopbackAddresses.isLocalOnly(own.gateway())
-                || LoopbackAddresses.isLocalOnly(stored.gateway())) {
+                || AddressScope.ofEndpoint(own.gateway()) != AddressScope.MACHINE
+                || AddressScope.ofEndpoint(stored.gateway()) == AddressScope.MACHINE) {
             return own;
         }
         return new CoordinatorRecord(

@@ -17,6 +17,7 @@ import coop.sahkar.proto.v1.TicketKey;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.SortedMap;
+import java.util.function.BiFunction;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -36,10 +37,24 @@ final class AssignmentBuilder {
 
     private final PoolState state;
     private final SortedMap<String, WorkerPresence> presence;
+    private final BiFunction<String, ModelRecord, List<String>> publishedSources;
     private @Nullable ModelHolders holders;
 
     /** Creates a builder for one snapshot of the state and the workers. */
     AssignmentBuilder(PoolState state, SortedMap<String, WorkerPresence> presence) {
+        this(state, presence, (_, model) -> model.sources());
+    }
+
+    /**
+     * Creates a builder that adapts the sources to each worker.
+     *
+     * @param publishedSources returns the sources of a model that a worker, by id, can use
+     */
+    AssignmentBuilder(
+            PoolState state,
+            SortedMap<String, WorkerPresence> presence,
+            BiFunction<String, ModelRecord, List<String>> publishedSources) {
+        this.publishedSources = publishedSources;
         this.state = state;
         this.presence = presence;
     }
@@ -126,7 +141,7 @@ final class AssignmentBuilder {
                 coop.sahkar.proto.v1.AssignedShard.newBuilder()
                         .setModelId(model.id())
                         .setSpan(Wire.toWire(shard.span()))
-                        .addAllSources(model.sources())
+                        .addAllSources(publishedSources.apply(workerId, model))
                         .setKvCells(shard.kvCells());
         if (self == null || !holds(self, model.id(), shard.span(), true)) {
             assigned.addAllSources(peerSources(workerId, model.id(), shard.span()));
@@ -136,7 +151,7 @@ final class AssignmentBuilder {
             AssignedDraft.Builder assignedDraft =
                     AssignedDraft.newBuilder()
                             .setModelId(draft.id())
-                            .addAllSources(draft.sources());
+                            .addAllSources(publishedSources.apply(workerId, draft));
             if (self == null || !runsDraftModel(self, shard, draft.id())) {
                 Span allBlocks = new Span(0, draft.manifest().blockCount());
                 assignedDraft.addAllSources(peerSources(workerId, draft.id(), allBlocks));
@@ -182,6 +197,14 @@ final class AssignmentBuilder {
                 .anyMatch(s ->
                         s.getSourcesList().contains(relayed)
                                 || s.getDraft().getSourcesList().contains(relayed));
+    }
+
+    /** Returns whether a worker is assigned a shard of the model, or runs it as a draft model. */
+    boolean needsModel(String workerId, String modelId) {
+        return shards(workerId).stream()
+                .anyMatch(s ->
+                        s.getModelId().equals(modelId)
+                                || s.getDraft().getModelId().equals(modelId));
     }
 
     /** Returns whether the worker reports the draft model as loaded for this head shard. */

@@ -69,7 +69,7 @@ final class GrpcTunnelEnd implements StreamObserver<RelayChunk>, TunnelEnd {
 
     private void onAnswer(@Nullable Tunnel current, RelayAnswer answer) {
         require(current == null, "A relayed call can be answered only once.");
-        check(service.authenticate(answer.getWorkerId(), answer.getToken()));
+        check(service.authenticateTarget(answer.getWorkerId(), answer.getToken()));
         check(service.relay().acceptCall(answer.getWorkerId(), answer.getCall(), this));
     }
 

@@ -32,6 +32,7 @@ public final class RelayService extends RelayGrpc.RelayImplBase {
 
     private final RelayManager relay;
     private final RelayTokens tokens;
+    private final PublisherService publishers;
     private final Liveness liveness;
     private final PoolView pool;
     private final LongSupplier unixMillis;
@@ -44,11 +45,13 @@ public final class RelayService extends RelayGrpc.RelayImplBase {
     public RelayService(
             RelayManager relay,
             RelayTokens tokens,
+            PublisherService publishers,
             Liveness liveness,
             PoolView pool,
             LongSupplier unixMillis) {
         this.relay = relay;
         this.tokens = tokens;
+        this.publishers = publishers;
         this.liveness = liveness;
         this.pool = pool;
         this.unixMillis = unixMillis;
@@ -99,14 +102,25 @@ public final class RelayService extends RelayGrpc.RelayImplBase {
                                         + " attach, and use the token of its welcome."));
     }
 
+    /** Like {@link #authenticate}, but also accepts a publisher with an offer here. */
+    Optional<Problem> authenticateTarget(String id, ByteString token) {
+        return publishers.modelOf(id).isPresent() && tokens.verify(id, token.toByteArray())
+                ? Optional.empty()
+                : authenticate(id, token);
+    }
+
     /** Returns why an authenticated caller may not connect to its target; empty if it may. */
     Optional<Problem> authorize(RelayDial dial) {
         String caller = dial.getWorkerId();
         String target = dial.getTargetId();
         if (!dial.hasTicket()) {
+            AssignmentBuilder assignments =
+                    new AssignmentBuilder(pool.state(), liveness.snapshot());
             boolean isShardSource =
-                    new AssignmentBuilder(pool.state(), liveness.snapshot())
-                            .hasRelayedSource(caller, target);
+                    publishers
+                            .modelOf(target)
+                            .map(modelId -> assignments.needsModel(caller, modelId))
+                            .orElseGet(() -> assignments.hasRelayedSource(caller, target));
             return RelayRules.checkCallWithoutTicket(caller, target, isShardSource);
         }
         return switch (Tickets.open(
@@ -137,12 +151,16 @@ public final class RelayService extends RelayGrpc.RelayImplBase {
         return status.withDescription(problem.message()).asRuntimeException();
     }
 
-    /** Notifies one relayed worker of incoming connections. */
-    private record CallNotifier(ServerCallStreamObserver<RelayCall> stream)
+    /** Notifies one relayed worker or publisher of incoming connections. */
+    record CallNotifier(ServerCallStreamObserver<RelayCall> stream)
             implements RelayManager.CallChannel {
         @Override
         public void announce(long call) {
-            writeQuietly(() -> stream.onNext(RelayCall.newBuilder().setCall(call).build()));
+            send(RelayCall.newBuilder().setCall(call).build());
+        }
+
+        void send(RelayCall message) {
+            writeQuietly(() -> stream.onNext(message));
         }
 
         @Override

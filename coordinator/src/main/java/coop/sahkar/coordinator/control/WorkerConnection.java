@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.control;
 
+import coop.sahkar.coordinator.common.AddressScope;
 import coop.sahkar.coordinator.liveness.LeaseTable;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
@@ -57,6 +58,9 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
     private Reach sentReach = Reach.TESTING;
     private long admittedAtMillis;
     private final @Nullable NodeName peerName;
+    private final PeerOrigin origin;
+    private String probedEndpoint = "";
+    private @Nullable AddressScope endpointScope; // null until a probe succeeds
     private SortedSet<Long> sentRevocations = new TreeSet<>();
     private @Nullable WorkerReport earlyReport;
     private @Nullable Assignment sentAssignment;
@@ -72,10 +76,16 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
     WorkerConnection(
             WorkerControlService service,
             StreamObserver<CoordinatorMessage> out,
-            @Nullable NodeName peerName) {
+            @Nullable NodeName peerName,
+            PeerOrigin origin) {
+        this.origin = origin;
         this.service = service;
         this.out = out;
         this.peerName = peerName;
+    }
+
+    PeerOrigin origin() {
+        return origin;
     }
 
     synchronized String workerId() {
@@ -190,14 +200,29 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
         return phase == Phase.ADMITTED && relayMode == RelayWish.RELAY_WISH_AUTO;
     }
 
-    /**
-     * Handles the result of a reachability probe, which may be repeated.
-     *
-     * @param error why the worker's endpoint is unreachable; empty if it is reachable
-     */
-    synchronized void onProbeResult(Optional<String> error) {
+    /** Handles a failed reachability probe, which will be repeated. */
+    synchronized void onProbeFailed(String error) {
         if (phase == Phase.ADMITTED) {
-            updateReachability(error);
+            updateReachability(Optional.of(error));
+        }
+    }
+
+    /** Records that the worker responds at an endpoint that is usable within the given scope. */
+    synchronized void onProbeSucceeded(String endpoint, AddressScope scope) {
+        probedEndpoint = endpoint;
+        endpointScope = scope;
+        checkEndpointScope();
+    }
+
+    /** Relays a worker that this coordinator can reach, if some other workers cannot. */
+    synchronized void checkEndpointScope() {
+        if (phase == Phase.ADMITTED && endpointScope != null) {
+            updateReachability(
+                    endpointScope.covers(service.poolScope())
+                            ? Optional.empty()
+                            : Optional.of(
+                                    "some workers are on other machines or networks, and may not reach "
+                                            + probedEndpoint));
         }
     }
 
@@ -208,6 +233,7 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
         }
         sentReach = reach;
         leases().setProbedReach(workerId, lease, reach);
+        service.requestSend();
         send(
                 CoordinatorMessage.newBuilder()
                         .setReachability(

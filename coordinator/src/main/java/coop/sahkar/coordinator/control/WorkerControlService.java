@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.control;
 
 import com.google.protobuf.UnsafeByteOperations;
+import coop.sahkar.coordinator.common.AddressScope;
 import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
@@ -26,7 +27,10 @@ import coop.sahkar.proto.v1.WorkerControlGrpc;
 import coop.sahkar.proto.v1.WorkerMessage;
 import io.grpc.stub.StreamObserver;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.SortedMap;
 import java.util.SortedSet;
@@ -38,9 +42,9 @@ import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.LongSupplier;
 import java.util.function.Predicate;
-import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -54,7 +58,8 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
     private static final Logger LOG = LoggerFactory.getLogger(WorkerControlService.class);
 
     private final String coordinatorId;
-    private final Supplier<List<String>> coordinators;
+    private final GatewayAddresses coordinators;
+    private final ModelSources sources;
     private final ReplicatedLog log;
     private final Liveness liveness;
     private final LatencyTable latencies;
@@ -67,6 +72,11 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
     private final ScheduledExecutorService sender;
     private final AtomicBoolean sendPending = new AtomicBoolean();
     private final SortedMap<String, WorkerConnection> admitted = new TreeMap<>();
+
+    /** The scope of the most distant worker so far. It never narrows, so routes do not flap. */
+    private final AtomicReference<AddressScope> poolScope =
+            new AtomicReference<>(AddressScope.MACHINE);
+
     private long round;
     private long roundStartMillis;
 
@@ -82,7 +92,8 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
      */
     public WorkerControlService(
             String coordinatorId,
-            Supplier<List<String>> coordinators,
+            GatewayAddresses coordinators,
+            ModelSources sources,
             ReplicatedLog log,
             Liveness liveness,
             LatencyTable latencies,
@@ -93,6 +104,7 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
             Time time) {
         this.coordinatorId = coordinatorId;
         this.coordinators = coordinators;
+        this.sources = sources;
         this.log = log;
         this.liveness = liveness;
         this.latencies = latencies;
@@ -113,7 +125,8 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
 
     @Override
     public StreamObserver<WorkerMessage> attach(StreamObserver<CoordinatorMessage> out) {
-        return new WorkerConnection(this, out, PeerGate.caller().orElse(null));
+        return new WorkerConnection(
+                this, out, PeerGate.caller().orElse(null), PeerOrigin.ofCurrentCall());
     }
 
     Liveness liveness() {
@@ -173,14 +186,56 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
                                             + "one --id or one data directory, stop one")
                                     .formatted(worker.id())));
         }
-        connection.admit(worker.id(), welcome(worker.id()));
+        widenPoolScope(connection.origin().scope());
+        connection.admit(worker.id(), welcome(worker.id(), connection.origin()));
         requestSend();
         scheduleDelayedSend();
         prober.probeUntilReachable(
                 worker.id(),
                 worker.endpoint(),
                 connection::needsReachabilityProbe,
-                connection::onProbeResult);
+                error -> onProbeResult(connection, worker.endpoint(), error));
+    }
+
+    private void onProbeResult(
+            WorkerConnection connection, String endpoint, Optional<String> error) {
+        if (error.isEmpty()) {
+            connection.onProbeSucceeded(endpoint, AddressScope.ofProbed(endpoint));
+        } else {
+            // Behind a TCP proxy on this machine, a remote worker appears to be local.
+            if (AddressScope.ofEndpoint(coordinators.own()) != AddressScope.MACHINE
+                    && connection.origin().scope() == AddressScope.MACHINE) {
+                widenPoolScope(AddressScope.NETWORK);
+            }
+            connection.onProbeFailed(error.get());
+        }
+    }
+
+    /** Moves the workers whose endpoints are not usable from this scope to the relay. */
+    private void widenPoolScope(AddressScope scope) {
+        AddressScope previous = poolScope.getAndUpdate(old -> old.covers(scope) ? old : scope);
+        if (!previous.covers(scope)) {
+            connections().forEach(WorkerConnection::checkEndpointScope);
+        }
+    }
+
+    /** Returns the scope that a worker's endpoint needs, so that all other workers can use it. */
+    AddressScope poolScope() {
+        return Objects.requireNonNull(poolScope.get());
+    }
+
+    private List<WorkerConnection> connections() {
+        synchronized (admitted) {
+            return new ArrayList<>(admitted.values());
+        }
+    }
+
+    private List<String> coordinatorsFor(PeerOrigin worker) {
+        return coordinators.get().stream()
+                .filter(address ->
+                        worker.scope() == AddressScope.MACHINE
+                                || AddressScope.ofEndpoint(address) != AddressScope.MACHINE)
+                .toList();
     }
 
     /** Schedules a send for when a delayed first assignment is due; see {@link FirstAssignment}. */
@@ -194,7 +249,7 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
         }
     }
 
-    private Welcome welcome(String workerId) {
+    private Welcome welcome(String workerId, PeerOrigin origin) {
         PoolState state = log.state();
         return Welcome.newBuilder()
                 .setProtocol(ProtocolVersions.ours())
@@ -205,7 +260,8 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
                         Math.clamp(
                                 time.stretch(state.policy().leaseMillis()), 0, Integer.MAX_VALUE))
                 .addAllTicketKeys(AssignmentBuilder.ticketKeys(state))
-                .addAllCoordinators(coordinators.get())
+                .addAllCoordinators(coordinatorsFor(origin))
+                .setRelayAddress(coordinators.own())
                 .setRelayToken(UnsafeByteOperations.unsafeWrap(tokens.tokenFor(workerId)))
                 .build();
     }
@@ -218,7 +274,7 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
     }
 
     /** Schedules a pass that sends all changed assignments; concurrent requests are coalesced. */
-    void requestSend() {
+    public void requestSend() {
         if (sendPending.compareAndSet(false, true)) {
             try {
                 sender.execute(this::sendAll);
@@ -230,18 +286,22 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
 
     private void sendAll() {
         sendPending.set(false);
-        List<WorkerConnection> connections;
-        synchronized (admitted) {
-            connections = new ArrayList<>(admitted.values());
-        }
+        List<WorkerConnection> connections = connections();
+        Map<String, PeerOrigin> origins = new HashMap<>();
+        connections.forEach(connection -> origins.put(connection.workerId(), connection.origin()));
         PoolState state = log.state();
         SortedMap<String, WorkerPresence> presence = liveness.snapshot();
         LatencyProbePlan plan =
                 new LatencyProbePlan(state, presence, latencies, liveness.clockMillis());
         long measureRound = currentRound();
         SortedSet<Long> revoked = new TreeSet<>(state.members().revoked().keySet());
-        List<String> gateways = coordinators.get();
-        AssignmentBuilder assignments = new AssignmentBuilder(state, presence);
+
+        AssignmentBuilder assignments =
+                new AssignmentBuilder(
+                        state,
+                        presence,
+                        (id, model) ->
+                                sources.of(model, origins.getOrDefault(id, PeerOrigin.LOCAL)));
         for (WorkerConnection connection : connections) {
             String id = connection.workerId();
             Exclusion exclusion = state.members().excluded().get(id);
@@ -259,7 +319,7 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
                     leaving
                             ? AssignmentBuilder.forLeavingWorker(assignment, placeable)
                             : assignment);
-            connection.sendCoordinators(gateways);
+            connection.sendCoordinators(coordinatorsFor(connection.origin()));
             connection.sendMeasurePeers(LatencyAdapter.of(state, plan.peers(id, measureRound)));
         }
     }

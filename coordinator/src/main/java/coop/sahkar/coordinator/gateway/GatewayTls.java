@@ -19,6 +19,7 @@ import coop.sahkar.proto.v1.LedgerGrpc;
 import coop.sahkar.proto.v1.LimitsGrpc;
 import coop.sahkar.proto.v1.ModelsGrpc;
 import coop.sahkar.proto.v1.PoolGrpc;
+import coop.sahkar.proto.v1.PublishersGrpc;
 import coop.sahkar.proto.v1.RelayGrpc;
 import coop.sahkar.proto.v1.RoutesGrpc;
 import coop.sahkar.proto.v1.WorkerControlGrpc;
@@ -89,6 +90,8 @@ final class GatewayTls {
                 Map.ofEntries(
                         Map.entry(WorkerControlGrpc.SERVICE_NAME, PeerRule.WORKER),
                         Map.entry(RelayGrpc.SERVICE_NAME, PeerRule.WORKER),
+                        Map.entry(RelayGrpc.getCarryMethod().getFullMethodName(), PeerRule.MEMBER),
+                        Map.entry(PublishersGrpc.SERVICE_NAME, PUBLISHERS),
                         Map.entry(RoutesGrpc.SERVICE_NAME, PeerRule.WORKER),
                         Map.entry(ModelsGrpc.getPublishMethod().getFullMethodName(), PUBLISHERS),
                         Map.entry(

@@ -9,6 +9,7 @@ import java.net.InetSocketAddress;
 import java.net.Socket;
 import java.net.URI;
 import java.util.Collections;
+import java.util.Set;
 import java.util.SortedMap;
 import java.util.SortedSet;
 import java.util.TreeMap;
@@ -16,6 +17,7 @@ import java.util.TreeSet;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Predicate;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -24,7 +26,7 @@ import org.slf4j.LoggerFactory;
  * rely on a publisher that has exited. Soft state: a source that has not been probed yet is assumed
  * to be up.
  *
- * <p>Confined to one thread. A probe opens and closes a TCP connection and sends no request.
+ * <p>Probes run on one thread. A probe opens and closes a TCP connection and sends no request.
  */
 public final class SourceMonitor implements AutoCloseable {
     private static final int POLL_INTERVAL_MILLIS = 3000;
@@ -42,14 +44,23 @@ public final class SourceMonitor implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(SourceMonitor.class);
 
     private final PoolView pool;
+    private final Predicate<String> isOffered;
     private final int connectTimeoutMillis;
     private final ScheduledExecutorService scheduler;
+    private volatile Set<String> downSources = Set.of();
+    private volatile Runnable onChange = () -> {};
     private final SortedMap<String, Integer> failures = new TreeMap<>();
     private final AtomicBoolean pollPending = new AtomicBoolean();
     private int round;
     private volatile SortedSet<String> modelsWithoutSource = Collections.emptySortedSet();
 
-    public SourceMonitor(PoolView pool, Time time) {
+    /**
+     * Creates the monitor.
+     *
+     * @param isOffered whether a publisher serves a model, by id, through the relay
+     */
+    public SourceMonitor(PoolView pool, Predicate<String> isOffered, Time time) {
+        this.isOffered = isOffered;
         this.pool = pool;
         this.connectTimeoutMillis = Math.toIntExact(time.stretch(CONNECT_TIMEOUT_MILLIS));
         this.scheduler = time.newScheduler("sahkar-sources");
@@ -75,9 +86,21 @@ public final class SourceMonitor implements AutoCloseable {
         }
     }
 
-    /** Returns the ids of the models whose sources are all down. */
+    /** Sets the listener that runs when a source goes down or comes back. */
+    public void onChange(Runnable listener) {
+        onChange = listener;
+    }
+
+    /** True if the source has failed its probes. */
+    public boolean isDown(String source) {
+        return downSources.contains(source);
+    }
+
+    /** Returns the ids of the models whose sources are all down and that no publisher offers. */
     public SortedSet<String> modelsWithoutSource() {
-        return modelsWithoutSource;
+        SortedSet<String> models = new TreeSet<>(modelsWithoutSource);
+        models.removeIf(isOffered);
+        return models;
     }
 
     private void poll() {
@@ -92,6 +115,11 @@ public final class SourceMonitor implements AutoCloseable {
                 }
             }
             round++;
+            sources.removeIf(source -> failures.getOrDefault(source, 0) < MAX_FAILURES);
+            if (!sources.equals(downSources)) {
+                downSources = sources;
+                onChange.run();
+            }
             SortedSet<String> unavailable = new TreeSet<>();
             for (ModelRecord model : pool.state().models().values()) {
                 if (model.sources().stream().allMatch(this::isDown)) {
@@ -102,10 +130,6 @@ public final class SourceMonitor implements AutoCloseable {
         } catch (RuntimeException e) {
             LOG.error("failed to probe model sources; will retry", e);
         }
-    }
-
-    private boolean isDown(String source) {
-        return failures.getOrDefault(source, 0) >= MAX_FAILURES;
     }
 
     private void probe(String source) {

@@ -15,14 +15,15 @@ import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.IntSupplier;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Tracks the workers that are relayed through this coordinator and the tunnels to them. Soft state:
- * after a restart it is rebuilt as workers reattach. Thread-safe; tunnels are called outside its
- * lock.
+ * Tracks the workers and publishers that are relayed through this coordinator and the tunnels to
+ * them. Soft state: after a restart it is rebuilt as workers reattach. Thread-safe; tunnels are
+ * called outside its lock.
  */
 public final class RelayManager implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(RelayManager.class);
@@ -44,7 +45,7 @@ public final class RelayManager implements AutoCloseable {
         record Refused(Problem problem) implements ConnectResult {}
     }
 
-    private final String address;
+    private final Supplier<String> address;
     private final LeaseTable leases;
     private final IntSupplier bytesPerSecond;
     private final Time time;
@@ -59,7 +60,8 @@ public final class RelayManager implements AutoCloseable {
      * @param address this coordinator's {@code host:port} for workers; if empty, it cannot relay
      * @param bytesPerSecond the policy's bandwidth limit per worker
      */
-    public RelayManager(String address, LeaseTable leases, IntSupplier bytesPerSecond, Time time) {
+    public RelayManager(
+            Supplier<String> address, LeaseTable leases, IntSupplier bytesPerSecond, Time time) {
         this.address = address;
         this.leases = leases;
         this.bytesPerSecond = bytesPerSecond;
@@ -76,7 +78,7 @@ public final class RelayManager implements AutoCloseable {
      * is refused.
      */
     public Optional<Problem> attach(String workerId, CallChannel channel) {
-        if (address.isEmpty()) {
+        if (address.get().isEmpty()) {
             return Optional.of(
                     Problem.of(
                             Problem.Kind.WORKER_LOST,
@@ -105,9 +107,13 @@ public final class RelayManager implements AutoCloseable {
             previous.close(
                     Problem.of(Problem.Kind.CANCELLED, "The worker opened a new relay stream."));
         }
-        leases.setRelayEndpoint(workerId, new RelayEndpoint(address, workerId).toString());
-        LOG.info("worker {} is relayed through this coordinator", workerId);
+        leases.setRelayEndpoint(workerId, new RelayEndpoint(address.get(), workerId).toString());
+        LOG.info("{} is relayed through this coordinator", describe(workerId));
         return Optional.empty();
+    }
+
+    private static String describe(String id) {
+        return RelayEndpoint.isPublisher(id) ? id : "worker " + id;
     }
 
     private boolean isFull() {
@@ -133,7 +139,7 @@ public final class RelayManager implements AutoCloseable {
             worker.pendingCalls.clear();
         }
         leases.setRelayEndpoint(workerId, "");
-        LOG.info("worker {} is no longer relayed through this coordinator", workerId);
+        LOG.info("{} is no longer relayed through this coordinator", describe(workerId));
         if (proxy != null) {
             proxy.close();
         }

@@ -18,7 +18,8 @@ import java.util.TreeSet;
 /**
  * Chooses the peers whose latency each worker should measure: those that could be the next stage
  * after one of its own, and for a tail the heads. If there are too many, half are the nearest known
- * peers and half rotate each round, so that the worker eventually finds the nearest ones. Pure.
+ * peers and half rotate each round, so that the worker eventually finds the nearest ones. Relayed
+ * peers are omitted, since their endpoints are useless to other workers. Pure.
  */
 public final class LatencyProbePlan {
     /** The interval between a worker's measurement rounds. */
@@ -44,7 +45,7 @@ public final class LatencyProbePlan {
         this.nowMillis = nowMillis;
         for (WorkerPresence worker : presence.values()) {
             for (ShardStatus shard : worker.shards()) {
-                if (shard.serving()) {
+                if (shard.serving() && worker.reach() == WorkerPresence.Reach.DIRECT) {
                     workersByFirstBlock
                             .computeIfAbsent(shard.modelId(), _ -> new TreeMap<>())
                             .computeIfAbsent(shard.span().first(), _ -> new TreeSet<>())

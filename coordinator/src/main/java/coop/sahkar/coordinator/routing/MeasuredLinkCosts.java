@@ -13,7 +13,8 @@ public record MeasuredLinkCosts(LatencyTable table, long nowMillis) implements L
         if (!path.reachable()) {
             return UNREACHABLE_MICROS;
         }
-        boolean unmeasuredSameHost = !path.measured() && host(from).equals(host(to));
+        boolean unmeasuredSameHost =
+                !path.measured() && !to.isRelayed() && host(from).equals(host(to));
         return unmeasuredSameHost ? SAME_HOST_MICROS : path.micros();
     }
 

@@ -71,7 +71,8 @@ class RelayServiceTest {
     private volatile int bytesPerSecond = 1 << 30;
     private final ManualTime time = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR);
     private final RelayManager relay =
-            new RelayManager("c.test:7311", leases, () -> bytesPerSecond, time);
+            new RelayManager(() -> "c.test:7311", leases, () -> bytesPerSecond, time);
+    private final PublisherService publishers = new PublisherService("c", relay, tokens, List::of);
     private final List<ManagedChannel> channels = new ArrayList<>();
     private Server server = Server.builder().service("/", (_, _) -> null).build();
 
@@ -139,6 +140,7 @@ class RelayServiceTest {
                 new RelayService(
                         relay,
                         tokens,
+                        publishers,
                         new Liveness(() -> state, leases, () -> 1),
                         () -> state,
                         () -> NOW);

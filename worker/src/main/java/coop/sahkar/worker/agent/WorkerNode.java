@@ -26,7 +26,6 @@ import coop.sahkar.worker.agent.control.ControlEvents;
 import coop.sahkar.worker.agent.control.ControlLinks;
 import coop.sahkar.worker.agent.control.KnownCoordinators;
 import coop.sahkar.worker.agent.control.MeasureAdapter;
-import coop.sahkar.worker.agent.control.ReachService;
 import coop.sahkar.worker.agent.control.RepairClient;
 import coop.sahkar.worker.agent.control.TicketKeys;
 import coop.sahkar.worker.agent.host.GpuAllocator;
@@ -46,6 +45,7 @@ import coop.sahkar.worker.llama.LlamaLibrary;
 import coop.sahkar.worker.peers.PeerLatencyMonitor;
 import coop.sahkar.worker.peers.PingService;
 import coop.sahkar.worker.peers.PingTarget;
+import coop.sahkar.worker.relay.ReachService;
 import coop.sahkar.worker.relay.RelayClient;
 import coop.sahkar.worker.relay.TunneledSources;
 import coop.sahkar.worker.ring.Ring;
@@ -395,6 +395,7 @@ public final class WorkerNode implements AutoCloseable {
         @Override
         public void onWelcome(String coordinator, Welcome welcome) {
             keys.replace(coordinator, welcome.getTicketKeysList());
+            relays.setRelayAddress(coordinator, welcome.getRelayAddress());
             repairs.connect(coordinator);
             listener.onAttached(coordinator, welcome.getCoordinatorId());
             if (!welcome.getVerifiedOwner().isEmpty()) {

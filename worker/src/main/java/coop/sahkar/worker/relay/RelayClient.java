@@ -6,9 +6,15 @@ import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Tickets;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.proto.v1.RelayAnswer;
+import coop.sahkar.proto.v1.RelayAttachRequest;
+import coop.sahkar.proto.v1.RelayCall;
 import coop.sahkar.proto.v1.RelayChunk;
 import coop.sahkar.proto.v1.RelayDial;
+import coop.sahkar.proto.v1.RelayGrpc;
 import coop.sahkar.worker.ring.RelayConnector;
+import io.grpc.Channel;
+import io.grpc.stub.StreamObserver;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
@@ -27,7 +33,7 @@ import org.slf4j.LoggerFactory;
  * Thread-safe.
  */
 public final class RelayClient implements RelayConnector, AutoCloseable {
-    private static final String SOURCE_SCHEME = "sahkar://";
+
     private static final int FETCH_BACKLOG = 16;
     private static final Logger LOG = LoggerFactory.getLogger(RelayClient.class);
 
@@ -37,9 +43,13 @@ public final class RelayClient implements RelayConnector, AutoCloseable {
     private final Time time;
     private final String workerId;
     private final RelayedSockets sockets;
+    private final PublisherPath publisherPath;
     private final ScheduledExecutorService executor;
     private final Map<String, ByteString> tokens = new ConcurrentHashMap<>();
     private final Map<String, RelayListener> listeners = new ConcurrentHashMap<>();
+
+    /** Maps a coordinator's address in relay endpoints to the one that this worker dialed. */
+    private final Map<String, String> dialedAddresses = new ConcurrentHashMap<>();
 
     /**
      * Creates a client.
@@ -49,6 +59,7 @@ public final class RelayClient implements RelayConnector, AutoCloseable {
     public RelayClient(String workerId, Transport transport, Time time) {
         this.time = time;
         this.workerId = workerId;
+        this.publisherPath = new PublisherPath(transport, time);
         this.sockets = new RelayedSockets(transport, time);
         this.executor = time.newScheduler("relay");
     }
@@ -61,6 +72,20 @@ public final class RelayClient implements RelayConnector, AutoCloseable {
      */
     public void onAdmitted(String coordinator, ByteString token) {
         tokens.put(coordinator, token);
+    }
+
+    /**
+     * Records the address under which an attached coordinator appears in relay endpoints. This
+     * worker may be unable to reach it, for example from behind the coordinator's own router.
+     *
+     * @param relayAddress empty if the coordinator did not send one
+     */
+    public void setRelayAddress(String coordinator, String relayAddress) {
+        String previous =
+                relayAddress.isEmpty() ? null : dialedAddresses.put(relayAddress, coordinator);
+        if (previous != null && !previous.equals(coordinator)) {
+            stopListening(previous); // two listeners at one relay would keep replacing each other
+        }
     }
 
     /**
@@ -77,10 +102,9 @@ public final class RelayClient implements RelayConnector, AutoCloseable {
         }
         RelayListener listener =
                 new RelayListener(
-                        workerId,
+                        new WorkerRegistration(coordinator),
                         coordinator,
                         localAddress,
-                        () -> tokens.getOrDefault(coordinator, ByteString.EMPTY),
                         sockets,
                         executor,
                         time);
@@ -98,24 +122,35 @@ public final class RelayClient implements RelayConnector, AutoCloseable {
 
     @Override
     public InetSocketAddress open(RelayEndpoint target, SealedTicket ticket) throws IOException {
-        RelayChunk request = chunk(connectRequest(target).setTicket(Tickets.toWire(ticket)));
+        String coordinator = dialedAddress(target);
+        RelayChunk request =
+                chunk(connectRequest(coordinator, target).setTicket(Tickets.toWire(ticket)));
         ServerSocket tunnel = new ServerSocket(0, 1, InetAddress.getLoopbackAddress());
         tunnel.setSoTimeout(Math.toIntExact(time.stretch(ACCEPT_TIMEOUT_MILLIS)));
-        Thread.ofVirtual().name("relay-dial").start(() -> accept(tunnel, target, request));
+        Thread.ofVirtual().name("relay-dial").start(() -> accept(tunnel, coordinator, request));
         return new InetSocketAddress(tunnel.getInetAddress(), tunnel.getLocalPort());
     }
 
-    private RelayDial.Builder connectRequest(RelayEndpoint target) throws IOException {
-        ByteString token = tokens.get(target.coordinator());
-        if (token == null) {
+    /** Returns the address at which this worker is attached to the target's coordinator. */
+    private String dialedAddress(RelayEndpoint target) throws IOException {
+        String address = dialedAddresses.getOrDefault(target.coordinator(), target.coordinator());
+        if (!tokens.containsKey(address)) {
             throw new IOException(
                     "it is reachable only through coordinator %s, which this worker is not attached to"
                             .formatted(target.coordinator()));
         }
+        return address;
+    }
+
+    private RelayDial.Builder connectRequest(String coordinator, RelayEndpoint target) {
         return RelayDial.newBuilder()
                 .setWorkerId(workerId)
-                .setToken(token)
+                .setToken(token(coordinator))
                 .setTargetId(target.workerId());
+    }
+
+    private ByteString token(String coordinator) {
+        return tokens.getOrDefault(coordinator, ByteString.EMPTY);
     }
 
     private static RelayChunk chunk(RelayDial.Builder request) {
@@ -123,37 +158,31 @@ public final class RelayClient implements RelayConnector, AutoCloseable {
     }
 
     /**
-     * Opens loopback tunnels to tensor sources that are relayed workers; other sources are
-     * unchanged.
+     * Opens loopback tunnels to the tensor sources that are relayed; other sources are unchanged.
+     * May block while it probes a publisher.
      *
      * @param sources as listed in an assignment; unreachable ones are omitted
      */
     public TunneledSources openTunnels(List<String> sources) {
         List<String> addresses = new ArrayList<>();
         List<ServerSocket> tunnels = new ArrayList<>();
-        for (String source : sources) {
-            String endpoint =
-                    source.startsWith(SOURCE_SCHEME)
-                            ? source.substring(SOURCE_SCHEME.length())
-                            : "";
-            RelayEndpoint relayed = RelayEndpoint.read(endpoint).orElse(null);
+        for (String source : publisherPath.choose(sources)) {
+            RelayEndpoint relayed = PublisherPath.relayOf(source).orElse(null);
             if (relayed == null) {
                 addresses.add(source);
                 continue;
             }
             try {
-                RelayChunk request = chunk(connectRequest(relayed));
+                var _ = dialedAddress(relayed);
                 ServerSocket tunnel =
                         new ServerSocket(0, FETCH_BACKLOG, InetAddress.getLoopbackAddress());
                 tunnels.add(tunnel);
                 addresses.add(
-                        SOURCE_SCHEME
+                        PublisherPath.SOURCE_SCHEME
                                 + tunnel.getInetAddress().getHostAddress()
                                 + ":"
                                 + tunnel.getLocalPort());
-                Thread.ofVirtual()
-                        .name("relay-fetch")
-                        .start(() -> acceptAll(tunnel, relayed, request));
+                Thread.ofVirtual().name("relay-fetch").start(() -> acceptAll(tunnel, relayed));
             } catch (IOException e) {
                 LOG.info("Skipping source {}: {}", source, e.getMessage());
             }
@@ -161,25 +190,51 @@ public final class RelayClient implements RelayConnector, AutoCloseable {
         return new TunneledSources(addresses, tunnels);
     }
 
-    private void acceptAll(ServerSocket tunnel, RelayEndpoint target, RelayChunk request) {
+    /** Looks up the token for each connection, since a restarted coordinator issues a new one. */
+    private void acceptAll(ServerSocket tunnel, RelayEndpoint target) {
         try {
             while (true) {
-                sockets.relay(tunnel.accept(), target.coordinator(), request);
+                Socket socket = tunnel.accept();
+                String coordinator = dialedAddress(target);
+                sockets.relay(socket, coordinator, chunk(connectRequest(coordinator, target)));
             }
         } catch (IOException e) {
             LOG.debug("The download tunnel to {} is closed", target);
         }
     }
 
-    private void accept(ServerSocket tunnel, RelayEndpoint target, RelayChunk request) {
+    private void accept(ServerSocket tunnel, String coordinator, RelayChunk request) {
         Socket socket;
         try (tunnel) {
             socket = tunnel.accept();
         } catch (IOException e) {
-            LOG.debug("The tunnel to {} was not used", target, e);
+            LOG.debug("The tunnel to {} was not used", request.getDial().getTargetId(), e);
             return;
         }
-        sockets.relay(socket, target.coordinator(), request);
+        sockets.relay(socket, coordinator, request);
+    }
+
+    /** This worker's registration at one coordinator's relay. */
+    private final class WorkerRegistration implements RelayListener.Registration {
+        private final String coordinator;
+
+        WorkerRegistration(String coordinator) {
+            this.coordinator = coordinator;
+        }
+
+        @Override
+        public void open(Channel channel, StreamObserver<RelayCall> calls) {
+            RelayAttachRequest.Builder request =
+                    RelayAttachRequest.newBuilder()
+                            .setWorkerId(workerId)
+                            .setToken(token(coordinator));
+            RelayGrpc.newStub(channel).attach(request.build(), calls);
+        }
+
+        @Override
+        public RelayAnswer.Builder credentials() {
+            return RelayAnswer.newBuilder().setWorkerId(workerId).setToken(token(coordinator));
+        }
     }
 
     @Override

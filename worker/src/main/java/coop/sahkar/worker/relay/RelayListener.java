@@ -1,17 +1,17 @@
 package coop.sahkar.worker.relay;
 
-import com.google.protobuf.ByteString;
 import coop.sahkar.proto.SpokenStatus;
 import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.v1.OfferAccepted;
 import coop.sahkar.proto.v1.RelayAnswer;
-import coop.sahkar.proto.v1.RelayAttachRequest;
 import coop.sahkar.proto.v1.RelayCall;
 import coop.sahkar.proto.v1.RelayChunk;
-import coop.sahkar.proto.v1.RelayGrpc;
+import io.grpc.Channel;
 import io.grpc.ManagedChannel;
 import io.grpc.Status;
 import io.grpc.stub.ClientCallStreamObserver;
 import io.grpc.stub.ClientResponseObserver;
+import io.grpc.stub.StreamObserver;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.net.Socket;
@@ -19,14 +19,14 @@ import java.util.concurrent.Future;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
  * Receives incoming relayed calls from one coordinator and accepts each by connecting it to the
- * worker's own port. Reconnects until it is closed. Its state is confined to its executor.
+ * worker's or publisher's own port. Reconnects until it is closed. Its state is confined to its
+ * executor.
  */
 final class RelayListener {
     private static final Logger LOG = LoggerFactory.getLogger(RelayListener.class);
@@ -35,10 +35,10 @@ final class RelayListener {
     private static final int CONNECT_TIMEOUT_MILLIS = 2_000;
 
     private final Time time;
-    private final String workerId;
+    private final Registration registration;
     private final String coordinator;
     private final InetSocketAddress localAddress;
-    private final Supplier<ByteString> token;
+
     private final RelayedSockets sockets;
     private final ScheduledExecutorService executor;
     private final ManagedChannel channel;
@@ -46,19 +46,31 @@ final class RelayListener {
     private @Nullable Future<?> retry;
     private volatile boolean closed;
 
+    /** The part of the protocol that differs between workers and publishers. */
+    interface Registration {
+        /** Opens the stream of incoming calls. */
+        void open(Channel channel, StreamObserver<RelayCall> calls);
+
+        /** Returns the id and token with which calls are accepted. */
+        RelayAnswer.Builder credentials();
+
+        default void onAccepted(OfferAccepted accepted) {}
+
+        default void onLost(Status status) {}
+    }
+
     RelayListener(
-            String workerId,
+            Registration registration,
             String coordinator,
             InetSocketAddress localAddress,
-            Supplier<ByteString> token,
             RelayedSockets sockets,
             ScheduledExecutorService executor,
             Time time) {
         this.time = time;
-        this.workerId = workerId;
+        this.registration = registration;
         this.coordinator = coordinator;
         this.localAddress = localAddress;
-        this.token = token;
+
         this.sockets = sockets;
         this.executor = executor;
         this.channel = sockets.channel(coordinator);
@@ -80,13 +92,8 @@ final class RelayListener {
     private void attach() {
         retry = null;
         if (!closed) {
-            RelayGrpc.newStub(channel)
-                    .attach(
-                            RelayAttachRequest.newBuilder()
-                                    .setWorkerId(workerId)
-                                    .setToken(token.get())
-                                    .build(),
-                            new CallObserver());
+            channel.resetConnectBackoff(); // this class has already applied its own backoff
+            registration.open(channel, new CallObserver());
         }
     }
 
@@ -94,6 +101,7 @@ final class RelayListener {
         if (closed) {
             return;
         }
+        registration.onLost(status);
         LOG.info("Lost the relay at {}: {}; reconnecting", coordinator, SpokenStatus.of(status));
         try {
             retry = executor.schedule(this::attach, backoffMillis, TimeUnit.MILLISECONDS);
@@ -103,9 +111,13 @@ final class RelayListener {
         backoffMillis = Math.min(MAX_BACKOFF_MILLIS, backoffMillis * 2);
     }
 
-    private void onIncomingCall(long call) {
+    private void onMessage(RelayCall message) {
         backoffMillis = INITIAL_BACKOFF_MILLIS;
-        Thread.ofVirtual().name("relay-answer").start(() -> acceptCall(call));
+        if (message.hasAccepted()) {
+            registration.onAccepted(message.getAccepted());
+        } else {
+            Thread.ofVirtual().name("relay-answer").start(() -> acceptCall(message.getCall()));
+        }
     }
 
     private void acceptCall(long call) {
@@ -113,11 +125,10 @@ final class RelayListener {
         try {
             socket.connect(localAddress, Math.toIntExact(time.stretch(CONNECT_TIMEOUT_MILLIS)));
         } catch (IOException e) {
-            LOG.warn("a relayed call did not reach this worker's own port: {}", e.getMessage());
+            LOG.warn("a relayed call did not reach this process's own port: {}", e.getMessage());
             return; // the coordinator ends a call that is not accepted
         }
-        RelayAnswer.Builder answer =
-                RelayAnswer.newBuilder().setWorkerId(workerId).setToken(token.get()).setCall(call);
+        RelayAnswer.Builder answer = registration.credentials().setCall(call);
         sockets.relay(socket, coordinator, RelayChunk.newBuilder().setAnswer(answer).build());
     }
 
@@ -128,19 +139,18 @@ final class RelayListener {
     }
 
     /** Passes the coordinator's messages to the executor. */
-    private final class CallObserver
-            implements ClientResponseObserver<RelayAttachRequest, RelayCall> {
-        private @Nullable ClientCallStreamObserver<RelayAttachRequest> stream;
+    private final class CallObserver implements ClientResponseObserver<Object, RelayCall> {
+        private @Nullable ClientCallStreamObserver<Object> stream;
 
         @Override
-        public void beforeStart(ClientCallStreamObserver<RelayAttachRequest> requestStream) {
+        public void beforeStart(ClientCallStreamObserver<Object> requestStream) {
             requestStream.disableAutoRequestWithInitial(1);
             stream = requestStream;
         }
 
         @Override
         public void onNext(RelayCall call) {
-            submit(() -> onIncomingCall(call.getCall()));
+            submit(() -> onMessage(call));
             if (stream != null) {
                 stream.request(1);
             }

@@ -1,11 +1,9 @@
 package coop.sahkar.worker.store.publish;
 
 import coop.sahkar.worker.store.piece.RunOnce;
-import io.grpc.Server;
 import java.io.IOException;
 import java.util.List;
 import java.util.Optional;
-import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -13,13 +11,13 @@ import org.slf4j.LoggerFactory;
 /** A published model. If this process serves the model, it does so until this object is closed. */
 public final class Publication implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(Publication.class);
-    private static final long CLOSE_MILLIS = 2000;
 
     private final String modelId;
     private final List<String> sources;
     private final boolean alreadyPublished;
     private final String chatProblem;
     private final Optional<String> warning;
+    private final boolean relayed;
     private final Runnable onClose;
 
     Publication(
@@ -28,7 +26,7 @@ public final class Publication implements AutoCloseable {
             boolean alreadyPublished,
             String chatProblem,
             Optional<String> warning,
-            @Nullable Server server,
+            @Nullable PublisherServer server,
             ModelOrigin.ServedCatalog served,
             ModelOrigin origin) {
         this.modelId = modelId;
@@ -36,6 +34,7 @@ public final class Publication implements AutoCloseable {
         this.alreadyPublished = alreadyPublished;
         this.chatProblem = chatProblem;
         this.warning = warning;
+        this.relayed = server != null && server.isRelayed();
         this.onClose = RunOnce.of(() -> shutDown(server, served, origin));
     }
 
@@ -64,6 +63,11 @@ public final class Publication implements AutoCloseable {
         return warning;
     }
 
+    /** True if workers can download from this process through a coordinator's relay. */
+    public boolean isRelayed() {
+        return relayed;
+    }
+
     /** Stops serving the model, which remains published. Idempotent. */
     @Override
     public void close() {
@@ -71,20 +75,19 @@ public final class Publication implements AutoCloseable {
     }
 
     private static void shutDown(
-            @Nullable Server server, ModelOrigin.ServedCatalog served, ModelOrigin origin) {
+            @Nullable PublisherServer server,
+            ModelOrigin.ServedCatalog served,
+            ModelOrigin origin) {
         try (origin) {
             close(server, served);
         }
     }
 
-    static void close(@Nullable Server server, ModelOrigin.ServedCatalog served) {
+    static void close(@Nullable PublisherServer server, ModelOrigin.ServedCatalog served) {
         try (served) {
-            if (server != null
-                    && !server.shutdown().awaitTermination(CLOSE_MILLIS, TimeUnit.MILLISECONDS)) {
-                server.shutdownNow();
+            if (server != null) {
+                server.close();
             }
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
         } catch (IOException e) {
             LOG.debug("closing a published model failed", e);
         }

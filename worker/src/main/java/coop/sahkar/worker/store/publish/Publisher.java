@@ -1,7 +1,6 @@
 package coop.sahkar.worker.store.publish;
 
 import coop.sahkar.proto.Problem;
-import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.v1.Manifest;
 import coop.sahkar.proto.v1.PublishReply;
 import coop.sahkar.proto.v1.PublishRequest;
@@ -13,15 +12,10 @@ import coop.sahkar.worker.gguf.TensorSummary;
 import coop.sahkar.worker.gguf.ZeroCheck;
 import coop.sahkar.worker.store.ModelsClient;
 import coop.sahkar.worker.store.ShardStore;
-import coop.sahkar.worker.store.TensorService;
 import coop.sahkar.worker.store.fetch.Sources;
-import coop.sahkar.worker.store.fetch.WorkerSource;
 import coop.sahkar.worker.store.piece.ManifestCodec;
 import coop.sahkar.worker.store.piece.Piece;
 import coop.sahkar.worker.store.piece.StoreException;
-import coop.sahkar.worker.store.piece.TensorCatalog;
-import io.grpc.Server;
-import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -138,11 +132,14 @@ public final class Publisher {
         pieces.add(ShardStore.keyValues(manifest));
         manifest.tensors().forEach(tensor -> pieces.add(ShardStore.piece(tensor)));
         ModelOrigin.ServedCatalog served = origin.serve(manifest.id(), pieces);
-        Server server = null;
+        PublisherServer server = null;
         boolean succeeded = false;
         try {
-            server = options.serve() ? startServer(served, options) : null;
-            List<String> sources = sources(server, externalSources, options);
+            if (options.serve()) {
+                server = PublisherServer.start(manifest.id(), served, options);
+                server.offer(options); // first, so that no assignment lacks the relays
+            }
+            List<String> sources = sources(server, externalSources);
             PublishReply reply = register(manifest, sources, options);
             succeeded = true;
             return new Publication(
@@ -164,28 +161,11 @@ public final class Publisher {
         }
     }
 
-    private static Server startServer(TensorCatalog catalog, PublishOptions options)
-            throws IOException {
-        try {
-            NettyServerBuilder builder = NettyServerBuilder.forAddress(options.bind());
-            options.transport()
-                    .tls()
-                    .ifPresent(tls -> builder.sslContext(tls.serving(PeerRule.WORKER)));
-            return builder.addService(new TensorService(catalog)).build().start();
-        } catch (IOException e) {
-            throw new IOException(
-                    "cannot listen on %s (%s); choose another address or port"
-                            .formatted(options.bind(), e.getMessage()),
-                    e);
-        }
-    }
-
     private static List<String> sources(
-            @Nullable Server server, List<String> externalSources, PublishOptions options)
-            throws StoreException {
+            @Nullable PublisherServer server, List<String> externalSources) throws StoreException {
         List<String> sources = new ArrayList<>();
         if (server != null) {
-            sources.add(WorkerSource.SCHEME + options.advertisedHost() + ":" + server.getPort());
+            sources.add(server.source());
         }
         sources.addAll(externalSources);
         if (sources.isEmpty()) {

@@ -44,7 +44,8 @@ public final class ListenOptions {
 
     /**
      * Without {@code --listen}, listens on the local address that routes to the coordinator, so
-     * that remote workers can connect. Without TLS it stays on loopback and prints a hint.
+     * that remote workers can connect. Without TLS it stays on loopback, and passes on a hint for
+     * pools that do not relay downloads.
      */
     public void defaultToAddressFacing(
             CoordinatorAddress coordinator, boolean encrypted, Consumer<String> note) {

@@ -254,7 +254,7 @@ public final class Diagnosis {
     /** Picks the remedy for unserved layers by matching the coordinator's explanation. */
     private static String remedyForUnserved(String reason) {
         if (reason.contains("no publisher offers")) {
-            return "sahkar publish FILE, once more, or start those workers again";
+            return "start the workers that held these layers, or run sahkar publish FILE and leave it running until it finishes";
         }
         if (reason.contains(" failed with ")) {
             return "sahkar doctor, on that worker's machine";

@@ -20,6 +20,7 @@ import coop.sahkar.worker.store.publish.ModelOrigin;
 import coop.sahkar.worker.store.publish.Publication;
 import coop.sahkar.worker.store.publish.PublishOptions;
 import coop.sahkar.worker.store.publish.Publisher;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
@@ -34,7 +35,7 @@ import picocli.CommandLine.Parameters;
         description = {
             "Publish a GGUF file or a hub model to the pool.",
             "",
-            "Reads the model once, sends its manifest to a coordinator, and waits until workers hold every layer. Workers download only the layers they serve, from this machine for a file or from the hub for a hub model, so no machine needs space for the whole model.",
+            "Reads the model once, sends its manifest to a coordinator, and waits until workers hold every layer. Workers download only the layers they serve, from this machine for a file or from the hub for a hub model, so no machine needs space for the whole model. This machine needs no open port: a coordinator relays for workers that cannot reach it.",
             ""
         },
         footer = {
@@ -124,8 +125,10 @@ public final class PublishCommand extends Subcommand {
                     MemoryEstimate.describe(
                             origin, name, PoolCalls.status(pool.addresses(), pool.transport())));
             boolean serve = stay || (urls.isEmpty() && origin.requiresServing());
+            List<String> hintsWithoutRelay = new ArrayList<>();
             if (serve) {
-                listen.defaultToAddressFacing(pool.addresses().getFirst(), encrypted, this::note);
+                listen.defaultToAddressFacing(
+                        pool.addresses().getFirst(), encrypted, hintsWithoutRelay::add);
             }
             Publication published = lifetime.add(publish(origin, chatTemplate, serve, transport));
             note(
@@ -135,6 +138,12 @@ public final class PublishCommand extends Subcommand {
                                             ? "Published already"
                                             : "Published",
                                     published.modelId()));
+            if (serve && !published.isRelayed()) {
+                note(
+                        "No coordinator relays this download (older versions cannot), so workers must reach %s directly."
+                                .formatted(published.sources().getFirst()));
+                hintsWithoutRelay.forEach(this::note);
+            }
             published.warning().ifPresent(this::note);
             chatWarning(published).ifPresent(this::note);
             if (serve || urls.isEmpty()) {

@@ -1,10 +1,12 @@
-package coop.sahkar.coordinator.cluster;
+package coop.sahkar.coordinator.control;
 
+import coop.sahkar.coordinator.common.AddressScope;
 import coop.sahkar.coordinator.state.PoolView;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 
 /**
  * Supplies the addresses at which workers reach the coordinators: this one's first, then those that
@@ -34,13 +36,33 @@ public final class GatewayAddresses implements Supplier<List<String>> {
         boundAddress = gateway;
     }
 
+    /** Returns this coordinator's first address; empty while it is unknown. */
+    public String own() {
+        return configured.isEmpty() ? boundAddress : configured.getFirst();
+    }
+
+    /** Returns the address of each other coordinator. */
+    public List<String> peers() {
+        return List.copyOf(pool.state().cluster().gatewaysExcept(id).values());
+    }
+
+    /** Returns the address of each coordinator's relay, this one's first. */
+    public List<String> relays() {
+        return Stream.concat(Stream.of(own()), peers().stream()).filter(a -> !a.isEmpty()).toList();
+    }
+
+    /** Returns the addresses for a receiver whose location is unknown, as in a join token. */
+    public List<String> shared() {
+        return AddressScope.preferShared(get());
+    }
+
     @Override
     public List<String> get() {
         Set<String> all = new LinkedHashSet<>(configured);
         if (all.isEmpty() && !boundAddress.isEmpty()) {
             all.add(boundAddress);
         }
-        all.addAll(pool.state().cluster().gatewaysExcept(id).values());
+        all.addAll(peers());
         return List.copyOf(all);
     }
 }

@@ -1,11 +1,11 @@
-package coop.sahkar.worker.agent.control;
+package coop.sahkar.worker.relay;
 
 import coop.sahkar.proto.v1.ReachGrpc;
 import coop.sahkar.proto.v1.WhoReply;
 import coop.sahkar.proto.v1.WhoRequest;
 import io.grpc.stub.StreamObserver;
 
-/** Returns this worker's id to coordinators that probe whether it is directly reachable. */
+/** Returns the id of this worker or publisher to nodes that probe its endpoint. */
 public final class ReachService extends ReachGrpc.ReachImplBase {
     private final String workerId;
 

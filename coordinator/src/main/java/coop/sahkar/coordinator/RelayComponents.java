@@ -1,0 +1,58 @@
+package coop.sahkar.coordinator;
+
+import coop.sahkar.coordinator.common.HmacSecret;
+import coop.sahkar.coordinator.control.GatewayAddresses;
+import coop.sahkar.coordinator.control.ModelSources;
+import coop.sahkar.coordinator.control.PublisherService;
+import coop.sahkar.coordinator.control.RelayService;
+import coop.sahkar.coordinator.liveness.Liveness;
+import coop.sahkar.coordinator.liveness.SourceMonitor;
+import coop.sahkar.coordinator.raft.RatisLog;
+import coop.sahkar.coordinator.relay.RelayManager;
+import coop.sahkar.coordinator.relay.RelayTokens;
+import coop.sahkar.proto.time.Time;
+import java.security.SecureRandom;
+import java.util.function.LongSupplier;
+
+/** A coordinator's relay, and the download sources that depend on it. */
+record RelayComponents(
+        RelayManager manager,
+        RelayTokens tokens,
+        RelayService service,
+        PublisherService publishers,
+        SourceMonitor monitor,
+        ModelSources sources) {
+
+    static RelayComponents of(
+            String id,
+            GatewayAddresses gateways,
+            RatisLog log,
+            Liveness liveness,
+            SecureRandom random,
+            LongSupplier unixMillis,
+            Time time) {
+        RelayTokens tokens = new RelayTokens(HmacSecret.generate(random));
+        RelayManager manager =
+                new RelayManager(
+                        gateways::own,
+                        liveness.leases(),
+                        () -> log.state().policy().relayBytesPerSecond(),
+                        time);
+        PublisherService publishers = new PublisherService(id, manager, tokens, gateways::peers);
+        log.onChange(publishers::sendCoordinators);
+        SourceMonitor monitor = new SourceMonitor(log, publishers::isOffered, time);
+        return new RelayComponents(
+                manager,
+                tokens,
+                new RelayService(manager, tokens, publishers, liveness, log, unixMillis),
+                publishers,
+                monitor,
+                new ModelSources(publishers, gateways::relays, monitor::isDown));
+    }
+
+    /** Sets the listener that runs when the sources of a model may have changed. */
+    void onSourcesChanged(Runnable listener) {
+        publishers.onChange(listener);
+        monitor.onChange(listener);
+    }
+}
