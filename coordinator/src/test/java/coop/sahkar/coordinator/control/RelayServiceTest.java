@@ -21,12 +21,15 @@ import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.TicketKeyRecord;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.RelayEndpoint;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Tickets;
+import coop.sahkar.proto.v1.OfferRequest;
+import coop.sahkar.proto.v1.PublishersGrpc;
 import coop.sahkar.proto.v1.RelayAnswer;
 import coop.sahkar.proto.v1.RelayAttachRequest;
 import coop.sahkar.proto.v1.RelayCall;
@@ -153,6 +156,7 @@ class RelayServiceTest {
                         .service(
                                 GrpcService.builder()
                                         .addService(service)
+                                        .addService(publishers)
                                         .useBlockingTaskExecutor(true)
                                         .build())
                         .build();
@@ -260,6 +264,43 @@ class RelayServiceTest {
     private static void assertEnds(RelayPeer peer, String expected) {
         await().until(() -> peer.end != null);
         assertThat(peer.statusText()).contains(expected);
+    }
+
+    @Test
+    void aPublisherIsReachableOnlyForWorkersThatNeedItsModel() {
+        String id = RelayEndpoint.publisherId(7);
+        AttachStream stream = offer(id, "127.0.0.1:" + server.activeLocalPort());
+        await().until(() -> publishers.isOffered("m"));
+        assertEnds(dial(dialRequest("a", id).clearTicket()), "has nothing to fetch");
+        assertEnds(dial(dialRequest(id, "b")), "workers that are attached");
+        assertThat(stream.end.get()).isNull();
+
+        channels.forEach(ManagedChannel::shutdownNow);
+        await().until(() -> !publishers.isOffered("m"));
+    }
+
+    @Test
+    void anOfferCannotTakeAWorkersIdOrOmitItsPort() {
+        String own = "127.0.0.1:" + server.activeLocalPort();
+        for (AttachStream stream :
+                List.of(offer("b", own), offer(RelayEndpoint.publisherId(7), "127.0.0.1"))) {
+            await().until(() -> stream.end.get() != null);
+            assertThat(String.valueOf(stream.end.get())).contains("INVALID_ARGUMENT");
+        }
+        assertThat(publishers.isOffered("m")).isFalse();
+    }
+
+    private AttachStream offer(String id, String endpoint) {
+        AttachStream stream = new AttachStream();
+        PublishersGrpc.newStub(channel())
+                .offer(
+                        OfferRequest.newBuilder()
+                                .setPublisherId(id)
+                                .setModelId("m")
+                                .setEndpoint(endpoint)
+                                .build(),
+                        stream);
+        return stream;
     }
 
     @Test

@@ -53,6 +53,26 @@ class LatencyProbePlanTest {
     }
 
     @Test
+    void relayedPeersAreNotProbed() {
+        serve("head", 0, 2);
+        serve("tail", 2, 6);
+        presence.computeIfPresent(
+                "tail",
+                (id, tail) ->
+                        new WorkerPresence(
+                                id,
+                                State.CONNECTED,
+                                1,
+                                tail.shards(),
+                                1,
+                                Map.of(),
+                                WorkerPresence.Reach.RELAYED,
+                                "relay://c:1/tail"));
+        assertThat(peers("head", 0)).isEmpty();
+        assertThat(peers("tail", 0)).containsExactly("head");
+    }
+
+    @Test
     void withTooManyPeersKeepsTheNearestAndRotatesTheRest() {
         serve("head", 0, 2);
         TreeMap<String, Integer> known = new TreeMap<>();

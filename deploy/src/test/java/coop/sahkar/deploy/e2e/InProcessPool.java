@@ -37,13 +37,17 @@ final class InProcessPool extends Pool {
 
     private record Member(Coordinator coordinator, Gateway gateway) {
         static Member start(CoordinatorOptions options, ManualTime time) {
+            return start(options, 0, time);
+        }
+
+        static Member start(CoordinatorOptions options, int port, ManualTime time) {
             Coordinator coordinator = Coordinator.start(options, time);
             Member member =
                     new Member(
                             coordinator,
                             Gateway.start(
                                     coordinator,
-                                    GatewayOptions.defaults().withAddress(LOOPBACK, 0)));
+                                    GatewayOptions.defaults().withAddress(LOOPBACK, port)));
             coordinator.announce(member.address());
             return member;
         }
@@ -61,9 +65,15 @@ final class InProcessPool extends Pool {
 
     /** Starts a pool with one coordinator and no workers, whose clock begins at {@code now}. */
     static InProcessPool start(Path scratch, Instant now) {
+        return start(scratch, now, 0);
+    }
+
+    /** Starts a pool on a given port, as {@link #restartCoordinator} needs. */
+    static InProcessPool start(Path scratch, Instant now, int port) {
         ManualTime time = new ManualTime(now, TestDefaults.TIMEOUT_FACTOR).resume();
         InProcessPool pool =
-                new InProcessPool(scratch, Member.start(options(scratch, COORDINATOR), time), time);
+                new InProcessPool(
+                        scratch, Member.start(options(scratch, COORDINATOR), port, time), time);
         pool.awaitFeatures();
         return pool;
     }
@@ -72,6 +82,15 @@ final class InProcessPool extends Pool {
     private static CoordinatorOptions options(Path scratch, String id) {
         return CoordinatorOptions.single(id, scratch.resolve(id).resolve("coordinator"))
                 .withStartTimeout((int) TestDefaults.HANG.toMillis());
+    }
+
+    /** Restarts the only coordinator on its port. */
+    void restartCoordinator() {
+        Member old = members.getFirst();
+        int port = old.gateway().port();
+        old.gateway().close();
+        old.coordinator().close();
+        members.set(0, Member.start(options(scratch(), COORDINATOR), port, time));
     }
 
     /** Adds a coordinator, and waits until all coordinators know each other's gateways. */

@@ -1,25 +1,48 @@
 package coop.sahkar.deploy.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
 
+import com.linecorp.armeria.common.HttpMethod;
+import com.linecorp.armeria.common.HttpRequest;
+import com.linecorp.armeria.server.ServiceRequestContext;
+import coop.sahkar.client.TokenStream;
+import coop.sahkar.coordinator.FreePort;
+import coop.sahkar.coordinator.control.WorkerControlService;
 import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.proto.ProtocolVersions;
+import coop.sahkar.proto.RelayEndpoint;
+import coop.sahkar.proto.v1.CoordinatorMessage;
+import coop.sahkar.proto.v1.ReachState;
+import coop.sahkar.proto.v1.RelayWish;
+import coop.sahkar.proto.v1.Welcome;
+import coop.sahkar.proto.v1.WorkerHello;
+import coop.sahkar.proto.v1.WorkerLeaving;
+import coop.sahkar.proto.v1.WorkerMessage;
 import coop.sahkar.testing.ManualTime;
+import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.ring.RingOptions;
+import coop.sahkar.worker.store.publish.LocalModel;
 import coop.sahkar.worker.store.publish.Publication;
 import coop.sahkar.worker.store.publish.PublishOptions;
 import coop.sahkar.worker.store.publish.Publisher;
+import io.grpc.stub.StreamObserver;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Workers download from a publisher that accepts no connections. */
+/** Publishers and workers whose own addresses are useless to others are reached through relays. */
 class RelayedPublisherIT {
     /** Every address 127.x.y.z is this machine, but the publisher listens on 127.0.0.1 only. */
     private static final String UNREACHABLE = "127.0.0.2";
+
+    private static final String REMOTE_WORKER = "remote";
 
     @TempDir private Path scratch = Path.of("");
 
@@ -36,6 +59,96 @@ class RelayedPublisherIT {
                 pool.awaitServed(publication.modelId());
             }
         }
+    }
+
+    @Test
+    void aDownloadResumesAfterACoordinatorRestart() throws Exception {
+        try (InProcessPool pool = InProcessPool.start(scratch, ManualTime.START, FreePort.pick())) {
+            pool.startWorkers(1, RingOptions.REMOTE_CODECS);
+            PausingOrigin origin = new PausingOrigin(LocalModel.open(Distribution.bundledModel()));
+            try (Publication publication =
+                    Publisher.publish(
+                            origin, unreachable(pool, pool.address()), ProgressListener.NONE)) {
+                await("a download in progress").until(origin::isPaused);
+                pool.restartCoordinator();
+                origin.resume();
+                pool.awaitServed(publication.modelId());
+            }
+        }
+    }
+
+    @Test
+    void loopbackWorkersAreRelayedOnceAWorkerAttachesFromElsewhere() throws Exception {
+        try (InProcessPool pool = InProcessPool.start(scratch, ManualTime.START)) {
+            pool.serve(2);
+            await("direct workers").until(() -> allAre(pool, ReachState.REACH_STATE_DIRECT));
+
+            Welcome welcome = attachAndLeave(pool, "203.0.113.9");
+            assertThat(welcome.getCoordinatorsList()).as("no loopback address").isEmpty();
+            await("relayed workers").until(() -> allAre(pool, ReachState.REACH_STATE_RELAYED));
+            try (TokenStream stream = pool.client().stream(Questions.steady(pool.model()))) {
+                assertThat(stream.next()).isNotNull();
+                assertThat(stream.answering().orElseThrow().route())
+                        .hasSize(2)
+                        .allMatch(stage -> RelayEndpoint.relayed(stage.endpoint()));
+            }
+        }
+    }
+
+    private static boolean allAre(InProcessPool pool, ReachState reach) {
+        return pool.status().getWorkersList().stream()
+                .filter(worker -> !worker.getHello().getWorkerId().equals(REMOTE_WORKER))
+                .allMatch(worker -> worker.getReach() == reach);
+    }
+
+    /** Calls the control service as if from another address, without any connection. */
+    private static Welcome attachAndLeave(InProcessPool pool, String origin) {
+        WorkerControlService service =
+                pool.coordinators().getFirst().services().stream()
+                        .filter(WorkerControlService.class::isInstance)
+                        .map(WorkerControlService.class::cast)
+                        .findFirst()
+                        .orElseThrow();
+        CompletableFuture<Welcome> welcome = new CompletableFuture<>();
+        StreamObserver<CoordinatorMessage> replies =
+                new StreamObserver<>() {
+                    @Override
+                    public void onNext(CoordinatorMessage message) {
+                        if (message.hasWelcome()) {
+                            welcome.complete(message.getWelcome());
+                        }
+                    }
+
+                    @Override
+                    public void onError(Throwable failure) {
+                        welcome.completeExceptionally(failure);
+                    }
+
+                    @Override
+                    public void onCompleted() {
+                        welcome.completeExceptionally(new AssertionError("refused"));
+                    }
+                };
+        ServiceRequestContext context =
+                ServiceRequestContext.builder(HttpRequest.of(HttpMethod.POST, "/"))
+                        .remoteAddress(new InetSocketAddress(InetAddress.ofLiteral(origin), 1))
+                        .build();
+        StreamObserver<WorkerMessage> requests;
+        try (var _ = context.push()) {
+            requests = service.attach(replies);
+        }
+        WorkerHello.Builder hello =
+                pool.status().getWorkers(0).getHello().toBuilder()
+                        .setProtocol(ProtocolVersions.ours())
+                        .setWorkerId(REMOTE_WORKER)
+                        .setMemoryBytes(1)
+                        .setRelay(RelayWish.RELAY_WISH_ALWAYS);
+        requests.onNext(WorkerMessage.newBuilder().setHello(hello).build());
+        Welcome result = welcome.orTimeout(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS).join();
+        requests.onNext(
+                WorkerMessage.newBuilder().setLeaving(WorkerLeaving.getDefaultInstance()).build());
+        requests.onCompleted();
+        return result;
     }
 
     private static PublishOptions unreachable(InProcessPool pool, String coordinator) {
