@@ -12,6 +12,7 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -62,7 +63,11 @@ final class RelayedSockets implements AutoCloseable {
         RelayedSocket relayed = new RelayedSocket(socket, channel(coordinator), open::remove);
         open.add(relayed);
         var _ = RelayGrpc.newStub(relayed.channel()).carry(relayed);
-        executor.execute(() -> relayed.pump(first));
+        try {
+            executor.execute(() -> relayed.pump(first));
+        } catch (RejectedExecutionException closing) {
+            relayed.close();
+        }
     }
 
     static void closeQuietly(Socket socket) {

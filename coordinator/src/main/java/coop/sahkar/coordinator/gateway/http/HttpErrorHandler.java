@@ -5,6 +5,7 @@ import com.linecorp.armeria.common.ContentTooLargeException;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.HttpStatus;
 import com.linecorp.armeria.common.RequestHeaders;
+import com.linecorp.armeria.common.stream.ClosedStreamException;
 import com.linecorp.armeria.server.HttpResponseException;
 import com.linecorp.armeria.server.HttpStatusException;
 import com.linecorp.armeria.server.RequestTimeoutException;
@@ -40,7 +41,11 @@ public final class HttpErrorHandler implements ServerErrorHandler {
         if (cause instanceof RequestTimeoutException) {
             return response(HttpStatus.REQUEST_TIMEOUT, context.path());
         }
-        LOG.error("request {} to {} failed", RequestIds.of(context), context.path(), cause);
+        if (cause instanceof ClosedStreamException) {
+            LOG.debug("the caller of {} has disconnected", context.path(), cause);
+        } else {
+            LOG.error("request {} to {} failed", RequestIds.of(context), context.path(), cause);
+        }
         return response(HttpStatus.INTERNAL_SERVER_ERROR, context.path());
     }
 
