@@ -101,12 +101,12 @@ export function InstallCommand({ immediately }) {
       }),
       h(MemoryChoice, { gigabytes, onChange: setGigabytes }),
     ),
-    platforms?.every((platform) => !platform.startsWith(system)) &&
-      h(
-        "p",
-        { class: "error" },
-        t("noInstaller", { system: SYSTEMS[system], platforms: platforms.join(", ") || "–" }),
-      ),
+    // The other systems can fall back to the llama.cpp in the jars.
+    system === "windows" &&
+      platforms?.every((platform) => !platform.startsWith("windows")) &&
+      h("p", { class: "error" }, t("noWindowsBuild")),
+    system !== "linux" &&
+      h("p", { class: "muted" }, t("installerUntested", { system: SYSTEMS[system] })),
     (grant || !isEncrypted()) &&
       installer.value &&
       h(Copyable, {

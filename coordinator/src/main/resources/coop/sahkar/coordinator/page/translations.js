@@ -347,9 +347,13 @@ export const TEXTS = {
     "The command adds one computer to your account, so keep it private. It is valid until {when}.",
     "यह कमांड एक कंप्यूटर को आपके खाते से जोड़ती है, इसलिए इसे गुप्त रखें। यह {when} तक मान्य है।",
   ],
-  noInstaller: [
-    "This pool has no download for {system}. It has: {platforms}.",
-    "इस पूल के पास {system} के लिए डाउनलोड नहीं है। उपलब्ध: {platforms}।",
+  noWindowsBuild: [
+    "This pool has no Windows build. Run the Linux command in WSL, or ask the operator to add one.",
+    "इस पूल के पास Windows का बिल्ड नहीं है। Linux वाली कमांड WSL में चलाएँ, या संचालक से बिल्ड जोड़ने को कहें।",
+  ],
+  installerUntested: [
+    "The installer has not been tested on {system}.",
+    "इंस्टॉलर को {system} पर अभी परखा नहीं गया है।",
   ],
   stepInstall: [
     "The installer downloads Sahkar from this pool into your home folder and verifies its checksums. It needs neither root nor Java.",
@@ -491,8 +495,8 @@ export const TEXTS = {
 
   governanceTitle: ["Decide together", "मिलकर तय करें"],
   governanceIntro: [
-    "This pool belongs to those who lend and use it. Whoever has an account with a key can propose a change of its rules, and has one vote.",
-    "यह पूल उन्हीं का है जो इसे चलाते और इस्तेमाल करते हैं। जिसके पास कुंजी वाला खाता है, वह नियम बदलने का प्रस्ताव रख सकता है, और सबका एक-एक मत है।",
+    "This pool belongs to those who lend and use it. Every member can propose a change to its rules, and has one vote.",
+    "यह पूल उन्हीं का है जो इसे चलाते और इस्तेमाल करते हैं। हर सदस्य नियम बदलने का प्रस्ताव रख सकता है, और सबका एक-एक मत है।",
   ],
   youAre: ["You are {name}.", "आप {name} हैं।"],
   serviceKeyNote: [

@@ -196,7 +196,7 @@ class AccountPagesIT extends InBrowser {
                         data);
         try (Node _ = Node.start(new Distribution(folder).command(init), "coordinator", folder);
                 Visitor asha = visitor("https://" + address, 1000, 830, ColorScheme.LIGHT);
-                Visitor bela = visitor("https://" + address, 1000, 1000, ColorScheme.LIGHT)) {
+                Visitor bela = visitor("https://" + address, 1000, 1120, ColorScheme.LIGHT)) {
             Map<String, String> home = Map.of("HOME", folder.toString());
             await("the pool to accept settings")
                     .until(() ->
@@ -252,7 +252,7 @@ class AccountPagesIT extends InBrowser {
         member.screenshot("invite");
         page.getByLabel("Memory to lend").selectOption("8");
         page.waitForCondition(() -> command.textContent().equals(first + " --memory 8G"));
-        page.getByText("Windows").click();
+        page.locator(".toggle-group").getByText("Windows").click();
         command.getByText("-Memory 8G").waitFor();
         assertThat(command.textContent()).contains("sahkar-join-", "/install.ps1");
 
@@ -263,7 +263,7 @@ class AccountPagesIT extends InBrowser {
         member.assertNoProblems();
         member.screenshot("account");
 
-        page.setViewportSize(1000, 720);
+        page.setViewportSize(1000, 760);
         member.open("/join");
         page.getByText("Get an install command").click();
         assertThat(command.textContent()).contains("sahkar-join-").isNotEqualTo(first);

@@ -116,7 +116,7 @@ class BrowserPagesIT extends InBrowser {
         String key = key("asha", "member");
         key("bela", "member");
         key("chen", "member");
-        String reason = "so that <b>more</b> can ask";
+        String reason = "Keep one script from filling the queue";
         try (Visitor asha = visitor(1000, 760, ColorScheme.LIGHT)) {
             Page page = asha.page();
             asha.open("/together");
@@ -139,6 +139,11 @@ class BrowserPagesIT extends InBrowser {
             assertThat(pool().run("vote")).contains(reason);
             page.locator("header").scrollIntoViewIfNeeded();
             asha.screenshot("together");
+
+            page.getByLabel("Members, requests per minute").fill("60");
+            page.getByPlaceholder("Why?").fill("so that <b>more</b> can ask");
+            page.getByText("Put 1 change to the vote").click();
+            page.locator(".card").getByText("<b>more</b>").waitFor();
             asha.assertNoProblems();
         }
     }

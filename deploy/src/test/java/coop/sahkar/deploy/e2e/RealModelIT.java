@@ -135,7 +135,7 @@ class RealModelIT {
             asha.screenshot("real-chat");
             asha.assertNoProblems();
 
-            page.setViewportSize(1000, 1320);
+            page.setViewportSize(1000, 1460);
             asha.open("/pool");
             page.locator(".machines").getByText(lost).waitFor();
             asha.screenshot("real-pool");

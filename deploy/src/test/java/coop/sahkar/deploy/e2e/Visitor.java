@@ -15,6 +15,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.function.Predicate;
 
 /**
  * A fresh browser session on a coordinator's web pages. Records console errors, dialogs and
@@ -102,8 +103,9 @@ final class Visitor implements AutoCloseable {
      * Waits for the browser's console message about a response with this status, and accepts it.
      */
     void expectStatus(int status) {
-        page.waitForCondition(
-                () -> problems.removeIf(text -> text.contains("status of " + status)));
+        Predicate<String> expected = text -> text.contains("status of " + status);
+        page.waitForCondition(() -> problems.stream().anyMatch(expected));
+        problems.removeIf(expected);
     }
 
     /** Saves a screenshot for manual review. */
