@@ -7,13 +7,20 @@ import coop.sahkar.client.InferenceClient;
 import coop.sahkar.coordinator.BackupStore;
 import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.CoordinatorOptions;
+import coop.sahkar.coordinator.accounts.ApiKeyFormat;
 import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.log.SnapshotCodec;
+import coop.sahkar.coordinator.state.JoinTokenRecord;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.SignupProblem;
+import coop.sahkar.coordinator.state.WorkerRecord;
+import coop.sahkar.coordinator.state.rules.SignupRules;
 import coop.sahkar.deploy.cli.InProcessCli;
 import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.governance.Account;
+import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.testing.ManualTime;
 import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.agent.control.KnownCoordinators;
@@ -134,8 +141,38 @@ class ReleasedDataIT {
                     "p-02c6a5",
                     "adopted: 2 for it, 0 against, of 3 members");
 
+    private static final Fixture FORMAT_3 =
+            new Fixture(
+                    3,
+                    "snapshot.1_52",
+                    "sk-sahkar-f4f4075f94f2b81e11811898a0d09ef0f8ce8afb450bb703", // chitra's
+                    Map.of(
+                            "tiers.guest.requests_per_minute",
+                            "9",
+                            "signup.open",
+                            "on",
+                            "signup.guest_machines",
+                            "1",
+                            "about.name",
+                            "वन Forest",
+                            "about.description",
+                            "A pool for tests",
+                            "about.contact",
+                            "bela@example.org"),
+                    Map.of(),
+                    List.of(
+                            "key-332eb6870bb45c2e asha member",
+                            "key-b472c11074639ace asha-devi guest guest",
+                            "key-baad1d3580edcef5 bela operator",
+                            "key-ff6c20661a3ae34b chitra member"),
+                    List.of(
+                            "asha 0.001356 0.001356 0.000000",
+                            "chitra -0.001356 0.000000 0.001356"),
+                    "p-9af3fd",
+                    "adopted: 2 for it, 0 against, of 3 members");
+
     static List<Fixture> fixtures() {
-        return List.of(FORMAT_1, FORMAT_2);
+        return List.of(FORMAT_1, FORMAT_2, FORMAT_3);
     }
 
     @ParameterizedTest
@@ -228,6 +265,38 @@ class ReleasedDataIT {
                     .contains("chitra")
                     .doesNotContain("asha", "bela");
         });
+    }
+
+    @Test
+    void format3HasInvitationsThatItsLinksStillMatch() throws IOException {
+        AccountRegistry accounts = readBackup(FORMAT_3, "backup").accounts();
+        long written = Instant.parse("2026-12-27T00:00:00Z").toEpochMilli();
+        assertThat(
+                        List.of(
+                                "DSvyzU5ZkXunE1J4ArM4QQ",
+                                "ieDr8F_oVT6zYoOg9NxIwg",
+                                "94HX1Fx2MSuacaoKYvqafQ"))
+                .map(secret ->
+                        SignupRules.checkInvitation(accounts, ApiKeyFormat.hash(secret), written)
+                                .map(SignupProblem::code)
+                                .orElse("open"))
+                .containsExactly("open", "invitation_used", "invitation_revoked");
+        assertThat(accounts.accounts().values())
+                .filteredOn(Account::signedUp)
+                .map(Account::name)
+                .containsExactlyInAnyOrder("asha-devi", "bela", "chitra");
+    }
+
+    @Test
+    void format3HasMachinesAndTokensThatAnAccountOwns() throws IOException {
+        PoolState state = readBackup(FORMAT_3, "tls-backup");
+        String owner = state.accounts().findByName("asha-devi").orElseThrow().id();
+        assertThat(state.cluster().level()).isEqualTo(13);
+        assertThat(state.workers().values()).map(WorkerRecord::owner).containsExactly("bela");
+        assertThat(state.accountOf("w-one")).isEqualTo("asha-devi");
+        assertThat(state.members().tokens().values())
+                .map(JoinTokenRecord::owner)
+                .containsExactly(owner);
     }
 
     private void copyCoordinator(Fixture fixture) throws IOException {
