@@ -12,6 +12,7 @@ import coop.sahkar.deploy.cli.connect.SavedAccount;
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.proto.tls.InvitationLink;
 import coop.sahkar.testing.TestDefaults;
+import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.HashMap;
@@ -74,7 +75,7 @@ class InvitationIT {
                 .contains("was revoked");
     }
 
-    private void memberJoins() {
+    private void memberJoins() throws IOException {
         InProcessCli.Run invited = run("server", Map.of(), "invite", "-c", address);
         assertThat(invited.err()).contains("not private", "sahkar join LINK");
         InvitationLink link = InvitationLink.parse(invited.out());
@@ -88,7 +89,12 @@ class InvitationIT {
 
         assertThat(succeed("asha", "join", " \"" + link.text() + "\". ", "--name", "Asha Devi"))
                 .contains("as asha-devi (member)");
-        succeed("bela", "policy", "set", "anonymous=off");
+        Path policy =
+                Files.writeString(
+                        scratch.resolve("policy"),
+                        "anonymous=off # closed\nabout.contact=#forest\n");
+        assertThat(succeed("bela", "policy", "set", "--file", policy.toString()).lines())
+                .contains("anonymous=off", "about.contact=#forest");
         assertThat(succeed("asha", "keys", "list")).contains("asha-devi").doesNotContain("bela");
         succeed("asha", "models");
     }

@@ -84,7 +84,8 @@ public final class PolicyCommand extends Subcommand {
             names = "--file",
             paramLabel = "FILE",
             defaultValue = "",
-            description = "set: read lines of NAME=VALUE, as show prints them; # begins a comment.")
+            description =
+                    "set: read lines of NAME=VALUE, as show prints them; # begins a comment, except in the text of about.* settings.")
     private String file = "";
 
     @Override
@@ -148,7 +149,10 @@ public final class PolicyCommand extends Subcommand {
             }
             return TextFile.read(path)
                     .lines()
-                    .map(line -> line.replaceFirst("#.*", "").strip())
+                    .map(line ->
+                            line.strip().startsWith("about.")
+                                    ? line.strip()
+                                    : line.replaceFirst("#.*", "").strip())
                     .filter(line -> !line.isEmpty())
                     .toList();
         } catch (IOException e) {
