@@ -11,6 +11,7 @@ import coop.sahkar.deploy.cli.InProcessCli;
 import coop.sahkar.deploy.cli.connect.SavedAccount;
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.proto.tls.InvitationLink;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -24,6 +25,7 @@ import org.junit.jupiter.api.io.TempDir;
 /**
  * {@code sahkar invite} and {@code sahkar join} with TLS. Each person has their own data folder.
  */
+@SystemStage
 class InvitationIT {
     @TempDir private Path scratch = Path.of("");
 
