@@ -12,8 +12,10 @@
     <description>The distribution, and the tests of the command, the lab and whole pools.</description>
 
     <properties>
-        <!-- ./sahkar needs the folder only. -->
+        <!-- ./sahkar needs the folder only, without the archive and the Debian package. -->
         <sahkar.withoutArchive>false</sahkar.withoutArchive>
+        <!-- The build is several seconds faster without compression; pass gzip or xz for a release. -->
+        <sahkar.debCompression>none</sahkar.debCompression>
         <test.together>${test.pools}</test.together>
     </properties>
 
@@ -140,6 +142,60 @@
                             <descriptors>
                                 <descriptor>src/main/assembly/archive.xml</descriptor>
                             </descriptors>
+                        </configuration>
+                    </execution>
+                </executions>
+            </plugin>
+            <plugin>
+                <groupId>org.vafer</groupId>
+                <artifactId>jdeb</artifactId>
+                <version>1.15</version>
+                <executions>
+                    <execution>
+                        <phase>package</phase>
+                        <goals>
+                            <goal>jdeb</goal>
+                        </goals>
+                        <configuration>
+                            <skip>${sahkar.withoutArchive}</skip>
+                            <attach>false</attach>
+                            <deb>${project.build.directory}/sahkar_${project.version}_all.deb</deb>
+                            <controlDir>${project.basedir}/src/main/deb/control</controlDir>
+                            <compression>${sahkar.debCompression}</compression>
+                            <dataSet>
+                                <data>
+                                    <type>directory</type>
+                                    <src>${project.build.directory}/sahkar</src>
+                                    <excludes>aot/**, .built, bin/**</excludes>
+                                    <mapper>
+                                        <type>perm</type>
+                                        <prefix>/usr/lib/sahkar</prefix>
+                                    </mapper>
+                                </data>
+                                <data>
+                                    <type>directory</type>
+                                    <src>${project.build.directory}/sahkar/bin</src>
+                                    <excludes>*.cmd</excludes>
+                                    <mapper>
+                                        <type>perm</type>
+                                        <prefix>/usr/lib/sahkar/bin</prefix>
+                                        <filemode>755</filemode>
+                                    </mapper>
+                                </data>
+                                <data>
+                                    <type>file</type>
+                                    <src>${project.basedir}/src/main/deb/sahkar-coordinator@.service</src>
+                                    <mapper>
+                                        <type>perm</type>
+                                        <prefix>/usr/lib/systemd/system</prefix>
+                                    </mapper>
+                                </data>
+                                <data>
+                                    <type>link</type>
+                                    <linkName>/usr/bin/sahkar</linkName>
+                                    <linkTarget>../lib/sahkar/bin/sahkar</linkTarget>
+                                </data>
+                            </dataSet>
                         </configuration>
                     </execution>
                 </executions>
