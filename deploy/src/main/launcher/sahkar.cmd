@@ -4,6 +4,7 @@ setlocal
 set "home=%~dp0.."
 set "java=java"
 if exist "%JAVA_HOME%\bin\java.exe" set "java=%JAVA_HOME%\bin\java.exe"
+if exist "%home%\runtime\bin\java.exe" set "java=%home%\runtime\bin\java.exe"
 
 rem Older Javas refuse this option.
 "%java%" -XX:-UseCompactObjectHeaders -version >nul 2>&1

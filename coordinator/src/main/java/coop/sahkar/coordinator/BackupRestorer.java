@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator;
 
 import coop.sahkar.coordinator.common.CoordinatorException;
+import coop.sahkar.coordinator.common.FileTrees;
 import coop.sahkar.coordinator.log.LogFormatException;
 import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.raft.RaftNode;
@@ -17,7 +18,6 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.security.SecureRandom;
-import java.util.Comparator;
 import java.util.List;
 import java.util.TreeMap;
 import java.util.stream.Stream;
@@ -45,7 +45,7 @@ public final class BackupRestorer {
         try {
             PoolState state = withoutCoordinators(PoolBackup.read(backup));
             requireEmpty(target);
-            deleteRecursively(staging);
+            FileTrees.delete(staging);
             populateOrCleanUp(staging, id, state, time);
             Files.deleteIfExists(target);
             Files.move(staging, target, StandardCopyOption.ATOMIC_MOVE);
@@ -105,7 +105,7 @@ public final class BackupRestorer {
             populate(staging, id, state, time);
         } catch (IOException | CoordinatorException | LogUnavailableException e) {
             try {
-                deleteRecursively(staging);
+                FileTrees.delete(staging);
             } catch (IOException cleanupFailure) {
                 e.addSuppressed(cleanupFailure);
             }
@@ -130,17 +130,6 @@ public final class BackupRestorer {
                     time);
             new LastKnownMembership(self.endpoint(), true)
                     .write(staging); // lets the coordinator restart on the same address
-        }
-    }
-
-    private static void deleteRecursively(Path directory) throws IOException {
-        if (!Files.exists(directory)) {
-            return;
-        }
-        try (Stream<Path> paths = Files.walk(directory)) {
-            for (Path path : paths.sorted(Comparator.reverseOrder()).toList()) {
-                Files.delete(path);
-            }
         }
     }
 }

@@ -41,6 +41,7 @@ import coop.sahkar.coordinator.gateway.core.GatewayPool;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.ModelResolver;
 import coop.sahkar.coordinator.gateway.core.Sunset;
+import coop.sahkar.coordinator.gateway.download.InstallerRoutes;
 import coop.sahkar.coordinator.gateway.generation.AuditClient;
 import coop.sahkar.coordinator.gateway.generation.GatewayMetrics;
 import coop.sahkar.coordinator.gateway.generation.GenerationRunner;
@@ -270,6 +271,7 @@ public final class Gateway implements AutoCloseable {
                 pool,
                 metrics,
                 new GenerationService(runner, metrics, authenticator, rateLimiter));
+        InstallerRoutes.mount(builder, pool, options, () -> false);
         builder.errorHandler(new HttpErrorHandler());
         builder.decorator(inner -> new AuthFilter(authenticator, inner));
         ForwardedRequests.configure(builder, options.trustedProxies());

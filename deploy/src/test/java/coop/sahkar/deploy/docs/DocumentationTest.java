@@ -39,7 +39,16 @@ class DocumentationTest {
 
     /** Options of other programs that the documentation mentions. */
     private static final Set<String> FOREIGN_OPTIONS =
-            Set.of("--build-arg", "--cpus", "--stop-timeout");
+            Set.of(
+                    "--build-arg",
+                    "--download-java",
+                    "--no-start",
+                    "--now",
+                    "--pty",
+                    "--service",
+                    "--uid",
+                    "--cpus",
+                    "--stop-timeout");
 
     /** Matches command lines of other programs. */
     private static final Pattern OTHER_PROGRAM =
@@ -141,7 +150,7 @@ class DocumentationTest {
         assertAllKnown(
                 ROUTE,
                 path -> routes.stream().anyMatch(route -> under(route, path)),
-                code -> !code.matches("/(data|etc|srv|v3).*"));
+                code -> !code.matches("/(data|etc|srv|usr|v3).*"));
         Set<String> types = product.types();
         assertAllKnown(TYPE, name -> types.contains(name) || JDK.contains(name), _ -> true);
     }

@@ -12,6 +12,7 @@ import org.jspecify.annotations.Nullable;
  * @param host the address to listen on; loopback by default
  * @param port the TCP port; 0 picks a free one
  * @param corsOrigins the origins allowed by CORS; "*" for all, empty for none
+ * @param downloads what the installer serves; null for no installer
  * @param exposeRoutes whether responses carry route and latency headers
  * @param timeouts the generation timeouts
  * @param aliases maps alias patterns to models of the pool; {@code *} is a wildcard
@@ -23,6 +24,7 @@ public record GatewayOptions(
         String host,
         int port,
         List<String> corsOrigins,
+        @Nullable DownloadSource downloads,
         boolean exposeRoutes,
         GatewayTimeouts timeouts,
         Map<String, String> aliases,
@@ -55,6 +57,10 @@ public record GatewayOptions(
 
     public GatewayOptions withCors(List<String> origins) {
         return with(b -> b.corsOrigins = origins);
+    }
+
+    public GatewayOptions withDownloads(@Nullable DownloadSource source) {
+        return with(b -> b.downloads = source);
     }
 
     public GatewayOptions withTimeouts(GatewayTimeouts newTimeouts) {
@@ -95,6 +101,7 @@ public record GatewayOptions(
         builder.host = host;
         builder.port = port;
         builder.corsOrigins = corsOrigins;
+        builder.downloads = downloads;
         builder.exposeRoutes = exposeRoutes;
         builder.timeouts = timeouts;
         builder.aliases = aliases;
@@ -110,6 +117,7 @@ public record GatewayOptions(
         String host = "127.0.0.1";
         int port = DEFAULT_PORT;
         List<String> corsOrigins = List.of(ANY_ORIGIN);
+        @Nullable DownloadSource downloads;
         boolean exposeRoutes = true;
         GatewayTimeouts timeouts = GatewayTimeouts.DEFAULT;
         Map<String, String> aliases = Map.of();
@@ -122,6 +130,7 @@ public record GatewayOptions(
                     host,
                     port,
                     corsOrigins,
+                    downloads,
                     exposeRoutes,
                     timeouts,
                     aliases,

@@ -10,6 +10,7 @@ import java.util.Set;
  * variants.
  */
 public final class ApiPaths {
+    public static final String INSTALLER = "/v1/installer";
     public static final String POOL = "/v1/pool";
     public static final String MACHINES = "/v1/pool/machines";
     public static final String EVENTS = "/v1/pool/events";

@@ -19,6 +19,7 @@ public final class AuthFilter extends SimpleDecoratingHttpService {
             Set.of(
                     "/v1/policy",
                     "/api/version",
+                    ApiPaths.INSTALLER,
                     ApiPaths.POOL,
                     ApiPaths.MACHINES,
                     ApiPaths.EVENTS,

@@ -12,6 +12,9 @@ import coop.sahkar.deploy.cli.admin.VoteCommand;
 import coop.sahkar.deploy.cli.admin.WorkersCommand;
 import coop.sahkar.deploy.cli.coordinator.CoordinatorCommand;
 import coop.sahkar.deploy.cli.doctor.DoctorCommand;
+import coop.sahkar.deploy.cli.install.DonorInstallation;
+import coop.sahkar.deploy.cli.install.UninstallCommand;
+import coop.sahkar.deploy.cli.install.UpgradeCommand;
 import coop.sahkar.deploy.cli.invite.InviteCommand;
 import coop.sahkar.deploy.cli.invite.JoinCommand;
 import coop.sahkar.deploy.cli.model.ModelsCommand;
@@ -53,7 +56,9 @@ final class CommandGroups {
                             List.of(
                                     entry("worker", WorkerCommand.class),
                                     entry("drain", DrainCommand.class),
-                                    entry("service", ServiceCommand.class))),
+                                    entry("service", ServiceCommand.class),
+                                    entry("upgrade", UpgradeCommand.class),
+                                    entry("uninstall", UninstallCommand.class))),
                     new Group(
                             "Operate a pool",
                             List.of(
@@ -120,6 +125,9 @@ final class CommandGroups {
 
     private static List<Group> loadGroups() {
         List<Group> groups = new ArrayList<>(BUILT_IN);
+        if (DonorInstallation.current().isPresent()) {
+            return BUILT_IN;
+        }
         for (CommandProvider provider : ServiceLoader.load(CommandProvider.class)) {
             // "Other" stays last.
             groups.add(
@@ -134,6 +142,7 @@ final class CommandGroups {
         for (Group group : groups) {
             group.commands().forEach(command -> commands.put(command.getKey(), command.getValue()));
         }
+        commands.keySet().removeIf(DonorInstallation::lacks);
         return commands;
     }
 }

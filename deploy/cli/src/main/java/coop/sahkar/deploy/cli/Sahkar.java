@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.cli;
 
+import coop.sahkar.deploy.cli.install.DonorInstallation;
 import coop.sahkar.deploy.cli.support.BooleanConverter;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.ExitCode;
@@ -82,8 +83,9 @@ public final class Sahkar implements Runnable {
         command.setExecutionExceptionHandler(handler);
         command.setParameterExceptionHandler(handler);
         try {
+            DonorInstallation.requireCommand(args.length == 0 ? "" : args[0]);
             Settings settings = Settings.read(args, environment);
-            settings.rejectUnknown(Sahkar::fullCommandLine);
+            checkSettings(settings, command);
             command.setDefaultValueProvider(settings);
             settings.warnings().forEach(warning -> command.getErr().println("sahkar: " + warning));
         } catch (CommandFailure failure) {
@@ -95,6 +97,21 @@ public final class Sahkar implements Runnable {
             return command.execute(args);
         } catch (Error error) { // picocli passes only exceptions to the handler.
             return handler.report(error, command.getErr());
+        }
+    }
+
+    /**
+     * Rejects unknown settings. A donor's installation only warns, because the file may also
+     * configure commands that it lacks.
+     */
+    private static void checkSettings(Settings settings, CommandLine command) {
+        try {
+            settings.rejectUnknown(Sahkar::fullCommandLine);
+        } catch (CommandFailure unknown) {
+            if (DonorInstallation.current().isEmpty()) {
+                throw unknown;
+            }
+            command.getErr().println("sahkar: " + unknown.getMessage());
         }
     }
 

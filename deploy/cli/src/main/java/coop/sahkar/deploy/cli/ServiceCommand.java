@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.cli;
 
+import coop.sahkar.deploy.cli.install.DonorInstallation;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.FileErrors;
@@ -80,6 +81,7 @@ final class ServiceCommand extends Subcommand {
                     ExitCode.USAGE,
                     "A service runs 'worker' or 'coordinator', not '%s'.".formatted(command));
         }
+        DonorInstallation.requireCommand(command);
         if (!Files.isDirectory(Path.of("/run/systemd/system"))) {
             throw new CommandFailure(
                     ExitCode.FAILED,
@@ -103,7 +105,9 @@ final class ServiceCommand extends Subcommand {
             Files.writeString(
                     file,
                     unit.render(
-                            SahkarHome.launcher().toRealPath(),
+                            DonorInstallation.current()
+                                    .map(DonorInstallation::stableLauncher)
+                                    .orElse(SahkarHome.launcher().toRealPath()),
                             Path.of(System.getProperty("java.home")),
                             Path.of("").toAbsolutePath(),
                             user ? "default.target" : "multi-user.target",

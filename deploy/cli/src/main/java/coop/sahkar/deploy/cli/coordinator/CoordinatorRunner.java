@@ -8,6 +8,7 @@ import coop.sahkar.coordinator.Identity;
 import coop.sahkar.coordinator.LastKnownMembership;
 import coop.sahkar.coordinator.common.CoordinatorException;
 import coop.sahkar.coordinator.gateway.Gateway;
+import coop.sahkar.coordinator.gateway.core.DownloadSource;
 import coop.sahkar.coordinator.gateway.core.GatewayException;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.gateway.core.PublicAddress;
@@ -28,7 +29,9 @@ import coop.sahkar.deploy.cli.support.FileErrors;
 import coop.sahkar.deploy.cli.support.Logging;
 import coop.sahkar.deploy.cli.support.ParentMonitor;
 import coop.sahkar.deploy.cli.support.ResourceScope;
+import coop.sahkar.deploy.cli.support.SahkarHome;
 import coop.sahkar.deploy.cli.support.TimeoutOption;
+import coop.sahkar.deploy.cli.support.VersionCommand;
 import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Credentials;
@@ -362,6 +365,7 @@ public final class CoordinatorRunner {
                             .withAddress(endpoint.host(), endpoint.port())
                             .withPublicAddress(addresses.publicAddress())
                             .withCors(origins)
+                            .withDownloads(downloads(folder))
                             .withExposeRoutes(!noRouteHeaders)
                             .withAliases(modelAliases)
                             .withTrustedProxies(trustedProxies.resolve(folder))
@@ -469,6 +473,16 @@ public final class CoordinatorRunner {
 
     private GatewayEndpoints addresses() {
         return addressOptions.resolve(dataPath());
+    }
+
+    /** The installer serves the running distribution; null if there is none, as in an IDE. */
+    private static @Nullable DownloadSource downloads(Path folder) {
+        Path home = SahkarHome.folderOrNull();
+        Path javaHome = Path.of(System.getProperty("java.home"));
+        return home == null
+                ? null
+                : new DownloadSource(
+                        home, javaHome, folder.resolve("downloads"), VersionCommand.software());
     }
 
     private CoordinatorOptions options(

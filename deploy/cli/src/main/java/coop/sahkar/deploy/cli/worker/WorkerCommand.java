@@ -69,6 +69,11 @@ public final class WorkerCommand extends Subcommand {
     @Mixin private TimeoutOption timeouts = new TimeoutOption();
 
     @Option(
+            names = "--join-only",
+            description = "Check the options, join with the token, and exit without serving.")
+    private boolean joinOnly;
+
+    @Option(
             names = "--id",
             paramLabel = "NAME",
             description =
@@ -220,6 +225,10 @@ public final class WorkerCommand extends Subcommand {
             ParentMonitor.start();
         }
         WorkerOptions options = options(coordinators(joinToken, membership), joinToken);
+        if (joinOnly) {
+            note(WorkerJoin.join(options, time));
+            return ExitCode.OK;
+        }
         note(startMessage(joinToken, membership));
         Logging.addLogFile(data.createFolder("logs"), "worker");
         WorkerConsole console = new WorkerConsole(encrypted, this::note);

@@ -1,0 +1,175 @@
+package coop.sahkar.coordinator.gateway.download;
+
+import com.linecorp.armeria.common.HttpData;
+import com.linecorp.armeria.common.HttpHeaderNames;
+import com.linecorp.armeria.common.HttpMethod;
+import com.linecorp.armeria.common.HttpResponse;
+import com.linecorp.armeria.common.MediaType;
+import com.linecorp.armeria.common.ResponseHeaders;
+import com.linecorp.armeria.common.util.TimeoutMode;
+import com.linecorp.armeria.server.HttpService;
+import com.linecorp.armeria.server.ServerBuilder;
+import com.linecorp.armeria.server.ServerListener;
+import com.linecorp.armeria.server.ServiceRequestContext;
+import coop.sahkar.coordinator.gateway.core.DownloadSource;
+import coop.sahkar.coordinator.gateway.core.GatewayOptions;
+import coop.sahkar.coordinator.gateway.core.GatewayPool;
+import coop.sahkar.coordinator.gateway.core.Json;
+import coop.sahkar.coordinator.gateway.download.Archives.Archive;
+import coop.sahkar.coordinator.gateway.http.ApiPaths;
+import coop.sahkar.coordinator.gateway.http.MethodFilter;
+import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
+import coop.sahkar.proto.tls.NodeTls;
+import java.nio.charset.StandardCharsets;
+import java.security.cert.CertificateEncodingException;
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.Base64;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.BooleanSupplier;
+import java.util.stream.Collectors;
+import tools.jackson.databind.node.ObjectNode;
+
+/** The routes of the installer. None needs an API key: they serve only free software. */
+public final class InstallerRoutes {
+    /** Limits packing and sending together. The installer resumes a download that exceeds it. */
+    private static final Duration TIMEOUT = Duration.ofMinutes(15);
+
+    private static final int PEM_LINE_CHARS = 64;
+
+    private final GatewayPool pool;
+    private final GatewayOptions options;
+    private final BooleanSupplier trusted;
+    private final String version;
+    private final Archives archives;
+    private final ArchiveSender sender = new ArchiveSender();
+
+    private InstallerRoutes(
+            GatewayPool pool,
+            GatewayOptions options,
+            BooleanSupplier trusted,
+            DownloadSource source) {
+        this.pool = pool;
+        this.options = options;
+        this.trusted = trusted;
+        version = source.version();
+        archives = new Archives(source);
+    }
+
+    /**
+     * Mounts the routes, if the gateway runs from a distribution.
+     *
+     * @param trusted whether the gateway currently has a publicly trusted certificate
+     */
+    public static void mount(
+            ServerBuilder builder,
+            GatewayPool pool,
+            GatewayOptions options,
+            BooleanSupplier trusted) {
+        DownloadSource source = options.downloads();
+        if (source == null) {
+            return;
+        }
+        InstallerRoutes routes = new InstallerRoutes(pool, options, trusted, source);
+        get(builder, ApiPaths.INSTALLER, (_, _) -> routes.describe());
+        get(builder, "/install.sh", (_, _) -> text(routes.scripts().sh()));
+        get(builder, "/install.ps1", (_, _) -> text(routes.scripts().powershell()));
+        get(builder, "/download/manifest", (context, _) -> routes.manifest(context));
+        get(builder, "/download/{file}", (context, _) -> routes.download(context));
+        builder.serverListener(
+                ServerListener.builder().whenStopping(_ -> routes.archives.close()).build());
+    }
+
+    private static void get(ServerBuilder builder, String path, HttpService service) {
+        builder.service(path, new MethodFilter(HttpMethod.GET, service));
+    }
+
+    private HttpResponse describe() {
+        if (options.publicAddress() != null) {
+            archives.prepare(); // A donor is about to paste the command.
+        }
+        InstallScripts scripts = scripts();
+        boolean isTrusted = trusted.getAsBoolean();
+        ObjectNode body = Json.object().put("version", version);
+        archives.platforms().forEach(body.putArray("platforms")::add);
+        body.put("sh", scripts.shCommand(isTrusted));
+        body.put("powershell", scripts.powershellCommand(isTrusted));
+        return Json.response(200, body);
+    }
+
+    /**
+     * Lists the version, and then those archives in {@code ?archives=} that exist, each as a line
+     * of name, SHA-256, size and unpacked size. It is plain text because a shell parses it.
+     */
+    private HttpResponse manifest(ServiceRequestContext context) {
+        context.setRequestTimeout(TimeoutMode.SET_FROM_NOW, TIMEOUT);
+        List<CompletableFuture<Optional<Archive>>> requested =
+                Arrays.stream(context.queryParams().get("archives", "sahkar").split(","))
+                        .distinct()
+                        .map(archives::get)
+                        .toList();
+        return HttpResponse.of(
+                CompletableFuture.allOf(requested.toArray(CompletableFuture<?>[]::new))
+                        .thenApply(_ ->
+                                requested.stream()
+                                        .flatMap(archive -> archive.join().stream())
+                                        .map(InstallerRoutes::manifestLine)
+                                        .collect(Collectors.joining()))
+                        .thenApply(lines -> text("version " + version + "\n" + lines))
+                        .exceptionally(_ -> packingFailed()));
+    }
+
+    static String manifestLine(Archive archive) {
+        return "%s %s %s %s\n"
+                .formatted(
+                        archive.name(), archive.sha256(), archive.bytes(), archive.unpackedBytes());
+    }
+
+    private HttpResponse download(ServiceRequestContext context) {
+        context.setRequestTimeout(TimeoutMode.SET_FROM_NOW, TIMEOUT);
+        String name = String.valueOf(context.pathParam("file")).replaceFirst("\\.tar\\.gz$", "");
+        return HttpResponse.of(
+                archives.get(name)
+                        .thenApply(found ->
+                                found.map(archive -> sender.send(context, archive))
+                                        .orElseGet(InstallerRoutes::notFound))
+                        .exceptionally(_ -> packingFailed()));
+    }
+
+    private static HttpResponse notFound() {
+        return OpenAiErrors.httpError(404, "This pool has no such download.", "unknown_path");
+    }
+
+    private static HttpResponse packingFailed() {
+        return OpenAiErrors.httpError(
+                500, "The coordinator cannot pack this download; its log has the reason.", null);
+    }
+
+    private InstallScripts scripts() {
+        String authority = pool.transport().tls().map(InstallerRoutes::authorityPem).orElse("");
+        return new InstallScripts(options.baseUrl(pool), authority);
+    }
+
+    private static String authorityPem(NodeTls tls) {
+        try {
+            return "-----BEGIN CERTIFICATE-----\n"
+                    + Base64.getMimeEncoder(PEM_LINE_CHARS, new byte[] {'\n'})
+                            .encodeToString(tls.credentials().authority().getEncoded())
+                    + "\n-----END CERTIFICATE-----";
+        } catch (CertificateEncodingException e) {
+            throw new IllegalStateException("the CA certificate cannot be encoded", e);
+        }
+    }
+
+    private static HttpResponse text(String body) {
+        return HttpResponse.of(
+                ResponseHeaders.builder(200)
+                        .contentType(MediaType.PLAIN_TEXT_UTF_8)
+                        .set(HttpHeaderNames.CACHE_CONTROL, "no-store")
+                        .set(HttpHeaderNames.X_CONTENT_TYPE_OPTIONS, "nosniff")
+                        .build(),
+                HttpData.of(StandardCharsets.UTF_8, body));
+    }
+}

@@ -1,0 +1,265 @@
+package coop.sahkar.coordinator.gateway.download;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;
+
+import com.sun.net.httpserver.HttpExchange;
+import com.sun.net.httpserver.HttpServer;
+import coop.sahkar.coordinator.gateway.core.DownloadSource;
+import coop.sahkar.coordinator.gateway.download.Archives.Archive;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/**
+ * Runs {@code install.sh} against a server that damages downloads. The archives are real, but of a
+ * distribution whose launcher is a stub; {@code InstallerIT} installs the real one.
+ */
+class InstallScriptTest {
+    private enum Fault {
+        NONE,
+        CUT_ONCE,
+        CUT_AND_OFFLINE,
+        BUSY,
+        CORRUPT,
+        TAMPERED_SCRIPT
+    }
+
+    private record Run(int exitCode, String output) {}
+
+    @TempDir private Path folder = Path.of("");
+    private final HttpServer server;
+    private final InstallScripts scripts;
+    private final List<String> ranges = new CopyOnWriteArrayList<>();
+    private final List<Archives> releases = new CopyOnWriteArrayList<>();
+    private final AtomicInteger refusals = new AtomicInteger();
+    private volatile Fault fault = Fault.NONE;
+
+    InstallScriptTest() throws IOException {
+        server = HttpServer.create(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), 0);
+        scripts = new InstallScripts("http://127.0.0.1:" + server.getAddress().getPort(), "a CA");
+    }
+
+    @BeforeEach
+    void start() throws IOException {
+        Files.createDirectory(home());
+        Path sleep = Files.createDirectory(folder.resolve("tools")).resolve("sleep");
+        writeScript(sleep, ""); // skips the pauses between retries
+        writeScript(sleep.resolveSibling("systemctl"), "exit 1");
+        release("echo \"first $*\"");
+        server.createContext("/", this::serve);
+        server.start();
+    }
+
+    @AfterEach
+    void stop() {
+        server.stop(0);
+        releases.forEach(Archives::close);
+    }
+
+    @Test
+    void anInterruptedDownloadResumes() throws Exception {
+        fault = Fault.CUT_ONCE;
+        Run run = install(" --memory '8 GB'");
+        assertThat(run.exitCode()).as(run.output()).isZero();
+        assertThat(run.output()).contains("first worker --join-only --memory=8GB\n");
+        assertThat(run.output()).endsWith("first worker\n");
+        assertThat(ranges).containsExactly("bytes=100-");
+        assertThat(home().resolve(".config/sahkar/config.properties"))
+                .hasContent("worker.memory=8GB");
+    }
+
+    @Test
+    void aDownloadThatCannotFinishInstallsNothing() throws Exception {
+        fault = Fault.CUT_AND_OFFLINE;
+        assertNothingInstalled(install(""), "sahkar.tar.gz failed", "run the command again");
+    }
+
+    @Test
+    void aWrongChecksumInstallsNothing() throws Exception {
+        fault = Fault.CORRUPT;
+        assertNothingInstalled(install(""), "has the wrong checksum");
+    }
+
+    @Test
+    void aChangedScriptIsNotRun() throws Exception {
+        fault = Fault.TAMPERED_SCRIPT;
+        assertThat(install(""))
+                .isEqualTo(new Run(1, "Wrong checksum: get a new command from the pool.\n"));
+    }
+
+    @Test
+    void aTruncatedScriptDoesNothing() throws Exception {
+        String script = scripts.sh().strip();
+        for (int missing = 1; missing <= "{ main \"$@\"; }".length(); missing++) {
+            Path file = folder.resolve("truncated.sh");
+            Files.writeString(file, script.substring(0, script.length() - missing));
+            sh("SAHKAR_JOIN=sahkar-join-x sh " + file);
+            assertThat(home()).isEmptyDirectory();
+        }
+    }
+
+    @Test
+    void anUpgradeReplacesTheVersionOnlyIfTheNewOneStarts() throws Exception {
+        install(" --no-start");
+        assertThat(installed("--upgrade").output()).contains("nothing to upgrade");
+
+        release("exit 1");
+        assertThat(installed("--upgrade").output())
+                .contains("does not start", "The installed version was not changed.");
+        assertThat(sh("~/.local/bin/sahkar version").output()).isEqualTo("first version\n");
+
+        release("echo \"second $*\"");
+        assertThat(installed("--upgrade").output()).contains("Upgraded");
+        assertThat(sh("~/.local/bin/sahkar version").output()).isEqualTo("second version\n");
+    }
+
+    @Test
+    void aServiceThatFailsAfterAnUpgradeIsRolledBack() throws Exception {
+        install(" --no-start");
+        writeScript(
+                folder.resolve("tools/systemctl"),
+                """
+                launcher=~/.local/lib/sahkar/current/bin/sahkar
+                case $* in
+                    *cat*) echo "ExecStart=$launcher" ;;
+                    *restart*) "$launcher" restarted | tee ~/running ;;
+                    *is-active*) ! grep -qs second ~/running ;;
+                esac
+                """);
+        release("echo \"second $*\"");
+        assertThat(installed("--upgrade").output())
+                .containsSubsequence("second restarted", "first restarted", "was restored");
+        assertThat(sh("~/.local/bin/sahkar version").output()).isEqualTo("first version\n");
+    }
+
+    @Test
+    void aBusyPoolIsWaitedFor() throws Exception {
+        fault = Fault.BUSY;
+        assertThat(install(" --no-start").output()).contains("The pool is busy", "is installed.");
+    }
+
+    @Test
+    void uninstallingDeletesOnlyTheWorkersData() throws Exception {
+        install(" --no-start --threads 2");
+        Path data = home().resolve(".local/share/sahkar");
+        Files.writeString(Files.createDirectories(data.resolve("worker")).resolve("id"), "w");
+        Path key = Files.createDirectories(data.resolve("coordinator")).resolve("authority.pem");
+        Files.writeString(key, "key");
+        assertThat(installed("--uninstall --delete-data").exitCode()).isZero();
+        assertThat(filesInHome()).containsExactly(key);
+    }
+
+    @Test
+    void aUrlCannotInjectShellSyntax() {
+        assertThatIllegalArgumentException()
+                .isThrownBy(() -> new InstallScripts("https://pool';date;'", ""));
+    }
+
+    private void assertNothingInstalled(Run run, String... messages) throws IOException {
+        assertThat(run.exitCode()).isEqualTo(1);
+        assertThat(run.output()).contains(messages).endsWith("Nothing was installed.\n");
+        assertThat(filesInHome()).isEmpty();
+    }
+
+    private List<Path> filesInHome() throws IOException {
+        try (Stream<Path> paths = Files.walk(home())) {
+            return paths.filter(path -> !Files.isDirectory(path)).toList();
+        }
+    }
+
+    private Path home() {
+        return folder.resolve("home of a donor");
+    }
+
+    /** Makes the server offer a distribution with this launcher. */
+    private void release(String launcher) throws IOException {
+        Path distribution = folder.resolve("release-" + releases.size());
+        Path bin = Files.createDirectories(distribution.resolve("bin"));
+        writeScript(bin.resolve("sahkar"), launcher);
+        writeScript(bin.resolve("find-java.sh"), "find_java_home() { :; }");
+        releases.add(
+                new Archives(
+                        new DownloadSource(
+                                distribution, folder, distribution.resolve("cache"), "1.0")));
+    }
+
+    private static void writeScript(Path file, String body) throws IOException {
+        Files.writeString(file, "#!/bin/sh\n" + body + "\n");
+        Files.setPosixFilePermissions(file, PosixFilePermissions.fromString("rwxr-xr-x"));
+    }
+
+    private Run install(String options) throws Exception {
+        return sh(scripts.shCommand(false).replace("{token}", "sahkar-join-x") + options);
+    }
+
+    private Run installed(String arguments) throws Exception {
+        return sh("sh ~/.local/lib/sahkar/current/bin/install.sh " + arguments);
+    }
+
+    private Run sh(String command) throws Exception {
+        ProcessBuilder builder = new ProcessBuilder("sh", "-c", command).redirectErrorStream(true);
+        builder.environment().clear();
+        builder.environment().put("HOME", home().toString());
+        builder.environment().put("PATH", folder.resolve("tools") + ":/usr/bin:/bin");
+        Process process = builder.start();
+        process.getOutputStream().close();
+        String output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
+        return new Run(process.waitFor(), output);
+    }
+
+    private void serve(HttpExchange exchange) throws IOException {
+        Archive archive = releases.getLast().get("sahkar").join().orElseThrow();
+        try (exchange) {
+            switch (exchange.getRequestURI().getPath()) {
+                case "/install.sh" ->
+                        send(
+                                exchange,
+                                (fault == Fault.TAMPERED_SCRIPT ? "date\n" : "") + scripts.sh());
+                case "/download/manifest" ->
+                        send(exchange, "version 1.0\n" + InstallerRoutes.manifestLine(archive));
+                default -> sendArchive(exchange, Files.readAllBytes(archive.file()));
+            }
+        }
+    }
+
+    private static void send(HttpExchange exchange, String text) throws IOException {
+        byte[] bytes = text.getBytes(StandardCharsets.UTF_8);
+        exchange.sendResponseHeaders(200, bytes.length);
+        exchange.getResponseBody().write(bytes);
+    }
+
+    private void sendArchive(HttpExchange exchange, byte[] bytes) throws IOException {
+        int cut = 100;
+        String range = exchange.getRequestHeaders().getFirst("Range");
+        if (fault == Fault.BUSY && refusals.incrementAndGet() <= 6) {
+            exchange.sendResponseHeaders(429, -1);
+        } else if (range == null) {
+            if (fault == Fault.CORRUPT) {
+                bytes[cut] = (byte) ~bytes[cut];
+            }
+            boolean isCut = fault == Fault.CUT_ONCE || fault == Fault.CUT_AND_OFFLINE;
+            exchange.sendResponseHeaders(200, bytes.length);
+            exchange.getResponseBody().write(bytes, 0, isCut ? cut : bytes.length);
+            exchange.getResponseBody().flush();
+        } else if (fault == Fault.CUT_ONCE) {
+            ranges.add(range);
+            String sent = "bytes %s-%s/%s".formatted(cut, bytes.length - 1, bytes.length);
+            exchange.getResponseHeaders().set("Content-Range", sent);
+            exchange.sendResponseHeaders(206, bytes.length - cut);
+            exchange.getResponseBody().write(bytes, cut, bytes.length - cut);
+        }
+    }
+}
