@@ -66,6 +66,7 @@ import coop.sahkar.coordinator.operator.OperatorTools;
 import coop.sahkar.coordinator.page.WorkerPseudonyms;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.NodeTls;
+import io.grpc.ServerInterceptor;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
 import java.net.InetAddress;
@@ -79,6 +80,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
+import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -234,7 +236,7 @@ public final class Gateway implements AutoCloseable {
             PoolMonitor poolMonitor,
             VisibilityPolicy visibility,
             InFlightRequests openRequests) {
-        List<InetSocketAddress> addresses = listenAddresses(options.host(), options.port());
+        List<InetSocketAddress> addresses = listenAddresses(options);
         NodeTls tls = pool.transport().tls().orElse(null);
         ServerBuilder builder = Server.builder();
         addresses.forEach(tls == null ? builder::http : builder::https);
@@ -270,6 +272,7 @@ public final class Gateway implements AutoCloseable {
                 builder,
                 pool,
                 metrics,
+                PublicPoolGate.install(builder, pool, options, visibility),
                 new GenerationService(runner, metrics, authenticator, rateLimiter));
         InstallerRoutes.mount(builder, pool, options, () -> false);
         builder.errorHandler(new HttpErrorHandler());
@@ -282,6 +285,14 @@ public final class Gateway implements AutoCloseable {
             builder.decorator(cors(options.corsOrigins()));
         }
         return builder.build();
+    }
+
+    /** Returns the addresses to bind, the primary one first. */
+    private static List<InetSocketAddress> listenAddresses(GatewayOptions options) {
+        return Stream.concat(
+                        listenAddresses(options.host(), options.port()).stream(),
+                        options.extraAddresses().stream())
+                .toList();
     }
 
     /**
@@ -474,8 +485,9 @@ public final class Gateway implements AutoCloseable {
             ServerBuilder builder,
             GatewayPool pool,
             GatewayMetrics metrics,
+            List<ServerInterceptor> interceptors,
             GenerationService generation) {
-        GrpcServiceBuilder services = GrpcService.builder();
+        GrpcServiceBuilder services = GrpcService.builder().intercept(interceptors);
         NodeTls tls = pool.transport().tls().orElse(null);
         services.intercept(
                 tls == null

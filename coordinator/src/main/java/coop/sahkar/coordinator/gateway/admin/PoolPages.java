@@ -12,6 +12,8 @@ import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.coordinator.gateway.http.VisibilityPolicy;
 import coop.sahkar.coordinator.page.PageVisibility;
 import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.Sha256;
+import coop.sahkar.proto.tls.NodeTls;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.PoolStatus;
 import java.time.Instant;
@@ -105,6 +107,7 @@ public final class PoolPages {
                     "The coordinators have no leader yet, or this one has not caught up; wait, and"
                             + " check that a majority of them runs.");
         }
+        pool.transport().tls().ifPresent(tls -> json.put("pool", poolId(tls)));
         json.put("coordinator", status.getCoordinatorId());
         json.put("leader", status.getLeaderId().isEmpty() ? null : status.getLeaderId());
         json.put("generation", status.getGeneration());
@@ -112,6 +115,11 @@ public final class PoolPages {
         json.put("models_ready", PoolMetrics.readyModels(pool.models()));
         json.put("models_published", pool.models().size());
         return Json.response(ready ? 200 : 503, json);
+    }
+
+    /** Tells pools apart: the SHA-256 of the CA's public key. */
+    private static String poolId(NodeTls tls) {
+        return Sha256.hexOf(tls.credentials().authority().getPublicKey().getEncoded());
     }
 
     /** {@code GET /status}: placement, missing layers, latencies and repairs. */

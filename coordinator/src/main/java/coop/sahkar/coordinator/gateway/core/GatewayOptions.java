@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.gateway.core;
 
 import coop.sahkar.coordinator.page.PageVisibility;
+import java.net.InetSocketAddress;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Consumer;
@@ -11,6 +12,7 @@ import org.jspecify.annotations.Nullable;
  *
  * @param host the address to listen on; loopback by default
  * @param port the TCP port; 0 picks a free one
+ * @param extraAddresses further addresses to listen on
  * @param corsOrigins the origins allowed by CORS; "*" for all, empty for none
  * @param downloads what the installer serves; null for no installer
  * @param exposeRoutes whether responses carry route and latency headers
@@ -23,6 +25,7 @@ import org.jspecify.annotations.Nullable;
 public record GatewayOptions(
         String host,
         int port,
+        List<InetSocketAddress> extraAddresses,
         List<String> corsOrigins,
         @Nullable DownloadSource downloads,
         boolean exposeRoutes,
@@ -53,6 +56,10 @@ public record GatewayOptions(
             b.host = newHost;
             b.port = newPort;
         });
+    }
+
+    public GatewayOptions withExtraAddresses(List<InetSocketAddress> addresses) {
+        return with(b -> b.extraAddresses = List.copyOf(addresses));
     }
 
     public GatewayOptions withCors(List<String> origins) {
@@ -100,6 +107,7 @@ public record GatewayOptions(
         Builder builder = new Builder();
         builder.host = host;
         builder.port = port;
+        builder.extraAddresses = extraAddresses;
         builder.corsOrigins = corsOrigins;
         builder.downloads = downloads;
         builder.exposeRoutes = exposeRoutes;
@@ -116,6 +124,7 @@ public record GatewayOptions(
     private static final class Builder {
         String host = "127.0.0.1";
         int port = DEFAULT_PORT;
+        List<InetSocketAddress> extraAddresses = List.of();
         List<String> corsOrigins = List.of(ANY_ORIGIN);
         @Nullable DownloadSource downloads;
         boolean exposeRoutes = true;
@@ -129,6 +138,7 @@ public record GatewayOptions(
             return new GatewayOptions(
                     host,
                     port,
+                    extraAddresses,
                     corsOrigins,
                     downloads,
                     exposeRoutes,

@@ -23,7 +23,7 @@ class FindingTypeTest {
             pageTexts = new String(stream.readAllBytes(), StandardCharsets.UTF_8);
         }
         Set<FindingType> shown = EnumSet.complementOf(EnumSet.copyOf(REASON_ONLY));
-        shown.removeIf(type -> type.scope() == Finding.Scope.POOL);
+        shown.removeIf(type -> type.scope() != Finding.Scope.MACHINE);
         assertThat(shown)
                 .isNotEmpty()
                 .allSatisfy(

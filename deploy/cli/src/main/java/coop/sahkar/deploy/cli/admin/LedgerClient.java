@@ -22,13 +22,17 @@ final class LedgerClient {
 
     /** Reads a consistent snapshot of the ledger from the first available coordinator. */
     static LedgerSnapshot read(
-            List<CoordinatorAddress> coordinators, Transport transport, LedgerRequest request) {
+            List<CoordinatorAddress> coordinators,
+            Transport transport,
+            String key,
+            LedgerRequest request) {
         return PoolCalls.callFirst(
                 coordinators,
                 transport,
                 channel ->
                         read(
                                 LedgerGrpc.newBlockingStub(channel)
+                                        .withInterceptors(PoolCalls.withKey(key))
                                         .withDeadlineAfter(TIMEOUT_SECONDS, TimeUnit.SECONDS)
                                         .read(request)),
                 (address, status) ->

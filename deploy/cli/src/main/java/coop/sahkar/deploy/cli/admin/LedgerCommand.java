@@ -1,6 +1,8 @@
 package coop.sahkar.deploy.cli.admin;
 
 import coop.sahkar.deploy.cli.admin.LedgerClient.LedgerSnapshot;
+import coop.sahkar.deploy.cli.connect.ApiKeyOption;
+import coop.sahkar.deploy.cli.connect.MemberAccess;
 import coop.sahkar.deploy.cli.connect.PoolDataOptions;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.ExitCode;
@@ -50,6 +52,7 @@ public final class LedgerCommand extends Subcommand {
     }
 
     @Mixin private PoolDataOptions pool = new PoolDataOptions();
+    @Mixin private ApiKeyOption key = new ApiKeyOption();
     @Mixin private OutputOption output = new OutputOption();
 
     @Parameters(
@@ -97,9 +100,11 @@ public final class LedgerCommand extends Subcommand {
     }
 
     private LedgerSnapshot read(String account, boolean postings) {
+        MemberAccess access = new MemberAccess(pool, key.value());
         return LedgerClient.read(
                 pool.addresses(),
-                pool.transport(),
+                access.transport(),
+                access.key(),
                 LedgerRequest.newBuilder()
                         .setAccount(account)
                         .setPostings(postings)

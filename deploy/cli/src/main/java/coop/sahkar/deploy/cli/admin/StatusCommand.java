@@ -1,7 +1,8 @@
 package coop.sahkar.deploy.cli.admin;
 
 import coop.sahkar.coordinator.gateway.admin.StatusFields;
-import coop.sahkar.deploy.cli.connect.PoolCalls;
+import coop.sahkar.deploy.cli.connect.ApiKeyOption;
+import coop.sahkar.deploy.cli.connect.MemberAccess;
 import coop.sahkar.deploy.cli.connect.PoolDataOptions;
 import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.OutputOption;
@@ -29,12 +30,16 @@ import picocli.CommandLine.Mixin;
         })
 public final class StatusCommand extends Subcommand {
     @Mixin private PoolDataOptions pool = new PoolDataOptions();
+    @Mixin private ApiKeyOption key = new ApiKeyOption();
 
     @Mixin private OutputOption output = new OutputOption();
 
     @Override
     public Integer call() {
-        PoolStatus status = PoolCalls.status(pool.addresses(), pool.transport());
+        PoolStatus status = new MemberAccess(pool, key.value()).status();
+        if (status.getAnonymized()) {
+            note("This pool hides details from callers without a valid API key (SAHKAR_API_KEY).");
+        }
         output.print(
                 out(),
                 () -> StatusFields.of(status),

@@ -27,14 +27,18 @@ public final class ClusterOptions {
     /** The gateway addresses of the coordinators that do not respond. */
     public Set<String> unreachableGateways(GroupReply group) throws InterruptedException {
         Map<String, Optional<PoolStatus>> statuses =
-                CoordinatorStatuses.fetch(gateways(group), pool.transport());
+                CoordinatorStatuses.fetch(peerGateways(group), pool.transport());
         statuses.values().removeIf(Optional::isPresent);
         return statuses.keySet();
     }
 
-    /** The gateway addresses of the coordinators that have announced one. */
-    public static List<String> gateways(GroupReply group) {
+    /**
+     * The announced gateway addresses of the other coordinators. The responding one is known to be
+     * up, and its public address may be unreachable from its own network.
+     */
+    public static List<String> peerGateways(GroupReply group) {
         return group.getMembersList().stream()
+                .filter(member -> !member.getId().equals(group.getCoordinatorId()))
                 .map(GroupMember::getGateway)
                 .filter(address -> !address.isEmpty())
                 .toList();

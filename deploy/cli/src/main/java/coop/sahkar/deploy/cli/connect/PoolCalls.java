@@ -11,9 +11,12 @@ import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.PoolGrpc;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.PoolStatusRequest;
+import io.grpc.ClientInterceptor;
 import io.grpc.ManagedChannel;
+import io.grpc.Metadata;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
+import io.grpc.stub.MetadataUtils;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BiFunction;
@@ -56,11 +59,28 @@ public final class PoolCalls {
 
     /** Fetches the pool status from the first available coordinator. */
     public static PoolStatus status(List<CoordinatorAddress> coordinators, Transport transport) {
+        return status(coordinators, transport, "");
+    }
+
+    /** Attaches an API key to calls; empty for none. */
+    public static ClientInterceptor withKey(String key) {
+        Metadata headers = new Metadata();
+        if (!key.isEmpty()) {
+            headers.put(
+                    Metadata.Key.of("authorization", Metadata.ASCII_STRING_MARSHALLER),
+                    "Bearer " + key);
+        }
+        return MetadataUtils.newAttachHeadersInterceptor(headers);
+    }
+
+    static PoolStatus status(
+            List<CoordinatorAddress> coordinators, Transport transport, String key) {
         return callFirst(
                 coordinators,
                 transport,
                 channel ->
                         PoolGrpc.newBlockingStub(channel)
+                                .withInterceptors(withKey(key))
                                 .withDeadlineAfter(TIMEOUT_SECONDS, TimeUnit.SECONDS)
                                 .status(PoolStatusRequest.getDefaultInstance()),
                 (address, status) ->

@@ -120,6 +120,16 @@ public class PoolOptions {
                 .transport();
     }
 
+    /** The transport with the certificate of a node on this machine; empty if there is none. */
+    Optional<Transport> nodeTransport() {
+        return NODE_KINDS.stream()
+                .filter(_ -> usesTls())
+                .map(node -> NodeMembership.load(nodeFolder(node)))
+                .filter(NodeMembership::hasCertificate)
+                .findFirst()
+                .map(NodeMembership::transport);
+    }
+
     private Optional<Path> caFile() {
         if (caFile != null) {
             if (!Files.isReadable(caFile)) {

@@ -364,6 +364,8 @@ public final class CoordinatorRunner {
                     GatewayOptions.defaults()
                             .withAddress(endpoint.host(), endpoint.port())
                             .withPublicAddress(addresses.publicAddress())
+                            .withExtraAddresses(
+                                    PreviousListenAddress.keepOpen(folder, addresses, note))
                             .withCors(origins)
                             .withDownloads(downloads(folder))
                             .withExposeRoutes(!noRouteHeaders)
@@ -403,7 +405,10 @@ public final class CoordinatorRunner {
         List<String> lines =
                 address == null
                         ? banner.lines(gateway.url(), NodeMembership.load(dataPath()))
-                        : banner.publicLines(address, Optional.empty(), !state.models().isEmpty());
+                        : banner.publicLines(
+                                address,
+                                coordinator.invitations().createFounderLink(address.url()),
+                                !state.models().isEmpty());
         lines.forEach(out::println);
         out.flush();
         banner.openPoolWarning().ifPresent(note);

@@ -1,25 +1,39 @@
 package coop.sahkar.deploy.cli.doctor;
 
 import coop.sahkar.client.CoordinatorAddress;
+import coop.sahkar.coordinator.Identity;
+import coop.sahkar.coordinator.gateway.core.PublicAddress;
+import coop.sahkar.deploy.cli.connect.ApiKeyOption;
 import coop.sahkar.deploy.cli.connect.ClusterOptions;
 import coop.sahkar.deploy.cli.connect.CoordinatorStatuses;
+import coop.sahkar.deploy.cli.connect.MemberAccess;
 import coop.sahkar.deploy.cli.connect.NodeMembership;
 import coop.sahkar.deploy.cli.connect.PoolCalls;
 import coop.sahkar.deploy.cli.connect.PoolDataOptions;
+import coop.sahkar.deploy.cli.connect.PublicAddressConverter;
+import coop.sahkar.deploy.cli.connect.SavedAddresses;
 import coop.sahkar.deploy.cli.doctor.Finding.Urgency;
 import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.cli.support.VersionCommand;
 import coop.sahkar.deploy.cli.support.XdgFolders;
+import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.GroupRequest;
 import coop.sahkar.proto.v1.PoolStatus;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.net.UnknownHostException;
 import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -31,12 +45,15 @@ import picocli.CommandLine.Option;
         description = {
             "Diagnose this machine and its pool, and suggest fixes.",
             "",
-            "Checks disks, clocks, certificates, memory, versions, backups, whether other nodes can reach this machine, and whether models have missing layers or depend on a single worker. Lists the most urgent problems first and changes nothing. Exit code 1 means that requests are failing or are about to.",
+            "Checks disks, clocks, certificates, memory, versions, backups, whether other nodes can reach this machine, and whether models have missing layers or depend on a single worker. For a pool with a public name, also checks its DNS record, port and certificate, and the addresses that workers are given. Lists the most urgent problems first and changes nothing. Exit code 1 means that requests are failing or are about to.",
             ""
         },
         footer = {"", "Examples:", "  sahkar doctor", "  sahkar doctor --data /srv/sahkar --json"})
 public final class DoctorCommand extends Subcommand {
+    private static final int PROBE_TIMEOUT_MILLIS = 10_000;
+
     @Mixin private PoolDataOptions pool = new PoolDataOptions();
+    @Mixin private ApiKeyOption key = new ApiKeyOption();
 
     @Option(
             names = "--backups",
@@ -49,9 +66,20 @@ public final class DoctorCommand extends Subcommand {
 
     @Override
     public Integer call() throws InterruptedException {
-        List<Finding> findings = Diagnosis.of(takeSnapshot());
+        HealthSnapshot snapshot = takeSnapshot();
+        Optional<PublicAddressCheck> outside = checkFromOutside(snapshot);
+        List<Finding> findings =
+                Stream.concat(
+                                outside.stream().flatMap(check -> check.findings().stream()),
+                                Diagnosis.of(snapshot).stream())
+                        .sorted(Comparator.comparing(Finding::urgency))
+                        .toList();
+        List<String> lines = new ArrayList<>(List.of(text(findings)));
+        outside.ifPresent(check -> lines.addAll(check.notes()));
         output.print(
-                out(), () -> findings.stream().map(Finding::fields).toList(), () -> text(findings));
+                out(),
+                () -> findings.stream().map(Finding::fields).toList(),
+                () -> String.join(System.lineSeparator(), lines));
         boolean urgent = findings.stream().anyMatch(f -> f.urgency() == Urgency.NOW);
         return urgent ? ExitCode.FAILED : ExitCode.OK;
     }
@@ -69,14 +97,78 @@ public final class DoctorCommand extends Subcommand {
                         .collect(Collectors.joining(System.lineSeparator()));
     }
 
-    private HealthSnapshot takeSnapshot() throws InterruptedException {
+    /** Checks the pool's names and certificate; empty if no coordinator responds over TLS. */
+    private Optional<PublicAddressCheck> checkFromOutside(HealthSnapshot snapshot)
+            throws InterruptedException {
+        PoolStatus status = snapshot.pool().orElse(null);
+        if (status == null || pool.transport().equals(Transport.OPEN)) {
+            return Optional.empty();
+        }
+        CoordinatorAddress known = respondingAddress();
+        PublicAddressCheck check =
+                new PublicAddressCheck(
+                        new SystemNetwork(pool.transport()),
+                        new InetSocketAddress(known.host(), known.port()),
+                        Identity.read(dataFolder().resolve("coordinator")).isPresent(),
+                        PROBE_TIMEOUT_MILLIS,
+                        snapshot.now());
+        if (status.getPublicAddress().isEmpty()) {
+            check.checkCertificateNames(namesInUse(known));
+        } else {
+            PublicAddress name = new PublicAddressConverter().convert(status.getPublicAddress());
+            check.checkPublic(name, status.getGatewaysList());
+        }
+        return Optional.of(check);
+    }
+
+    private CoordinatorAddress respondingAddress() throws InterruptedException {
+        List<CoordinatorAddress> addresses = pool.addresses();
+        SystemNetwork network = new SystemNetwork(pool.transport());
+        for (CoordinatorAddress address : addresses.subList(0, addresses.size() - 1)) {
+            if (network.acceptsWorkers(address.toString())) {
+                return address;
+            }
+        }
+        return addresses.getLast();
+    }
+
+    /** The host that this command connects to, and those that a local coordinator advertises. */
+    private List<String> namesInUse(CoordinatorAddress known) {
+        Stream<String> advertised =
+                SavedAddresses.read(dataFolder().resolve("coordinator")).stream()
+                        .filter(_ -> pool.usesDefaultAddresses())
+                        .flatMap(saved -> saved.advertised().stream());
+        return Stream.concat(Stream.of(known.toString()), advertised)
+                .filter(address -> !Endpoint.isLoopbackLiteral(address))
+                .map(address -> Endpoint.parse(address).host())
+                .distinct()
+                .toList();
+    }
+
+    private record SystemNetwork(Transport transport) implements PublicAddressCheck.Network {
+        @Override
+        public List<InetAddress> resolve(String host) throws UnknownHostException {
+            return List.of(InetAddress.getAllByName(host));
+        }
+
+        @Override
+        public boolean acceptsWorkers(String address) throws InterruptedException {
+            return CoordinatorStatuses.fetch(List.of(address), transport).values().stream()
+                    .anyMatch(Optional::isPresent);
+        }
+    }
+
+    private Path dataFolder() {
         Path explicit = pool.data();
-        Path data =
-                (explicit == null ? XdgFolders.data(System.getenv()) : explicit).toAbsolutePath();
+        return (explicit == null ? XdgFolders.data(System.getenv()) : explicit).toAbsolutePath();
+    }
+
+    private HealthSnapshot takeSnapshot() throws InterruptedException {
+        Path data = dataFolder();
         Optional<PoolStatus> status = Optional.empty();
         String connectionError = "";
         try {
-            status = Optional.of(PoolCalls.status(pool.addresses(), pool.transport()));
+            status = Optional.of(new MemberAccess(pool, key.value()).status());
         } catch (CommandFailure unreachable) {
             connectionError = String.valueOf(unreachable.getMessage());
         }
@@ -113,7 +205,7 @@ public final class DoctorCommand extends Subcommand {
         try {
             GroupRequest request = GroupRequest.getDefaultInstance();
             addresses =
-                    ClusterOptions.gateways(
+                    ClusterOptions.peerGateways(
                             ClusterOptions.callFirst(pool, stub -> stub.group(request)));
         } catch (CommandFailure notOperator) {
             addresses = pool.addresses().stream().map(CoordinatorAddress::toString).toList();

@@ -42,7 +42,9 @@ public record Finding(
         /** Only on the affected machine or in its logs. */
         MACHINE,
         /** In the pool status, the same for every observer. */
-        POOL
+        POOL,
+        /** In connections to the pool, which only the command makes. */
+        NETWORK
     }
 
     /** Creates a finding with the default remedy of its type. */

@@ -76,7 +76,51 @@ public enum FindingType {
     BACKUP_OLD(
             "The newest backup is from {day}",
             "sahkar coordinator backup FILE; see --backup for daily backups"),
-    BACKUP_MISSING("There is no backup", BACKUP_OLD.remedy);
+    BACKUP_MISSING("There is no backup", BACKUP_OLD.remedy),
+    PUBLIC_NAME_UNRESOLVED(
+            Scope.NETWORK,
+            "The public name {name} does not resolve on this machine",
+            "create a DNS A or AAAA record for it with the server's public address, or correct --public"),
+    PUBLIC_NAME_PRIVATE(
+            Scope.NETWORK,
+            "From this machine, {name} is a private address ({address}), which other networks cannot reach",
+            "use the server's public address; ignore this if the pool is for one network, or if outside DNS differs"),
+    PUBLIC_PORT_UNREACHABLE(
+            Scope.NETWORK,
+            "{url} does not respond at {address} ({reason})",
+            "open or forward TCP port {port}; ignore this if {url}/health opens from another network"),
+    PUBLIC_NAME_ELSEWHERE(
+            Scope.NETWORK,
+            "{url} reaches another server at {address}, not this pool",
+            "correct the DNS record, port forwarding or proxy; ignore this if the pool opens from another network"),
+    CERTIFICATE_LACKS_NAME(
+            Scope.NETWORK,
+            "The gateway's certificate is not valid for {name}, only for: {names}",
+            "restart the coordinator with --public {name} or --host {name}, or replace the certificate of --tls-cert or the proxy"),
+    PUBLIC_CERTIFICATE_UNTRUSTED(
+            Scope.NETWORK,
+            "Browsers do not trust the certificate of {name} ({reason})",
+            "use a DNS name with --public and let the pool obtain a certificate, or pass --tls-cert and --tls-key"),
+    PUBLIC_CERTIFICATE_NOT_RENEWED(
+            Scope.NETWORK,
+            "The certificate of {name} cannot be renewed ({reason})",
+            "see logs/coordinator.log in the coordinator's data folder, or replace the certificate of --tls-cert or the proxy"),
+    PUBLIC_CERTIFICATE_EXPIRING(
+            Scope.NETWORK,
+            "The certificate of {name} expires on {day}",
+            PUBLIC_CERTIFICATE_NOT_RENEWED.remedy),
+    PUBLIC_CERTIFICATE_EXPIRED(
+            Scope.NETWORK,
+            "The certificate of {name} expired on {day}",
+            PUBLIC_CERTIFICATE_NOT_RENEWED.remedy),
+    ADVERTISED_PRIVATE(
+            Scope.NETWORK,
+            "Workers are told to connect to {address}, which is not a public address",
+            "restart that coordinator with --advertise HOST:PORT, an address that donors can reach"),
+    ADVERTISED_UNREACHABLE(
+            Scope.NETWORK,
+            "Workers are told to connect to {address}, where this pool does not accept them",
+            "open that port, make sure that no proxy terminates TLS there, or correct --advertise");
 
     private final Scope scope;
     private final String message;

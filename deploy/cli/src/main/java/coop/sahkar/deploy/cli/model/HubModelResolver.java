@@ -60,9 +60,11 @@ public final class HubModelResolver {
             }
             note.accept(
                     MemoryEstimate.describe(
-                            origin, name, PoolCalls.status(pool.addresses(), pool.transport())));
+                            origin,
+                            name,
+                            PoolCalls.status(pool.addresses(), pool.publisherTransport())));
             String id = existing.isPresent() ? existing.get().id() : publish(origin, pool, note);
-            ModelReadiness.awaitServed(pool.addresses(), pool.transport(), id);
+            ModelReadiness.awaitServed(pool.addresses(), pool.publisherTransport(), id);
             return id;
         }
     }

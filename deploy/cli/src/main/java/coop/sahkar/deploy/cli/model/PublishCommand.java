@@ -123,7 +123,9 @@ public final class PublishCommand extends Subcommand {
             client.models(); // Fails fast if no coordinator is reachable.
             note(
                     MemoryEstimate.describe(
-                            origin, name, PoolCalls.status(pool.addresses(), pool.transport())));
+                            origin,
+                            name,
+                            PoolCalls.status(pool.addresses(), pool.publisherTransport())));
             boolean serve = stay || (urls.isEmpty() && origin.requiresServing());
             List<String> hintsWithoutRelay = new ArrayList<>();
             if (serve) {
@@ -153,7 +155,8 @@ public final class PublishCommand extends Subcommand {
                 }
                 fetched = !serve;
                 lifetime.add(this::warnIfInterrupted);
-                ModelReadiness.awaitServed(pool.addresses(), pool.transport(), published.modelId());
+                ModelReadiness.awaitServed(
+                        pool.addresses(), pool.publisherTransport(), published.modelId());
                 fetched = true;
             }
             if (stay) {

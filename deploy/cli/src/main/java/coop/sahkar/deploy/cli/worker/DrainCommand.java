@@ -1,6 +1,6 @@
 package coop.sahkar.deploy.cli.worker;
 
-import coop.sahkar.deploy.cli.connect.PoolCalls;
+import coop.sahkar.deploy.cli.connect.MemberAccess;
 import coop.sahkar.deploy.cli.connect.PoolOptions;
 import coop.sahkar.deploy.cli.model.LayerCoverage;
 import coop.sahkar.deploy.cli.model.LayerCoverage.Layers;
@@ -89,7 +89,7 @@ public final class DrainCommand extends Subcommand {
     private Optional<PoolStatus> status() {
         try {
             PoolOptions options = pool.withDataFolder(data.explicitFolder());
-            return Optional.of(PoolCalls.status(options.addresses(), options.transport()));
+            return Optional.of(new MemberAccess(options, "").status());
         } catch (CommandFailure unreachable) {
             return Optional.empty();
         }

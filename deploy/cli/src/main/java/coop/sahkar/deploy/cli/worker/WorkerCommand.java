@@ -290,7 +290,7 @@ public final class WorkerCommand extends Subcommand {
         List<String> joined =
                 joinToken != null ? joinToken.coordinators() : membership.coordinators();
         return pool.usesDefaultAddresses() && !joined.isEmpty()
-                ? joined
+                ? known.mergeWith(joined)
                 : known.mergeWith(
                         pool.addresses().stream().map(CoordinatorAddress::toString).toList());
     }

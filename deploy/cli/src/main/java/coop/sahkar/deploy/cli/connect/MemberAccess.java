@@ -1,0 +1,38 @@
+package coop.sahkar.deploy.cli.connect;
+
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.proto.v1.PoolStatus;
+import java.util.Optional;
+
+/**
+ * Reads what a public pool shows to members only. It presents the API key, and the certificate of a
+ * local node only if that is not enough, because an expired or revoked one fails the handshake.
+ *
+ * @param key the API key; empty for the saved one, if any
+ */
+public record MemberAccess(PoolOptions pool, String key) {
+    public MemberAccess {
+        key = pool.keyOrSaved(key);
+    }
+
+    /** Fetches the status; it is anonymized if this machine has no valid key or certificate. */
+    public PoolStatus status() {
+        PoolStatus status = PoolCalls.status(pool.addresses(), pool.transport(), key);
+        Optional<Transport> node = status.getAnonymized() ? pool.nodeTransport() : Optional.empty();
+        try {
+            return node.map(transport -> PoolCalls.status(pool.addresses(), transport))
+                    .orElse(status);
+        } catch (CommandFailure _) {
+            return status;
+        }
+    }
+
+    /** The transport for other calls that are for members only. */
+    public Transport transport() {
+        return pool.nodeTransport()
+                .filter(_ ->
+                        PoolCalls.status(pool.addresses(), pool.transport(), key).getAnonymized())
+                .orElseGet(pool::transport);
+    }
+}
