@@ -7,7 +7,9 @@ import com.linecorp.armeria.common.HttpMethod;
 import com.linecorp.armeria.common.HttpRequest;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.client.TokenStream;
+import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.FreePort;
+import coop.sahkar.coordinator.control.PublisherService;
 import coop.sahkar.coordinator.control.WorkerControlService;
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.proto.ProtocolVersions;
@@ -57,8 +59,24 @@ class RelayedPublisherIT {
                             Distribution.bundledModel(), options, ProgressListener.NONE)) {
                 assertThat(publication.isRelayed()).isTrue();
                 pool.awaitServed(publication.modelId());
+                await("an offer at each coordinator").until(() -> !offers(pool).contains(false));
             }
+            await("the offers to end").until(() -> !offers(pool).contains(true));
         }
+    }
+
+    private static List<Boolean> offers(InProcessPool pool) {
+        return pool.coordinators().stream()
+                .map(c -> service(c, PublisherService.class).isOffered(pool.model()))
+                .toList();
+    }
+
+    private static <T> T service(Coordinator coordinator, Class<T> type) {
+        return coordinator.services().stream()
+                .filter(type::isInstance)
+                .map(type::cast)
+                .findFirst()
+                .orElseThrow();
     }
 
     @Test
@@ -104,11 +122,7 @@ class RelayedPublisherIT {
     /** Calls the control service as if from another address, without any connection. */
     private static Welcome attachAndLeave(InProcessPool pool, String origin) {
         WorkerControlService service =
-                pool.coordinators().getFirst().services().stream()
-                        .filter(WorkerControlService.class::isInstance)
-                        .map(WorkerControlService.class::cast)
-                        .findFirst()
-                        .orElseThrow();
+                service(pool.coordinators().getFirst(), WorkerControlService.class);
         CompletableFuture<Welcome> welcome = new CompletableFuture<>();
         StreamObserver<CoordinatorMessage> replies =
                 new StreamObserver<>() {

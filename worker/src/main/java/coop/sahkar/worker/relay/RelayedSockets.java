@@ -10,9 +10,7 @@ import java.io.IOException;
 import java.net.Socket;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
-import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -28,10 +26,14 @@ final class RelayedSockets implements AutoCloseable {
     private static final long KEEP_ALIVE_TIMEOUT_SECONDS = 5;
 
     private final Time time;
-    private final ExecutorService executor = Executors.newVirtualThreadPerTaskExecutor();
+
+    /** Never shut down: a channel whose executor rejects its last callback keeps its connection. */
+    private final Executor executor = Thread::startVirtualThread;
+
     private final Set<RelayedSocket> open = ConcurrentHashMap.newKeySet();
 
     private final Transport transport;
+    private volatile boolean closed;
 
     RelayedSockets(Transport transport, Time time) {
         this.time = time;
@@ -63,9 +65,8 @@ final class RelayedSockets implements AutoCloseable {
         RelayedSocket relayed = new RelayedSocket(socket, channel(coordinator), open::remove);
         open.add(relayed);
         var _ = RelayGrpc.newStub(relayed.channel()).carry(relayed);
-        try {
-            executor.execute(() -> relayed.pump(first));
-        } catch (RejectedExecutionException closing) {
+        executor.execute(() -> relayed.pump(first));
+        if (closed) {
             relayed.close();
         }
     }
@@ -80,7 +81,7 @@ final class RelayedSockets implements AutoCloseable {
 
     @Override
     public void close() {
+        closed = true;
         open.forEach(RelayedSocket::close);
-        executor.shutdown();
     }
 }
