@@ -15,6 +15,8 @@ public record CoordinatorAddress(String host, int port) {
     /** The default coordinator port. */
     public static final int DEFAULT_PORT = 7311;
 
+    private static final int HTTPS_PORT = 443;
+
     public CoordinatorAddress {
         if (host.isBlank() || port < 1 || port > 65_535) {
             throw new IllegalArgumentException("not a coordinator's address: " + host + ":" + port);
@@ -28,19 +30,44 @@ public record CoordinatorAddress(String host, int port) {
      */
     public static CoordinatorAddress parse(String text) {
         String trimmed = text.strip();
-        if (trimmed.toLowerCase(Locale.ROOT).startsWith("https://")) {
+        if (isHttps(trimmed)) {
             throw new IllegalArgumentException(
                     "%s: write host:port instead; to use TLS, also specify the CA certificate (ca.pem)"
                             .formatted(trimmed));
         }
+        return parse(
+                text,
+                trimmed.contains("://") ? trimmed : "http://" + trimmed,
+                "http",
+                DEFAULT_PORT);
+    }
+
+    /** True if the text starts with {@code https://}. */
+    public static boolean isHttps(String text) {
+        return text.strip().toLowerCase(Locale.ROOT).startsWith("https://");
+    }
+
+    /**
+     * Parses {@code https://host} or {@code https://host:port}, with or without {@code /v1}. The
+     * result has no scheme: the caller must choose TLS.
+     *
+     * @throws IllegalArgumentException if the text has none of these forms
+     */
+    public static CoordinatorAddress parseHttps(String text) {
+        return parse(text, text.strip().replaceFirst("/v1/?$", ""), "https", HTTPS_PORT);
+    }
+
+    private static CoordinatorAddress parse(
+            String text, String url, String scheme, int defaultPort) {
         try {
-            URI uri = new URI(trimmed.contains("://") ? trimmed : "http://" + trimmed);
+            URI uri = new URI(url);
             String path = uri.getPath();
-            boolean isHttp = "http".equalsIgnoreCase(uri.getScheme());
-            if (isHttp && uri.getHost() != null && (path.isEmpty() || path.equals("/"))) {
+            if (scheme.equalsIgnoreCase(uri.getScheme())
+                    && uri.getHost() != null
+                    && (path.isEmpty() || path.equals("/"))) {
                 String host = uri.getHost().replaceAll("^\\[|]$", "");
                 return new CoordinatorAddress(
-                        host, uri.getPort() == -1 ? DEFAULT_PORT : uri.getPort());
+                        host, uri.getPort() == -1 ? defaultPort : uri.getPort());
             }
         } catch (URISyntaxException | IllegalArgumentException e) {
             throw invalidAddress(text, e);

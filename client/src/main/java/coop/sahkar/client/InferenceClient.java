@@ -7,6 +7,7 @@ import coop.sahkar.client.provider.Provider;
 import coop.sahkar.client.routing.Policy;
 import coop.sahkar.client.routing.TokenEstimate;
 import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.tls.PublicTrust;
 import coop.sahkar.proto.tls.Transport;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -42,7 +43,8 @@ public final class InferenceClient implements AutoCloseable {
     /**
      * Creates a client for the pool with these coordinators. It connects on the first request.
      *
-     * @param addresses each {@code http://host:port}, {@code host:port} or {@code host}
+     * @param addresses each {@code https://host}, {@code http://host:port}, {@code host:port} or
+     *     {@code host}
      * @throws IllegalArgumentException if an address is invalid
      */
     public static InferenceClient connect(String... addresses) {
@@ -163,6 +165,7 @@ public final class InferenceClient implements AutoCloseable {
         private String key = "";
         private Optional<Policy> policy = Optional.empty();
         private Transport transport = Transport.OPEN;
+        private boolean https;
         private ClientListener listener = ClientListener.NONE;
         private Time time = Time.system();
 
@@ -172,19 +175,41 @@ public final class InferenceClient implements AutoCloseable {
          * Sets the coordinators, the preferred one first. Default: the one on localhost. Ignored if
          * {@link #providers} is set, which may include a {@link PoolProvider}.
          *
+         * <p>An {@code https://} address enables TLS for all of them. Without an {@link
+         * #authority}, the pool needs a certificate that the JVM's roots or those in {@code
+         * SSL_CERT_FILE} verify.
+         *
          * @throws IllegalArgumentException if an address is invalid or the list is empty
          */
         public Builder addresses(List<String> values) {
             if (values.isEmpty()) {
                 throw new IllegalArgumentException("name at least one coordinator");
             }
-            addresses = values.stream().map(CoordinatorAddress::parse).distinct().toList();
+            addresses = values.stream().map(Builder::parse).distinct().toList();
+            https = values.stream().anyMatch(CoordinatorAddress::isHttps);
             return this;
+        }
+
+        private static CoordinatorAddress parse(String address) {
+            return CoordinatorAddress.isHttps(address)
+                    ? CoordinatorAddress.parseHttps(address)
+                    : CoordinatorAddress.parse(address);
+        }
+
+        private Transport transport() {
+            try {
+                return https && transport.equals(Transport.OPEN)
+                        ? Transport.publiclyTrusted(PublicTrust.system())
+                        : transport;
+            } catch (IOException e) {
+                throw new IllegalArgumentException(e.getMessage(), e);
+            }
         }
 
         /**
          * Enables TLS and trusts only coordinators certified by the CA certificate in this file.
-         * Default: plaintext, for pools on this machine. Ignored if {@link #providers} is set.
+         * Default: public CAs for {@code https://} addresses, otherwise plaintext. Ignored if
+         * {@link #providers} is set.
          *
          * @throws IllegalArgumentException if the file contains no certificate
          */
@@ -255,7 +280,12 @@ public final class InferenceClient implements AutoCloseable {
             if (providers.isEmpty()) {
                 Provider pool =
                         PoolProvider.at(
-                                PoolProvider.NAME, addresses, connectTimeout, key, transport, time);
+                                PoolProvider.NAME,
+                                addresses,
+                                connectTimeout,
+                                key,
+                                transport(),
+                                time);
                 return new InferenceClient(
                         new Dispatcher(List.of(pool), listener, time), policy.orElse(Policy.ONCE));
             }

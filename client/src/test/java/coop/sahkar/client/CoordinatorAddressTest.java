@@ -39,4 +39,13 @@ class CoordinatorAddressTest {
                 .hasMessageContaining("write host:port")
                 .hasMessageContaining("ca.pem");
     }
+
+    @Test
+    void anHttpsUrlMeansPort443() {
+        assertThat(CoordinatorAddress.parseHttps(" HTTPS://pool.example/v1/"))
+                .hasToString("pool.example:443");
+        assertThat(CoordinatorAddress.parseHttps("https://[::1]:8443")).hasToString("[::1]:8443");
+        assertThatThrownBy(() -> CoordinatorAddress.parseHttps("https://pool.example/chat"))
+                .isInstanceOf(IllegalArgumentException.class);
+    }
 }

@@ -22,7 +22,8 @@ final class DataDirectory implements AutoCloseable {
     private static final String LOCK_FILE = "lock";
 
     /** The files that may exist before the first start. */
-    private static final String OWN_FILES = "lock|identity.*|surroundings.*|tls|public-address";
+    private static final String OWN_FILES =
+            "lock|identity.*|surroundings.*|tls|public-address|certificate-options.*";
 
     private final Path path;
     private final FileChannel lockChannel;

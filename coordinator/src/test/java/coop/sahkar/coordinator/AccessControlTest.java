@@ -122,7 +122,9 @@ class AccessControlTest extends TlsCoordinatorTest {
         Map<String, CompletableFuture<Status>> statuses = new LinkedHashMap<>();
         Stream<ServiceDescriptor> services =
                 Stream.concat(
-                        coordinator.services().stream()
+                        Stream.concat(
+                                        coordinator.services().stream(),
+                                        gateway.certificates().services().stream())
                                 .map(s -> s.bindService().getServiceDescriptor()),
                         Stream.of(
                                 GenerationGrpc.getServiceDescriptor(),

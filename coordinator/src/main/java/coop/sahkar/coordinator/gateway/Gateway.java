@@ -62,6 +62,7 @@ import coop.sahkar.coordinator.gateway.ollama.OllamaService;
 import coop.sahkar.coordinator.gateway.openai.CompletionService;
 import coop.sahkar.coordinator.gateway.openai.TokenCountService;
 import coop.sahkar.coordinator.gateway.responses.ResponsesService;
+import coop.sahkar.coordinator.gateway.tls.PublicCertificates;
 import coop.sahkar.coordinator.operator.OperatorTools;
 import coop.sahkar.coordinator.page.WorkerPseudonyms;
 import coop.sahkar.proto.time.Time;
@@ -92,6 +93,7 @@ public final class Gateway implements AutoCloseable {
     private final GenerationRunner runner;
     private final PoolMonitor poolMonitor;
     private final InFlightRequests openRequests;
+    private final PublicCertificates certificates;
     private final String host;
     private final String scheme;
 
@@ -100,12 +102,14 @@ public final class Gateway implements AutoCloseable {
             GenerationRunner runner,
             PoolMonitor poolMonitor,
             InFlightRequests openRequests,
+            PublicCertificates certificates,
             String host,
             String scheme) {
         this.server = server;
         this.runner = runner;
         this.poolMonitor = poolMonitor;
         this.openRequests = openRequests;
+        this.certificates = certificates;
         this.host = host;
         this.scheme = scheme;
     }
@@ -155,6 +159,8 @@ public final class Gateway implements AutoCloseable {
                 new VisibilityPolicy(
                         pool.accessControl().authenticator(), options.visitorVisibility(), names);
         InFlightRequests openRequests = new InFlightRequests();
+        PublicCertificates certificates = new PublicCertificates(pool, options);
+        metrics.register(certificates);
         Server server =
                 buildServer(
                         pool,
@@ -164,10 +170,12 @@ public final class Gateway implements AutoCloseable {
                         metrics,
                         poolMonitor,
                         visibility,
-                        openRequests);
+                        openRequests,
+                        certificates);
         try {
             server.start().join();
         } catch (CompletionException bindFailure) {
+            certificates.close();
             poolMonitor.close();
             runner.close();
             throw new GatewayException(
@@ -176,7 +184,8 @@ public final class Gateway implements AutoCloseable {
                     bindFailure);
         }
         String scheme = pool.transport().tls().isPresent() ? "https" : "http";
-        return new Gateway(server, runner, poolMonitor, openRequests, options.host(), scheme);
+        return new Gateway(
+                server, runner, poolMonitor, openRequests, certificates, options.host(), scheme);
     }
 
     private static String reason(CompletionException bindFailure) {
@@ -196,6 +205,11 @@ public final class Gateway implements AutoCloseable {
         return scheme + "://" + name + ":" + port();
     }
 
+    /** Returns the certificates for browsers, which are idle until they are started. */
+    public PublicCertificates certificates() {
+        return certificates;
+    }
+
     /** Returns the number of running generations. */
     public int running() {
         return runner.admission().admittedCount();
@@ -211,6 +225,7 @@ public final class Gateway implements AutoCloseable {
      */
     @Override
     public void close() {
+        certificates.close();
         poolMonitor.close();
         runner.close();
         openRequests.awaitDrained(GatewayLimits.SHUTDOWN_FLUSH_MILLIS);
@@ -235,7 +250,8 @@ public final class Gateway implements AutoCloseable {
             GatewayMetrics metrics,
             PoolMonitor poolMonitor,
             VisibilityPolicy visibility,
-            InFlightRequests openRequests) {
+            InFlightRequests openRequests,
+            PublicCertificates certificates) {
         List<InetSocketAddress> addresses = listenAddresses(options);
         NodeTls tls = pool.transport().tls().orElse(null);
         ServerBuilder builder = Server.builder();
@@ -244,7 +260,8 @@ public final class Gateway implements AutoCloseable {
             builder.childChannelPipelineCustomizer(
                     pipeline -> pipeline.addFirst(new H2cUpgradeBlocker()));
         } else {
-            GatewayTls.configure(builder, tls, options, metrics::recordRefusedPeer, pool.time());
+            GatewayTls.configure(
+                    builder, tls, certificates, options, metrics::recordRefusedPeer, pool.time());
         }
         // With the global registry, a second gateway in this process would trigger a warning.
         builder.meterRegistry(new SimpleMeterRegistry());
@@ -258,23 +275,17 @@ public final class Gateway implements AutoCloseable {
                         runner, rateLimiter, metrics, options.exposeRoutes(), visibility),
                 metrics,
                 visibility);
+        get(builder, "/health/certificate", (_, _) -> certificates.status().toResponse());
         mountPool(builder, new PoolRoutes(poolMonitor, visibility));
-        AccountService accounts = pool.accessControl().accounts();
-        new AssemblyRoutes(accounts, pool::createJoinToken).services().forEach(builder::service);
-        new OperatorRoutes(accounts, pool::status).services().forEach(builder::service);
-        new InvitationRoutes(pool, options).services().forEach(builder::service);
-        new AccountRoutes(pool).services().forEach(builder::service);
-        MachineRoutes machine = new MachineRoutes(pool, tools);
-        machine.services().forEach(builder::service);
-        builder.serverListener(ServerListener.builder().whenStopping(_ -> machine.close()).build());
-        builder.service(LedgerRoute.PATH, new LedgerRoute(accounts, visibility).service());
+        mountAdmin(builder, pool, options, tools, visibility);
         mountGrpc(
                 builder,
                 pool,
                 metrics,
                 PublicPoolGate.install(builder, pool, options, visibility),
+                certificates,
                 new GenerationService(runner, metrics, authenticator, rateLimiter));
-        InstallerRoutes.mount(builder, pool, options, () -> false);
+        InstallerRoutes.mount(builder, pool, options, certificates::coversBaseUrl);
         builder.errorHandler(new HttpErrorHandler());
         builder.decorator(inner -> new AuthFilter(authenticator, inner));
         ForwardedRequests.configure(builder, options.trustedProxies());
@@ -406,6 +417,24 @@ public final class Gateway implements AutoCloseable {
                 new TokenCountService(inference, heads, messages::requestToCount, ""));
     }
 
+    /** Mounts the routes for accounts, governance and operators. */
+    private static void mountAdmin(
+            ServerBuilder builder,
+            GatewayPool pool,
+            GatewayOptions options,
+            OperatorTools tools,
+            VisibilityPolicy visibility) {
+        AccountService accounts = pool.accessControl().accounts();
+        new AssemblyRoutes(accounts, pool::createJoinToken).services().forEach(builder::service);
+        new OperatorRoutes(accounts, pool::status).services().forEach(builder::service);
+        new InvitationRoutes(pool, options).services().forEach(builder::service);
+        new AccountRoutes(pool).services().forEach(builder::service);
+        MachineRoutes machine = new MachineRoutes(pool, tools);
+        machine.services().forEach(builder::service);
+        builder.serverListener(ServerListener.builder().whenStopping(_ -> machine.close()).build());
+        builder.service(LedgerRoute.PATH, new LedgerRoute(accounts, visibility).service());
+    }
+
     private static void mountPool(ServerBuilder builder, PoolRoutes routes) {
         get(builder, ApiPaths.POOL, (context, _) -> routes.pool(context));
         get(builder, ApiPaths.MACHINES, (context, _) -> routes.machines(context));
@@ -486,6 +515,7 @@ public final class Gateway implements AutoCloseable {
             GatewayPool pool,
             GatewayMetrics metrics,
             List<ServerInterceptor> interceptors,
+            PublicCertificates certificates,
             GenerationService generation) {
         GrpcServiceBuilder services = GrpcService.builder().intercept(interceptors);
         NodeTls tls = pool.transport().tls().orElse(null);
@@ -495,6 +525,7 @@ public final class Gateway implements AutoCloseable {
                         : GatewayTls.createPeerGate(tls, metrics::recordRefusedPeer));
         GrpcService grpc =
                 services.addServices(pool.services())
+                        .addServices(certificates.services())
                         .addService(generation)
                         .addService(new AccountsGrpcService(pool.accessControl(), pool::status))
                         .supportedSerializationFormats(GrpcSerializationFormats.PROTO)

@@ -4,6 +4,8 @@ import com.linecorp.armeria.common.util.TlsEngineType;
 import com.linecorp.armeria.server.ServerBuilder;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
+import coop.sahkar.coordinator.gateway.tls.HandshakeLimiter;
+import coop.sahkar.coordinator.gateway.tls.PublicCertificates;
 import coop.sahkar.coordinator.identity.MembershipService;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.HalfOpen;
@@ -58,17 +60,20 @@ final class GatewayTls {
 
     /**
      * Configures a server to present the coordinator's certificate and to verify optional client
-     * certificates.
+     * certificates, on the connections for which {@code certificates} selects nothing else.
      */
     static void configure(
             ServerBuilder builder,
             NodeTls tls,
+            PublicCertificates certificates,
             GatewayOptions options,
             Runnable onRefusal,
             Time time) {
         HalfOpen halfOpen = new HalfOpen(options.trustedProxies()::contains);
-        builder.childChannelPipelineCustomizer(
-                pipeline -> pipeline.addLast(new HandshakeLimiter(halfOpen, onRefusal, time)));
+        builder.childChannelPipelineCustomizer(pipeline -> {
+            certificates.install(pipeline);
+            pipeline.addLast(new HandshakeLimiter(halfOpen, onRefusal, time));
+        });
         builder.tls(new FixedKeyManagerFactory(tls.keyManager()))
                 .tlsEngineType(TlsEngineType.JDK)
                 .tlsCustomizer(context ->

@@ -1,7 +1,9 @@
 package coop.sahkar.deploy.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import coop.sahkar.deploy.cli.connect.PoolOptions;
 import coop.sahkar.deploy.cli.connect.SavedAddresses;
 import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.deploy.cli.support.ExitCode;
@@ -23,6 +25,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
+import picocli.CommandLine;
 
 class SahkarTest {
     @TempDir private Path folder = Path.of("");
@@ -355,11 +358,14 @@ class SahkarTest {
     void httpsNeverFallsBackToPlaintext() {
         Map<String, String> noCertificate = Map.of("XDG_DATA_HOME", folder.toString());
         String at = "https://" + closed.address() + "/v1";
-        for (String command : new String[] {"status", "worker", "models"}) {
-            InProcessCli.Run result = InProcessCli.run(noCertificate, command, "-c", at);
-            assertThat(result.exitCode()).isEqualTo(ExitCode.USAGE);
-            assertThat(result.err()).contains("the co-operative's CA certificate");
-        }
+        InProcessCli.Run worker = InProcessCli.run(noCertificate, "worker", "-c", at);
+        assertThat(worker.exitCode()).isEqualTo(ExitCode.USAGE);
+        assertThat(worker.err()).contains("the co-operative's CA certificate");
+
+        PoolOptions pool = new PoolOptions().withDataFolder(folder);
+        new CommandLine(pool).parseArgs("-c", at);
+        assertThat(pool.transport().isPubliclyTrusted()).isTrue();
+        assertThatThrownBy(pool::publisherTransport).hasMessageContaining("requires a certificate");
     }
 
     /** On a busy machine a node can take a minute to become ready or to report a failure. */

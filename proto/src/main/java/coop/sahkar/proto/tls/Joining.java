@@ -11,11 +11,9 @@ import coop.sahkar.proto.v1.IdentityGrpc;
 import io.grpc.ManagedChannel;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
-import io.grpc.netty.shaded.io.grpc.netty.GrpcSslContexts;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import io.grpc.netty.shaded.io.netty.handler.ssl.SslContext;
 import io.grpc.netty.shaded.io.netty.handler.ssl.SslContextBuilder;
-import io.grpc.netty.shaded.io.netty.handler.ssl.SslProvider;
 import java.security.GeneralSecurityException;
 import java.security.KeyPair;
 import java.security.cert.X509Certificate;
@@ -25,7 +23,6 @@ import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import java.util.function.LongSupplier;
-import javax.net.ssl.SSLException;
 
 /** Requests node certificates, trying the coordinators in turn until one gives a final response. */
 public final class Joining {
@@ -103,18 +100,10 @@ public final class Joining {
                 new byte[0]);
     }
 
-    private SslContext pinnedContext(JoinToken token) throws IdentityException {
-        try {
-            return GrpcSslContexts.configure(
-                            SslContextBuilder.forClient()
-                                    .trustManager(
-                                            new PinnedTrustManager(token.fingerprint(), unixMillis))
-                                    .protocols(NodeTls.PROTOCOL),
-                            SslProvider.JDK)
-                    .build();
-        } catch (SSLException e) {
-            throw new IdentityException("this JVM does not support " + NodeTls.PROTOCOL, e);
-        }
+    private SslContext pinnedContext(JoinToken token) {
+        return NodeTls.nodeClient(
+                SslContextBuilder.forClient()
+                        .trustManager(new PinnedTrustManager(token.fingerprint(), unixMillis)));
     }
 
     private Credentials requestCertificate(

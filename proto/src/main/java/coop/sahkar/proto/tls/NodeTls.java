@@ -1,6 +1,7 @@
 package coop.sahkar.proto.tls;
 
 import io.grpc.netty.shaded.io.grpc.netty.GrpcSslContexts;
+import io.grpc.netty.shaded.io.netty.handler.ssl.ApplicationProtocolConfig;
 import io.grpc.netty.shaded.io.netty.handler.ssl.ClientAuth;
 import io.grpc.netty.shaded.io.netty.handler.ssl.SslContext;
 import io.grpc.netty.shaded.io.netty.handler.ssl.SslContextBuilder;
@@ -23,6 +24,12 @@ import org.jspecify.annotations.Nullable;
 public final class NodeTls {
     /** The only supported TLS version. */
     public static final String PROTOCOL = "TLSv1.3";
+
+    /**
+     * Offered in ALPN, besides {@code h2}, by clients that verify the co-operative's CA. It selects
+     * the node certificate on a port that also has a public one, and is never negotiated.
+     */
+    public static final String ALPN_PROTOCOL = "sahkar-node";
 
     /** The handshake timeout. */
     public static final long HANDSHAKE_MILLIS = 5_000;
@@ -75,13 +82,22 @@ public final class NodeTls {
 
     /** Creates a client context, for outgoing gRPC or other Netty connections. */
     public SslContext dialling(PeerRule rule) {
+        return nodeClient(
+                SslContextBuilder.forClient().keyManager(keyManager).trustManager(trust(rule)));
+    }
+
+    /** Builds the context of a client that expects a certificate from the co-operative's CA. */
+    static SslContext nodeClient(SslContextBuilder builder) {
         try {
-            return GrpcSslContexts.configure(
-                            SslContextBuilder.forClient()
-                                    .keyManager(keyManager)
-                                    .trustManager(trust(rule))
-                                    .protocols(PROTOCOL),
-                            SslProvider.JDK)
+            return GrpcSslContexts.configure(builder.protocols(PROTOCOL), SslProvider.JDK)
+                    .applicationProtocolConfig(
+                            new ApplicationProtocolConfig(
+                                    ApplicationProtocolConfig.Protocol.ALPN,
+                                    ApplicationProtocolConfig.SelectorFailureBehavior.NO_ADVERTISE,
+                                    ApplicationProtocolConfig.SelectedListenerFailureBehavior
+                                            .ACCEPT,
+                                    "h2",
+                                    ALPN_PROTOCOL))
                     .build();
         } catch (SSLException e) {
             throw new IllegalStateException("this JVM does not support " + PROTOCOL, e);

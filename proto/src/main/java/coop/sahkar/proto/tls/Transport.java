@@ -19,20 +19,24 @@ import org.jspecify.annotations.Nullable;
 /** The security of outgoing connections: plaintext, for use on one machine, or TLS. */
 public final class Transport {
     /** Plaintext, without authentication. */
-    public static final Transport OPEN = new Transport(null, null);
+    public static final Transport OPEN = new Transport(null, null, false);
 
     private final @Nullable NodeTls tls;
     private final @Nullable Function<PeerRule, SslContext> clientContexts;
+    private final boolean publicCa;
 
     private Transport(
-            @Nullable NodeTls tls, @Nullable Function<PeerRule, SslContext> clientContexts) {
+            @Nullable NodeTls tls,
+            @Nullable Function<PeerRule, SslContext> clientContexts,
+            boolean publicCa) {
+        this.publicCa = publicCa;
         this.tls = tls;
         this.clientContexts = clientContexts;
     }
 
     /** Mutual TLS with this node's certificate. */
     public static Transport of(NodeTls tls) {
-        return new Transport(tls, tls::dialling);
+        return new Transport(tls, tls::dialling, false);
     }
 
     /**
@@ -47,28 +51,43 @@ public final class Transport {
             if (found.size() != 1) {
                 throw new IOException(certificate + " does not hold one certificate");
             }
-            return new Transport(null, rule -> trusting(found.get(0), rule));
+            return new Transport(null, rule -> trusting(found.get(0), rule), false);
         } catch (CertificateException e) {
             throw new IOException(certificate + " is not a certificate: " + e.getMessage(), e);
         }
     }
 
     private static SslContext trusting(X509Certificate authority, PeerRule rule) {
+        return NodeTls.nodeClient(
+                SslContextBuilder.forClient()
+                        .trustManager(
+                                new PeerTrustManager(
+                                        authority,
+                                        rule,
+                                        serial -> false,
+                                        Time.system()::unixMillis)));
+    }
+
+    /** TLS for API users of a pool with a public certificate, which is verified by host name. */
+    public static Transport publiclyTrusted(PublicTrust trust) {
         try {
-            return GrpcSslContexts.configure(
-                            SslContextBuilder.forClient()
-                                    .trustManager(
-                                            new PeerTrustManager(
-                                                    authority,
-                                                    rule,
-                                                    serial -> false,
-                                                    Time.system()::unixMillis))
-                                    .protocols(NodeTls.PROTOCOL),
-                            SslProvider.JDK)
-                    .build();
+            // With only TLS 1.3, the ClientHello would look like that of an older node.
+            SslContext context =
+                    GrpcSslContexts.configure(
+                                    SslContextBuilder.forClient()
+                                            .trustManager(trust.manager())
+                                            .protocols(NodeTls.PROTOCOL, "TLSv1.2"),
+                                    SslProvider.JDK)
+                            .build();
+            return new Transport(null, rule -> context, true);
         } catch (SSLException e) {
             throw new IllegalStateException("this JVM does not support " + NodeTls.PROTOCOL, e);
         }
+    }
+
+    /** True if servers are verified by host name, instead of by a co-operative's CA. */
+    public boolean isPubliclyTrusted() {
+        return publicCa;
     }
 
     /** The node's TLS configuration; empty without a client certificate. */

@@ -15,6 +15,7 @@ import org.jspecify.annotations.Nullable;
  * @param extraAddresses further addresses to listen on
  * @param corsOrigins the origins allowed by CORS; "*" for all, empty for none
  * @param downloads what the installer serves; null for no installer
+ * @param certificateSource the origin of the certificate for browsers and SDKs
  * @param exposeRoutes whether responses carry route and latency headers
  * @param timeouts the generation timeouts
  * @param aliases maps alias patterns to models of the pool; {@code *} is a wildcard
@@ -28,6 +29,7 @@ public record GatewayOptions(
         List<InetSocketAddress> extraAddresses,
         List<String> corsOrigins,
         @Nullable DownloadSource downloads,
+        CertificateSource certificateSource,
         boolean exposeRoutes,
         GatewayTimeouts timeouts,
         Map<String, String> aliases,
@@ -70,6 +72,10 @@ public record GatewayOptions(
         return with(b -> b.downloads = source);
     }
 
+    public GatewayOptions withCertificateSource(CertificateSource source) {
+        return with(b -> b.certificateSource = source);
+    }
+
     public GatewayOptions withTimeouts(GatewayTimeouts newTimeouts) {
         return with(b -> b.timeouts = newTimeouts);
     }
@@ -110,6 +116,7 @@ public record GatewayOptions(
         builder.extraAddresses = extraAddresses;
         builder.corsOrigins = corsOrigins;
         builder.downloads = downloads;
+        builder.certificateSource = certificateSource;
         builder.exposeRoutes = exposeRoutes;
         builder.timeouts = timeouts;
         builder.aliases = aliases;
@@ -127,6 +134,7 @@ public record GatewayOptions(
         List<InetSocketAddress> extraAddresses = List.of();
         List<String> corsOrigins = List.of(ANY_ORIGIN);
         @Nullable DownloadSource downloads;
+        CertificateSource certificateSource = new CertificateSource.PoolCa();
         boolean exposeRoutes = true;
         GatewayTimeouts timeouts = GatewayTimeouts.DEFAULT;
         Map<String, String> aliases = Map.of();
@@ -141,6 +149,7 @@ public record GatewayOptions(
                     extraAddresses,
                     corsOrigins,
                     downloads,
+                    certificateSource,
                     exposeRoutes,
                     timeouts,
                     aliases,

@@ -15,6 +15,7 @@ import io.micrometer.core.instrument.DistributionSummary;
 import io.micrometer.core.instrument.FunctionCounter;
 import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.Timer;
+import io.micrometer.core.instrument.binder.MeterBinder;
 import io.micrometer.prometheusmetrics.PrometheusConfig;
 import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
 import io.opentelemetry.api.GlobalOpenTelemetry;
@@ -107,6 +108,11 @@ public final class GatewayMetrics {
                 .description("Worker audits by outcome, while this coordinator was the leader")
                 .tag("outcome", outcome)
                 .register(registry);
+    }
+
+    /** Adds the metrics of another component. */
+    public void register(MeterBinder binder) {
+        binder.bindTo(registry);
     }
 
     /** Counts a call rejected because its peer is not authorized. */

@@ -66,7 +66,7 @@ public final class ConnectionDiagnosis {
         return encrypted
                         && probe == AddressProbe.TLS
                         && CertificateProbe.isRejected(address, transport, Time.system())
-                ? certificateRejected(address)
+                ? certificateRejected(address, transport)
                 : describe(address, probe, encrypted, serverMessage);
     }
 
@@ -112,8 +112,15 @@ public final class ConnectionDiagnosis {
     }
 
     private static String tlsRequired(CoordinatorAddress address) {
-        return "The coordinator at %s requires TLS: specify its co-operative's CA certificate with --ca FILE; it is tls/ca.pem in that coordinator's data folder."
-                .formatted(address);
+        return "The coordinator at %s requires TLS: specify its co-operative's CA certificate with --ca FILE; it is tls/ca.pem in that coordinator's data folder. If it has a public certificate, use -c https://%s instead."
+                .formatted(address, address);
+    }
+
+    private static String certificateRejected(CoordinatorAddress address, Transport transport) {
+        return transport.isPubliclyTrusted()
+                ? "The coordinator at %s has no publicly trusted certificate for that name: check the name, join with an invitation link ('sahkar join LINK'), or specify the co-operative's CA certificate with --ca FILE (ca.pem)."
+                        .formatted(address)
+                : certificateRejected(address);
     }
 
     public static String certificateRejected(CoordinatorAddress address) {

@@ -48,7 +48,7 @@ public final class OperatorOptions {
         Transport transport = pool.transport();
         String pin = pool.caPin();
         PoolHttp http =
-                pin.isEmpty() && !transport.equals(Transport.OPEN)
+                transport.isPubliclyTrusted()
                         ? PoolHttp.publiclyTrusted(addresses, keys)
                         : PoolHttp.pinned(pin, addresses, keys);
         return http.withDiagnosis((address, _) ->

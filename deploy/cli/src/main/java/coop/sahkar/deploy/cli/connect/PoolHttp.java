@@ -5,6 +5,7 @@ import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.Json;
 import coop.sahkar.proto.tls.InvitationLink;
 import coop.sahkar.proto.tls.JoinToken;
+import coop.sahkar.proto.tls.NodeTls;
 import coop.sahkar.proto.tls.Role;
 import java.io.IOException;
 import java.io.InputStream;
@@ -93,7 +94,7 @@ public final class PoolHttp {
         }
         // Without the second protocol, a gateway presents its public certificate.
         SSLParameters parameters = new SSLParameters();
-        parameters.setApplicationProtocols(new String[] {"http/1.1", "sahkar-node"});
+        parameters.setApplicationProtocols(new String[] {"http/1.1", NodeTls.ALPN_PROTOCOL});
         SSLContext context =
                 contextTrusting(InvitationLink.trustManager(pin, System::currentTimeMillis));
         return new PoolHttp(
@@ -106,7 +107,9 @@ public final class PoolHttp {
 
     /** Trusts the public certificate authorities and verifies the host name, as a browser does. */
     public static PoolHttp publiclyTrusted(List<String> addresses, UnaryOperator<String> keys) {
-        return new PoolHttp("https://", addresses, keys, newClient(), PoolHttp::describe);
+        SSLContext context = PoolOptions.publicTrust().sslContext();
+        return new PoolHttp(
+                "https://", addresses, keys, newClient().sslContext(context), PoolHttp::describe);
     }
 
     static String pinOf(Path caFile) {

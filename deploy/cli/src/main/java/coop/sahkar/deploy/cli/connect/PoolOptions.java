@@ -6,6 +6,8 @@ import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.XdgFolders;
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.tls.PublicTrust;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.worker.agent.control.KnownCoordinators;
 import java.io.IOException;
@@ -33,7 +35,7 @@ public class PoolOptions {
             paramLabel = "HOST:PORT",
             split = ",",
             description = {
-                "A coordinator of the pool; several, separated by commas, are tried in turn.",
+                "A coordinator of the pool; several, separated by commas, are tried in turn. For a pool with a public certificate, https://NAME is enough.",
                 "Default: the pool of 'sahkar join', otherwise this machine's coordinator, otherwise those that its worker knows, otherwise "
                         + DEFAULT_ADDRESS
                         + "."
@@ -45,12 +47,13 @@ public class PoolOptions {
             paramLabel = "FILE",
             description = {
                 "Use TLS, and trust only coordinators of the co-operative with this CA certificate (ca.pem).",
-                "Default: that of this machine's coordinator or worker; unencrypted if there is none."
+                "Default: that of this machine's coordinator or worker; otherwise public CAs for an https:// address, and no encryption for any other."
             })
     private @Nullable Path caFile;
 
     private @Nullable Path data;
     private @Nullable Boolean localPlaintext;
+    private @Nullable Boolean publicCa;
 
     /** Finds a command's pool options, searching nested mixins. */
     public static Optional<PoolOptions> find(CommandSpec command) {
@@ -82,14 +85,48 @@ public class PoolOptions {
         return base.resolve(node).toAbsolutePath();
     }
 
-    /** The transport to coordinators: TLS if a CA certificate is known, otherwise plaintext. */
+    /** The transport to coordinators: TLS with a known CA or for https, otherwise plaintext. */
     public Transport transport() {
-        Optional<Path> certificate = caFile();
+        return usesPublicCa()
+                ? Transport.publiclyTrusted(publicTrust())
+                : caFile().map(PoolOptions::trusting).orElse(Transport.OPEN);
+    }
+
+    private static Transport trusting(Path certificate) {
         try {
-            return certificate.isEmpty() ? Transport.OPEN : Transport.trusting(certificate.get());
+            return Transport.trusting(certificate);
         } catch (IOException e) {
             throw new CommandFailure(ExitCode.USAGE, "--ca: " + e.getMessage() + ".", e);
         }
+    }
+
+    static PublicTrust publicTrust() {
+        try {
+            return PublicTrust.system();
+        } catch (IOException e) {
+            throw new CommandFailure(ExitCode.USAGE, e.getMessage() + ".", e);
+        }
+    }
+
+    /** True for an https address without {@code --ca}, unless this machine belongs to that pool. */
+    private boolean usesPublicCa() {
+        Boolean cached = publicCa;
+        if (cached == null) {
+            cached =
+                    caFile == null
+                            && hasHttpsAddress()
+                            && localCa().map(this::isOfAnotherPool).orElse(true);
+            publicCa = cached;
+        }
+        return cached;
+    }
+
+    private boolean isOfAnotherPool(Path ca) {
+        return CertificateProbe.isRejected(addresses().getFirst(), trusting(ca), Time.system());
+    }
+
+    private boolean hasHttpsAddress() {
+        return coordinators.stream().anyMatch(CoordinatorAddressParser::isHttps);
     }
 
     /**
@@ -98,7 +135,9 @@ public class PoolOptions {
      */
     Transport operatorTransport() {
         NodeMembership local = NodeMembership.load(nodeFolder(NODE_KINDS.getFirst()));
-        return local.hasCertificate() && !isLocalPlaintext() ? local.transport() : transport();
+        return local.hasCertificate() && !isLocalPlaintext() && !usesPublicCa()
+                ? local.transport()
+                : transport();
     }
 
     /**
@@ -106,7 +145,7 @@ public class PoolOptions {
      * certificate.
      */
     public Transport publisherTransport() {
-        if (!usesTls()) {
+        if (!usesTls() && !usesPublicCa()) {
             return Transport.OPEN;
         }
         return Stream.of("client", "coordinator")
@@ -140,16 +179,17 @@ public class PoolOptions {
             }
             return Optional.of(caFile);
         }
-        Optional<Path> localCa =
-                NODE_KINDS.stream()
-                        .map(node -> NodeMembership.load(nodeFolder(node)))
-                        .filter(NodeMembership::hasCertificate)
-                        .map(NodeMembership::caCertificate)
-                        .findFirst()
-                        .or(() -> savedAccount().flatMap(SavedAccount::caFile))
-                        .filter(_ -> !isLocalPlaintext());
-        requireTlsForHttps(localCa.isPresent(), "specify it with --ca FILE (ca.pem)");
-        return localCa;
+        return usesPublicCa() ? Optional.empty() : localCa();
+    }
+
+    private Optional<Path> localCa() {
+        return NODE_KINDS.stream()
+                .map(node -> NodeMembership.load(nodeFolder(node)))
+                .filter(NodeMembership::hasCertificate)
+                .map(NodeMembership::caCertificate)
+                .findFirst()
+                .or(() -> savedAccount().flatMap(SavedAccount::caFile))
+                .filter(_ -> !isLocalPlaintext());
     }
 
     /**
@@ -159,7 +199,7 @@ public class PoolOptions {
      * @param remedy how to get one, for the error message
      */
     public void requireTlsForHttps(boolean encrypted, String remedy) {
-        if (!encrypted && coordinators.stream().anyMatch(CoordinatorAddressParser::isHttps)) {
+        if (!encrypted && hasHttpsAddress()) {
             throw new CommandFailure(
                     ExitCode.USAGE,
                     "--coordinator: https:// requires the co-operative's CA certificate; %s."
@@ -265,9 +305,10 @@ public class PoolOptions {
 
     /** Creates a client with an API key; empty for none. */
     public InferenceClient client(String key) {
+        String scheme = transport().isPubliclyTrusted() ? "https://" : "";
         InferenceClient.Builder builder =
                 InferenceClient.builder()
-                        .addresses(addresses().stream().map(CoordinatorAddress::toString).toList());
+                        .addresses(addresses().stream().map(address -> scheme + address).toList());
         try {
             return caFile().map(builder::authority).orElse(builder).key(keyOrSaved(key)).build();
         } catch (IllegalArgumentException e) {

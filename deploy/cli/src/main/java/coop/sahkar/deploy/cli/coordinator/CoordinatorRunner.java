@@ -67,6 +67,7 @@ public final class CoordinatorRunner {
     private static final int QUORUM_TIMEOUT_MILLIS = 10 * 60_000;
 
     @Mixin private AddressOptions addressOptions = new AddressOptions();
+    @Mixin private CertificateOptions certificates = new CertificateOptions();
     @Mixin private DataOptions data = new DataOptions();
     @Mixin private ExposeOption expose = new ExposeOption();
     @Mixin private TrustedProxyOption trustedProxies = new TrustedProxyOption();
@@ -205,6 +206,7 @@ public final class CoordinatorRunner {
                     "--public needs a pool with certificates. Create one with 'sahkar coordinator init --public %s', add certificates to an existing pool with 'sahkar identity init', or join one with --join FILE."
                             .formatted(publicAddress.endpoint()));
         }
+        certificates.check(publicAddress, encrypted);
         Endpoint raftEndpoint = resolveRaftEndpoint(LastKnownMembership.read(dataPath()));
         expose.check(addresses.saved(), encrypted);
         expose.check(List.of(raftEndpoint), encrypted);
@@ -245,6 +247,7 @@ public final class CoordinatorRunner {
         createCooperative(name, defaultId, note);
         try {
             // An interrupted start must resume as a public pool, which is closed.
+            certificates.save(dataPath());
             SavedPublicAddress.write(dataPath(), addresses().publicAddress());
             return run(defaultId, null, out, note);
         } catch (RuntimeException e) {
@@ -360,18 +363,8 @@ public final class CoordinatorRunner {
             }
             Coordinator coordinator = lifetime.add(Coordinator.start(options, time));
             coordinator.setCertificateHosts(certificateHosts());
-            GatewayOptions gatewayOptions =
-                    GatewayOptions.defaults()
-                            .withAddress(endpoint.host(), endpoint.port())
-                            .withPublicAddress(addresses.publicAddress())
-                            .withExtraAddresses(
-                                    PreviousListenAddress.keepOpen(folder, addresses, note))
-                            .withCors(origins)
-                            .withDownloads(downloads(folder))
-                            .withExposeRoutes(!noRouteHeaders)
-                            .withAliases(modelAliases)
-                            .withTrustedProxies(trustedProxies.resolve(folder))
-                            .withVisitorVisibility(visitors);
+            certificates.save(folder);
+            GatewayOptions gatewayOptions = gatewayOptions(folder, addresses, origins, note);
             LocalOperatorTools tools =
                     new LocalOperatorTools(coordinator, data.path(""), backupFolder(), publishFrom);
             Gateway gateway = lifetime.add(Gateway.start(coordinator, gatewayOptions, tools));
@@ -385,11 +378,31 @@ public final class CoordinatorRunner {
             startBackups(lifetime, coordinator);
             started = true;
             printBanner(coordinator, gateway, bound, out, note);
+            CertificateOptions.redirectPort(folder, bound)
+                    .ifPresent(port ->
+                            PublicHttps.startRedirect(
+                                    port, coordinator, gatewayOptions, lifetime, note));
+            PublicHttps.startCertificate(gateway.certificates(), gatewayOptions, note);
             awaitShutdown(lifetime, coordinator, note);
         } catch (CoordinatorException | GatewayException e) {
             throw new CommandFailure(exitCodeFor(e.getCause()), String.valueOf(e.getMessage()), e);
         }
         return ExitCode.OK;
+    }
+
+    private GatewayOptions gatewayOptions(
+            Path folder, GatewayEndpoints addresses, List<String> origins, Consumer<String> note) {
+        return GatewayOptions.defaults()
+                .withAddress(addresses.listen().host(), addresses.listen().port())
+                .withPublicAddress(addresses.publicAddress())
+                .withCertificateSource(CertificateOptions.source(folder, addresses.publicAddress()))
+                .withExtraAddresses(PreviousListenAddress.keepOpen(folder, addresses, note))
+                .withCors(origins)
+                .withDownloads(downloads(folder))
+                .withExposeRoutes(!noRouteHeaders)
+                .withAliases(modelAliases)
+                .withTrustedProxies(trustedProxies.resolve(folder))
+                .withVisitorVisibility(visitors);
     }
 
     private void printBanner(

@@ -1,4 +1,4 @@
-package coop.sahkar.coordinator.gateway;
+package coop.sahkar.coordinator.gateway.tls;
 
 import static org.assertj.core.api.Assertions.assertThat;
 

@@ -1,4 +1,4 @@
-package coop.sahkar.coordinator.gateway;
+package coop.sahkar.coordinator.gateway.tls;
 
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.HalfOpen;
@@ -15,12 +15,12 @@ import org.jspecify.annotations.Nullable;
  * Closes connections whose TLS handshake times out, or that exceed the limit on pending handshakes.
  * It must be last in the pipeline, where it receives the handshake's completion event.
  */
-final class HandshakeLimiter extends ChannelInboundHandlerAdapter {
+public final class HandshakeLimiter extends ChannelInboundHandlerAdapter {
     private final HalfOpen pendingHandshakes;
     private final Runnable onRefusal;
     private final Time time;
 
-    HandshakeLimiter(HalfOpen pendingHandshakes, Runnable onRefusal, Time time) {
+    public HandshakeLimiter(HalfOpen pendingHandshakes, Runnable onRefusal, Time time) {
         this.pendingHandshakes = pendingHandshakes;
         this.onRefusal = onRefusal;
         this.time = time;

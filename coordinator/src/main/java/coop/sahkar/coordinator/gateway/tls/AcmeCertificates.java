@@ -1,0 +1,183 @@
+package coop.sahkar.coordinator.gateway.tls;
+
+import coop.sahkar.coordinator.gateway.core.CertificateSource.Acme;
+import coop.sahkar.coordinator.gateway.tls.AcmeStore.Issued;
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.v1.PublicCertificateReply;
+import coop.sahkar.proto.v1.PublicCertificateRequest;
+import java.io.IOException;
+import java.time.Instant;
+import java.util.List;
+import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
+import org.shredzone.acme4j.exception.AcmeException;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Obtains a certificate from an ACME CA, and renews it after two thirds of its lifetime.
+ *
+ * <p>The coordinators behind one name share one certificate, because CAs limit duplicates. One that
+ * needs a certificate first asks the others for theirs, and orders only if none has a current one.
+ *
+ * <p>Only one may order at a time: a TLS-ALPN-01 handshake names the host but not the order, so a
+ * coordinator could not choose between two challenges. Each therefore sets {@code ordering} before
+ * it asks the others, and gives way if another has set it too. If two give way to each other, they
+ * try again at their next refresh. This needs no leader and no quorum, and a coordinator that
+ * cannot reach the CA does not block the others.
+ */
+final class AcmeCertificates implements CertificateProvider {
+    private static final Logger LOG = LoggerFactory.getLogger(AcmeCertificates.class);
+
+    /** Names without a dot, and reserved names (RFC 2606, 6761, 6762 and 8375). */
+    private static final Pattern PRIVATE_NAME =
+            Pattern.compile(
+                    "[^.]+|.*\\.(localhost|local|internal|test|invalid|example|arpa|lan|home)"
+                            + "|(.*\\.)?example\\.(com|net|org)");
+
+    private final Acme config;
+    private final AcmeStore store;
+    private final ChallengeResponder responder;
+    private final CertificatePeers peers;
+    private final Time time;
+
+    private volatile @Nullable Issued issued;
+    private volatile @Nullable AcmeFailure failure;
+    private volatile @Nullable String saveProblem;
+    private volatile boolean ordering;
+    private int failures;
+
+    AcmeCertificates(Acme config, ChallengeResponder responder, CertificatePeers peers, Time time) {
+        this.config = config;
+        this.store = new AcmeStore(config);
+        this.responder = responder;
+        this.peers = peers;
+        this.time = time;
+        this.issued = store.load().orElse(null);
+        if (config.directory().equals(Acme.LETS_ENCRYPT)
+                && PRIVATE_NAME.matcher(config.host()).matches()) {
+            failure =
+                    new AcmeFailure(
+                            "Let's Encrypt issues no certificates for %s, which is not a public DNS name. Use a registered domain for --public, or use --tls-cert and --tls-key, or --no-acme."
+                                    .formatted(config.host()),
+                            Instant.MAX);
+        }
+    }
+
+    @Override
+    public void refresh() throws InterruptedException {
+        if (isDue()) {
+            renew();
+        }
+        Issued current = issued;
+        if (saveProblem != null && current != null) {
+            save(current);
+        }
+    }
+
+    private boolean isDue() {
+        Issued current = issued;
+        return current == null
+                || !time.now().isBefore(current.renewAt())
+                || !time.now().isBefore(current.certificate().expiresAt());
+    }
+
+    private void renew() throws InterruptedException {
+        AcmeFailure last = failure;
+        ordering = last == null || !time.now().isBefore(last.retryAt());
+        try {
+            List<PublicCertificateReply> replies = peers.get(config);
+            replies.forEach(this::adoptIfNewer);
+            if (ordering
+                    && isDue()
+                    && replies.stream().noneMatch(PublicCertificateReply::getOrdering)) {
+                order();
+            }
+        } finally {
+            ordering = false;
+        }
+    }
+
+    private void adoptIfNewer(PublicCertificateReply reply) {
+        Issued current = issued;
+        Instant renewAt = Instant.ofEpochMilli(reply.getRenewAtMillis());
+        if (reply.getPem().isEmpty() || (current != null && !renewAt.isAfter(current.renewAt()))) {
+            return;
+        }
+        try {
+            install(Issued.parse(reply.getPem(), renewAt));
+        } catch (IOException e) {
+            LOG.info(
+                    "ignoring the certificate of {}: {}", reply.getCoordinatorId(), e.getMessage());
+        }
+    }
+
+    private void order() throws InterruptedException {
+        try {
+            String pem = new AcmeClient(config, time).order(store.accountKey(), this::publish);
+            ServerCertificate certificate = ServerCertificate.parse(pem, pem);
+            // Counted on this clock, so that skew against the CA cannot cause a renewal loop.
+            Instant renewAt = time.now().plusSeconds(certificate.lifetime().toSeconds() * 2 / 3);
+            install(new Issued(certificate, pem, renewAt));
+        } catch (AcmeException
+                | IOException
+                | RuntimeException e) { // some of acme4j's are unchecked
+            LOG.debug("the ACME order failed", e);
+            failure = AcmeFailure.of(e, config, failures++, time.now());
+        }
+    }
+
+    private void publish(byte[] validation) throws IOException {
+        responder.respond(config.host(), validation);
+        peers.challenge(config.host(), validation);
+    }
+
+    private void install(Issued newer) throws IOException {
+        ServerCertificate certificate = newer.certificate();
+        if (!certificate.covers(config.host()) || !time.now().isBefore(certificate.expiresAt())) {
+            throw new IOException(
+                    "the certificate is for another name, or has expired by this machine's clock");
+        }
+        save(newer);
+        failure = null;
+        failures = 0;
+        issued = newer;
+    }
+
+    private void save(Issued current) {
+        try {
+            store.save(current);
+            saveProblem = null;
+        } catch (IOException e) {
+            saveProblem =
+                    "Cannot save the certificate in %s (%s), so a restart would order another. Check the free space and the permissions."
+                            .formatted(config.folder(), e.getMessage());
+        }
+    }
+
+    /** Returns this coordinator's state for another one. */
+    PublicCertificateReply.Builder describe(PublicCertificateRequest request) {
+        PublicCertificateReply.Builder reply = PublicCertificateReply.newBuilder();
+        if (request.getHost().equals(config.host())) {
+            // Read before the certificate: an order that has ended has also installed its result.
+            reply.setOrdering(ordering);
+            Issued current = issued;
+            if (current != null && request.getDirectory().equals(config.directory().toString())) {
+                reply.setPem(current.pem()).setRenewAtMillis(current.renewAt().toEpochMilli());
+            }
+        }
+        return reply;
+    }
+
+    @Override
+    public @Nullable ServerCertificate certificate() {
+        Issued current = issued;
+        return current == null ? null : current.certificate();
+    }
+
+    @Override
+    public @Nullable String problem() {
+        AcmeFailure last = failure;
+        return last == null ? saveProblem : last.message();
+    }
+}

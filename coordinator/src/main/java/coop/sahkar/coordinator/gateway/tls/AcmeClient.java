@@ -1,0 +1,166 @@
+package coop.sahkar.coordinator.gateway.tls;
+
+import coop.sahkar.coordinator.gateway.core.CertificateSource.Acme;
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.tls.PublicTrust;
+import java.io.IOException;
+import java.io.StringWriter;
+import java.net.http.HttpClient;
+import java.nio.file.Path;
+import java.security.GeneralSecurityException;
+import java.security.KeyPair;
+import java.security.KeyPairGenerator;
+import java.security.spec.ECGenParameterSpec;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.Optional;
+import java.util.concurrent.TimeUnit;
+import org.bouncycastle.jce.provider.BouncyCastleProvider;
+import org.shredzone.acme4j.AccountBuilder;
+import org.shredzone.acme4j.Authorization;
+import org.shredzone.acme4j.Login;
+import org.shredzone.acme4j.Order;
+import org.shredzone.acme4j.PollableResource;
+import org.shredzone.acme4j.Problem;
+import org.shredzone.acme4j.Session;
+import org.shredzone.acme4j.Status;
+import org.shredzone.acme4j.challenge.TlsAlpn01Challenge;
+import org.shredzone.acme4j.connector.NetworkSettings;
+import org.shredzone.acme4j.exception.AcmeException;
+import org.shredzone.acme4j.exception.AcmeServerException;
+import org.shredzone.acme4j.provider.GenericAcmeProvider;
+import org.shredzone.acme4j.util.KeyPairUtils;
+
+/** Runs one ACME order (RFC 8555) with the TLS-ALPN-01 challenge. */
+final class AcmeClient {
+    /** The longest wait for the CA to validate a challenge, or to issue a certificate. */
+    static final Duration STEP_TIMEOUT = Duration.ofMinutes(2);
+
+    private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(30);
+    private static final long FIRST_POLL_MILLIS = 250;
+    private static final long MAX_POLL_MILLIS = 10_000;
+
+    /** Makes a challenge's response available wherever the CA may connect. */
+    interface ChallengePublisher {
+        void publish(byte[] validation) throws IOException;
+    }
+
+    private final Acme config;
+    private final Time time;
+
+    AcmeClient(Acme config, Time time) {
+        this.config = config;
+        this.time = time;
+    }
+
+    /** Generates a P-256 key. The JDK's own keys would be written to PEM without their curve. */
+    static KeyPair newKey() {
+        try {
+            KeyPairGenerator generator =
+                    KeyPairGenerator.getInstance("EC", new BouncyCastleProvider());
+            generator.initialize(new ECGenParameterSpec("secp256r1"));
+            return generator.generateKeyPair();
+        } catch (GeneralSecurityException e) {
+            throw new IllegalStateException("P-256 keys are unavailable", e);
+        }
+    }
+
+    /** Accepts the CA's terms of service, and returns a new key and its chain in PEM. */
+    String order(KeyPair accountKey, ChallengePublisher challenges)
+            throws AcmeException, IOException, InterruptedException {
+        Path roots = config.roots();
+        PublicTrust trust = roots == null ? PublicTrust.system() : PublicTrust.including(roots);
+        Duration timeout = REQUEST_TIMEOUT.multipliedBy(time.timeoutFactor());
+        HttpClient http =
+                HttpClient.newBuilder()
+                        .sslContext(trust.sslContext())
+                        .connectTimeout(timeout)
+                        .followRedirects(HttpClient.Redirect.NORMAL)
+                        .build();
+        try {
+            Session session =
+                    new Session(
+                            config.directory(),
+                            new GenericAcmeProvider() {
+                                @Override
+                                public HttpClient createHttpClient(NetworkSettings settings) {
+                                    return http;
+                                }
+                            });
+            session.networkSettings().setTimeout(timeout);
+            Order order = login(session, accountKey).newOrder().domain(config.host()).create();
+            for (Authorization authorization : order.getAuthorizations()) {
+                authorize(authorization, challenges);
+            }
+            return finish(order);
+        } finally {
+            http.shutdownNow();
+        }
+    }
+
+    private Login login(Session session, KeyPair accountKey) throws AcmeException {
+        AccountBuilder account =
+                new AccountBuilder().useKeyPair(accountKey).agreeToTermsOfService();
+        String email = config.email();
+        return (email == null ? account : account.addEmail(email)).createLogin(session);
+    }
+
+    private void authorize(Authorization authorization, ChallengePublisher challenges)
+            throws AcmeException, IOException, InterruptedException {
+        var _ = authorization.fetch();
+        if (authorization.getStatus() == Status.VALID) {
+            return; // the CA remembers a recent validation
+        }
+        TlsAlpn01Challenge challenge = challenge(authorization);
+        challenges.publish(challenge.getAcmeValidation());
+        challenge.trigger();
+        if (poll(authorization) != Status.VALID) {
+            throw failure(challenge(authorization).getError());
+        }
+    }
+
+    private static TlsAlpn01Challenge challenge(Authorization authorization) throws AcmeException {
+        return authorization
+                .findChallenge(TlsAlpn01Challenge.class)
+                .orElseThrow(() -> new AcmeException("the CA offers no TLS-ALPN-01 challenge"));
+    }
+
+    private String finish(Order order) throws AcmeException, IOException, InterruptedException {
+        KeyPair key = newKey();
+        if (poll(order) == Status.READY) {
+            order.execute(key);
+        }
+        if (poll(order) != Status.VALID) {
+            throw failure(order.getError());
+        }
+        StringWriter pem = new StringWriter();
+        order.getCertificate().download();
+        order.getCertificate().writeCertificate(pem);
+        KeyPairUtils.writeKeyPair(key, pem);
+        return pem.toString();
+    }
+
+    /**
+     * Waits until the CA has processed a resource. The library's own wait uses the system clock.
+     */
+    private Status poll(PollableResource resource) throws AcmeException, InterruptedException {
+        long deadline = time.monotonicMillis() + time.stretch(STEP_TIMEOUT.toMillis());
+        for (long delay = FIRST_POLL_MILLIS; ; delay = Math.min(2 * delay, MAX_POLL_MILLIS)) {
+            Optional<Instant> retryAfter = resource.fetch();
+            Status status = resource.getStatus();
+            if (status != Status.PENDING && status != Status.PROCESSING) {
+                return status;
+            }
+            if (time.monotonicMillis() > deadline) {
+                throw new AcmeException("the CA did not process the order in time");
+            }
+            long requested = retryAfter.map(at -> at.toEpochMilli() - time.unixMillis()).orElse(0L);
+            time.sleep(Math.clamp(requested, delay, MAX_POLL_MILLIS), TimeUnit.MILLISECONDS);
+        }
+    }
+
+    private static AcmeException failure(Optional<Problem> problem) {
+        return problem.<AcmeException>map(AcmeServerException::new)
+                .orElseGet(() -> new AcmeException("the CA rejected the order without a reason"));
+    }
+}
