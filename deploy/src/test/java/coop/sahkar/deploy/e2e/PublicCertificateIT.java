@@ -82,6 +82,7 @@ class PublicCertificateIT {
         Files.writeString(
                 scratch.resolve("hosts"), "127.0.0.1 localhost pool.test " + hostname + "\n");
         int port = FreePort.pick();
+        String key;
         String pool = " -c https://pool.test:" + port;
         try (Pebble pebble = Pebble.start(scratch.resolve("pebble"), port)) {
             Command server =
@@ -92,7 +93,7 @@ class PublicCertificateIT {
                     .contains(
                             "accepts the CA's terms",
                             "redirects HTTP to https://pool.test:" + port);
-            String key =
+            key =
                     " --api-key "
                             + server("keys create --account asha --role operator" + pool)
                                     .finish()
@@ -113,7 +114,7 @@ class PublicCertificateIT {
             server.stop();
             assertThat(pebble.orders()).isEqualTo(1);
         }
-        checkOwnCertificate(pool);
+        checkOwnCertificate(pool + key);
     }
 
     private void checkOwnCertificate(String pool) throws Exception {
@@ -129,7 +130,7 @@ class PublicCertificateIT {
         server.awaitOutput("The previous certificate stays in use");
         OpenSsl.selfSigned(chain, key, "DNS:pool.test");
         server.awaitOutput("new certificate for pool.test");
-        assertThat(member(chain, "coordinator status" + pool)).contains("leads");
+        assertThat(member(chain, "keys list" + pool)).contains("asha");
         server.stop();
     }
 }

@@ -21,9 +21,10 @@ import org.slf4j.LoggerFactory;
  * needs a certificate first asks the others for theirs, and orders only if none has a current one.
  *
  * <p>Only one may order at a time: a TLS-ALPN-01 handshake names the host but not the order, so a
- * coordinator could not choose between two challenges. Each therefore sets {@code ordering} before
- * it asks the others, and gives way if another has set it too. If two give way to each other, they
- * try again at their next refresh. This needs no leader and no quorum, and a coordinator that
+ * coordinator could not choose between two challenges. They take turns by Lamport's one-bit
+ * algorithm. A coordinator sets {@code ordering} when it sees no other flag, and then asks again.
+ * It orders if there is still none, clears its flag if a lower id has set one, and otherwise keeps
+ * it and asks again at the next refresh. This needs no leader and no quorum, and a coordinator that
  * cannot reach the CA does not block the others.
  */
 final class AcmeCertificates implements CertificateProvider {
@@ -83,19 +84,36 @@ final class AcmeCertificates implements CertificateProvider {
     }
 
     private void renew() throws InterruptedException {
-        AcmeFailure last = failure;
-        ordering = last == null || !time.now().isBefore(last.retryAt());
+        if (!ordering) {
+            boolean contended = !pollPeers().isEmpty();
+            AcmeFailure last = failure;
+            if (contended || !isDue() || (last != null && time.now().isBefore(last.retryAt()))) {
+                return;
+            }
+            ordering = true;
+        }
+        List<String> rivals = pollPeers();
+        boolean precedesAll = rivals.stream().allMatch(id -> id.compareTo(peers.selfId()) > 0);
+        if (isDue() && !rivals.isEmpty() && precedesAll) {
+            return;
+        }
         try {
-            List<PublicCertificateReply> replies = peers.get(config);
-            replies.forEach(this::adoptIfNewer);
-            if (ordering
-                    && isDue()
-                    && replies.stream().noneMatch(PublicCertificateReply::getOrdering)) {
+            if (isDue() && rivals.isEmpty()) {
                 order();
             }
         } finally {
             ordering = false;
         }
+    }
+
+    /** Adopts any newer certificate, and returns the ids of the coordinators that are ordering. */
+    private List<String> pollPeers() {
+        List<PublicCertificateReply> replies = peers.get(config);
+        replies.forEach(this::adoptIfNewer);
+        return replies.stream()
+                .filter(PublicCertificateReply::getOrdering)
+                .map(PublicCertificateReply::getCoordinatorId)
+                .toList();
     }
 
     private void adoptIfNewer(PublicCertificateReply reply) {

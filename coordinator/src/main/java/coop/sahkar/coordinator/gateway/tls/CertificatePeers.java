@@ -42,6 +42,10 @@ final class CertificatePeers {
         this.time = time;
     }
 
+    String selfId() {
+        return tls.self().id();
+    }
+
     /** Asks for their certificates. This coordinator may be listed again under another address. */
     List<PublicCertificateReply> get(Acme config) {
         PublicCertificateRequest request =
@@ -50,7 +54,7 @@ final class CertificatePeers {
                         .setDirectory(config.directory().toString())
                         .build();
         return callAll(stub -> stub.get(request)).stream()
-                .filter(reply -> !reply.getCoordinatorId().equals(tls.self().id()))
+                .filter(reply -> !reply.getCoordinatorId().equals(selfId()))
                 .toList();
     }
 

@@ -11,8 +11,8 @@ import coop.sahkar.proto.tls.NodeTls;
 import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.tls.PublicTrust;
 import coop.sahkar.proto.tls.Transport;
-import coop.sahkar.proto.v1.ClusterGrpc;
-import coop.sahkar.proto.v1.GroupRequest;
+import coop.sahkar.proto.v1.ListModelsRequest;
+import coop.sahkar.proto.v1.ModelsGrpc;
 import coop.sahkar.proto.v1.PublicCertificateGrpc;
 import coop.sahkar.proto.v1.PublicCertificateRequest;
 import coop.sahkar.testing.TestDefaults;
@@ -70,10 +70,10 @@ class CertificateSelectionTest {
                 .getCoordinatorId();
     }
 
-    private static String publicCall(ManagedChannel channel) {
-        return ClusterGrpc.newBlockingStub(channel)
-                .group(GroupRequest.getDefaultInstance())
-                .getCoordinatorId();
+    private static int publicCall(ManagedChannel channel) {
+        return ModelsGrpc.newBlockingStub(channel)
+                .list(ListModelsRequest.getDefaultInstance())
+                .getModelsCount();
     }
 
     private NodeTls nodeTls() {
@@ -100,7 +100,7 @@ class CertificateSelectionTest {
     @Test
     void grpcClientsWithPublicTrustGetItTooButNoAccessForNodes() throws Exception {
         Transport transport = Transport.publiclyTrusted(PublicTrust.including(files.chain()));
-        assertThat(node.call(transport, CertificateSelectionTest::publicCall)).isEqualTo("c1");
+        assertThat(node.call(transport, CertificateSelectionTest::publicCall)).isZero();
         assertThatThrownBy(() -> node.call(transport, CertificateSelectionTest::nodeOnlyCall))
                 .hasMessageContaining("takes a certificate");
     }
@@ -129,7 +129,7 @@ class CertificateSelectionTest {
                         node.call(
                                 Transport.trusting(node.poolCa()),
                                 CertificateSelectionTest::publicCall))
-                .isEqualTo("c1");
+                .isZero();
         node.connect(NAME, node.poolCa(), BOTH_VERSIONS, "http/1.1", NodeTls.ALPN_PROTOCOL).close();
     }
 
