@@ -92,7 +92,7 @@ final class ShortfallMessages {
         long needed =
                 draft.costs().memoryBytes(all, kvCells)
                         + (stages - 1) * draft.costs().bufferBytes(false, kvCells);
-        long free = workers.stream().mapToLong(l -> Math.max(0, l.freeBytes())).sum();
+        long free = workers.stream().mapToLong(worker -> availableBytes(worker, draft)).sum();
         if (free < needed) {
             boolean holdsOtherModels =
                     workers.stream()
@@ -123,7 +123,7 @@ final class ShortfallMessages {
                                                                     worker.freeDiskBytes())))
                                     .collect(Collectors.joining(", ")));
         }
-        long largest = workers.stream().mapToLong(WorkerAllocation::freeBytes).max().orElse(0);
+        long largest = workers.stream().mapToLong(worker -> availableBytes(worker, draft)).max().orElse(0);
         return ("%s does not fit: it takes %s and there is %s in all, but in pieces too "
                         + "small for its %d-layer split points (the largest is %s). Lend more memory on one worker.")
                 .formatted(
@@ -132,6 +132,16 @@ final class ShortfallMessages {
                         ByteSizes.format(free),
                         model.cuts().grain(),
                         ByteSizes.format(largest));
+    }
+
+    /** The memory that other models leave; it includes the shards of this model. */
+    private static long availableBytes(WorkerAllocation worker, ModelAllocation model) {
+        long own =
+                worker.shards().stream()
+                        .filter(shard -> shard.model().id().equals(model.id()))
+                        .mapToLong(PlannedShard::memoryBytes)
+                        .sum();
+        return Math.max(0, worker.freeBytes() + own);
     }
 
     private static String describeMemory(List<WorkerAllocation> workers, long free) {
