@@ -113,7 +113,7 @@ final class WorkerConsole implements WorkerListener {
     /** Explains how to let peers connect without the relay. */
     private String directConnectionHint(String coordinator) {
         return Endpoint.isLoopbackLiteral(endpoint)
-                ? "--listen %s:7400 may allow direct connections"
+                ? "--listen %s:7400 may allow direct connections, behind NAT only with --advertise and a forwarded port"
                         .formatted(
                                 Endpoint.localAddressFacing(
                                         CoordinatorAddressParser.parse(coordinator)))
