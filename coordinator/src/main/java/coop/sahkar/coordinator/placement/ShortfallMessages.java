@@ -123,7 +123,8 @@ final class ShortfallMessages {
                                                                     worker.freeDiskBytes())))
                                     .collect(Collectors.joining(", ")));
         }
-        long largest = workers.stream().mapToLong(worker -> availableBytes(worker, draft)).max().orElse(0);
+        long largest =
+                workers.stream().mapToLong(worker -> availableBytes(worker, draft)).max().orElse(0);
         return ("%s does not fit: it takes %s and there is %s in all, but in pieces too "
                         + "small for its %d-layer split points (the largest is %s). Lend more memory on one worker.")
                 .formatted(

@@ -197,7 +197,9 @@ class PlannerTest {
                 adopted(planWithFixedKv(Placement.EMPTY, models, tightWorkers("a", "b", "c")));
         Plan without = planWithFixedKv(whole, models, tightWorkers("a", "c"));
         assertThat(spans(without)).containsExactly("a [0, 2)", "b [2, 4)", "c [4, 6)");
-        assertThat(without.shortfalls().get(SIX.id())).contains("needs", "more memory").doesNotContain("other models");
+        assertThat(without.shortfalls().get(SIX.id()))
+                .contains("needs", "more memory")
+                .doesNotContain("other models");
         Plan again = planWithFixedKv(adopted(without), models, tightWorkers("a", "b", "c"));
         assertThat(spans(again)).containsExactly("a [0, 2)", "b [2, 4)", "c [4, 6)");
     }

@@ -17,22 +17,31 @@ import org.junit.jupiter.api.Assumptions;
 record Chromium(Playwright playwright, Browser browser) implements AutoCloseable {
     /** Starts the browser, or skips the test class with a notice if none is installed. */
     static Chromium start() {
+        return start(executableOrSkip());
+    }
+
+    /** Returns the browser's executable, or skips the test if the browser cannot be driven. */
+    static Path executableOrSkip() {
         Optional<Path> chromium = findExecutable("chromium", "chromium-browser", "google-chrome");
-        Optional<Path> node = findExecutable("node");
         Assumptions.assumeTrue(
-                chromium.isPresent() && node.isPresent(),
+                chromium.isPresent() && findExecutable("node").isPresent(),
                 "the browser pages need Chromium and Node.js");
+        return chromium.get();
+    }
+
+    /** Starts the browser's executable, or a script that wraps it. */
+    static Chromium start(Path executable) {
         Map<String, String> environment =
                 Map.of(
                         "PLAYWRIGHT_NODEJS_PATH",
-                        node.get().toString(),
+                        findExecutable("node").orElseThrow().toString(),
                         "PLAYWRIGHT_SKIP_BROWSER_DOWNLOAD",
                         "1");
         Playwright playwright =
                 Playwright.create(new Playwright.CreateOptions().setEnv(environment));
         BrowserType.LaunchOptions options =
                 new BrowserType.LaunchOptions()
-                        .setExecutablePath(chromium.get())
+                        .setExecutablePath(executable)
                         .setChromiumSandbox(!"root".equals(System.getProperty("user.name")))
                         .setArgs(
                                 List.of(
@@ -44,7 +53,7 @@ record Chromium(Playwright playwright, Browser browser) implements AutoCloseable
         return new Chromium(playwright, playwright.chromium().launch(options));
     }
 
-    private static Optional<Path> findExecutable(String... names) {
+    static Optional<Path> findExecutable(String... names) {
         String path = Optional.ofNullable(System.getenv("PATH")).orElse("");
         return Stream.of(names)
                 .flatMap(name ->

@@ -41,13 +41,13 @@ final class Visitor implements AutoCloseable {
     private final String origin;
     private final List<String> problems = new CopyOnWriteArrayList<>();
 
-    /** An {@code https} origin is a test pool's, whose certificate no browser trusts. */
+    /** Certificate errors are ignored only on loopback, where a test pool has its own CA. */
     Visitor(Browser browser, String origin, int width, int height, ColorScheme colours) {
         this.origin = origin;
         this.context =
                 browser.newContext(
                         new Browser.NewContextOptions()
-                                .setIgnoreHTTPSErrors(origin.startsWith("https:"))
+                                .setIgnoreHTTPSErrors(origin.startsWith("https://" + Pool.LOOPBACK))
                                 .setViewportSize(width, height)
                                 .setColorScheme(colours));
         context.setDefaultTimeout((double) TestDefaults.HANG.toMillis());

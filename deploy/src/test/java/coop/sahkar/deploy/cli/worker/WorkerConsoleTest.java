@@ -26,7 +26,8 @@ class WorkerConsoleTest {
         console.onReady(self("127.0.0.1:40112"));
         console.onRelayed("127.0.0.1:7311", "nobody answers at 127.0.0.1:40112");
         assertThat(lines.getLast())
-                .endsWith("That is slower; --listen 127.0.0.1:7400 may allow direct connections, behind NAT only with --advertise and a forwarded port");
+                .endsWith(
+                        "That is slower; --listen 127.0.0.1:7400 may allow direct connections, behind NAT only with --advertise and a forwarded port");
         console.onReady(self("home.example:7400"));
         console.onRelayed("127.0.0.1:7311", "nobody answers at home.example:7400");
         assertThat(lines.getLast())
