@@ -197,37 +197,7 @@ class AccountPagesIT extends InBrowser {
         try (Node _ = Node.start(new Distribution(folder).command(init), "coordinator", folder);
                 Visitor asha = visitor("https://" + address, 1000, 830, ColorScheme.LIGHT);
                 Visitor bela = visitor("https://" + address, 1000, 1120, ColorScheme.LIGHT)) {
-            Map<String, String> home = Map.of("HOME", folder.toString());
-            await("the pool to accept settings")
-                    .until(() ->
-                            InProcessCli.run(
-                                                    home,
-                                                    "policy",
-                                                    "set",
-                                                    "about.name=Forest",
-                                                    "about.description=Language models on our own computers.",
-                                                    "about.contact=" + CONTACT,
-                                                    "-c",
-                                                    address,
-                                                    "--data",
-                                                    data)
-                                            .exitCode()
-                                    == 0);
-            asha.setApiKey(
-                    Pool.succeeded(
-                                    InProcessCli.run(
-                                            home,
-                                            "keys",
-                                            "create",
-                                            "--account",
-                                            "asha",
-                                            "--role",
-                                            "operator",
-                                            "-c",
-                                            address,
-                                            "--data",
-                                            data))
-                            .strip());
+            asha.setApiKey(setUpPool(folder, address, data));
             asha.open("/operate?people");
             asha.page().getByText("Create an invitation").click();
             String link = asha.page().locator("#invitation-link").textContent();
@@ -241,6 +211,37 @@ class AccountPagesIT extends InBrowser {
             signUp(bela.page(), "bela");
             assertInstallCommands(bela);
         }
+    }
+
+    /** Sets the pool's profile and returns the key of a new operator. */
+    private static String setUpPool(Path folder, String address, String data) {
+        Map<String, String> home = Map.of("HOME", folder.toString());
+        String[] describe = {
+            "policy",
+            "set",
+            "about.name=Forest",
+            "about.description=Language models on our own computers.",
+            "about.contact=" + CONTACT,
+            "-c",
+            address,
+            "--data",
+            data
+        };
+        await("the pool to accept settings")
+                .until(() -> InProcessCli.run(home, describe).exitCode() == 0);
+        String[] createKey = {
+            "keys",
+            "create",
+            "--account",
+            "asha",
+            "--role",
+            "operator",
+            "-c",
+            address,
+            "--data",
+            data
+        };
+        return Pool.succeeded(InProcessCli.run(home, createKey)).strip();
     }
 
     private static void assertInstallCommands(Visitor member) throws Exception {
