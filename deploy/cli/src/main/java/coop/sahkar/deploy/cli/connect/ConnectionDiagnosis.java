@@ -10,7 +10,6 @@ import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
 import java.util.List;
 import java.util.Optional;
-import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /** Diagnoses why no coordinator could be reached, and builds an error that names the fix. */
@@ -37,11 +36,19 @@ public final class ConnectionDiagnosis {
             Transport transport,
             @Nullable StatusRuntimeException last) {
         String serverMessage = last == null ? "" : serverMessage(last.getStatus());
-        String message =
+        List<String> diagnoses =
                 coordinators.stream()
                         .map(address -> diagnose(address, transport, serverMessage))
-                        .collect(Collectors.joining(" "));
-        CommandFailure failure = new CommandFailure(ExitCode.UNREACHABLE, message);
+                        .toList();
+        boolean needsCa =
+                diagnoses.equals(
+                        coordinators.stream()
+                                .map(ConnectionDiagnosis::notPubliclyTrusted)
+                                .toList());
+        CommandFailure failure =
+                new CommandFailure(
+                        needsCa ? ExitCode.USAGE : ExitCode.UNREACHABLE,
+                        String.join(" ", diagnoses));
         if (last != null) {
             failure.addSuppressed(last);
         }
@@ -118,9 +125,13 @@ public final class ConnectionDiagnosis {
 
     private static String certificateRejected(CoordinatorAddress address, Transport transport) {
         return transport.isPubliclyTrusted()
-                ? "The coordinator at %s has no publicly trusted certificate for that name: check the name, join with an invitation link ('sahkar join LINK'), or specify the co-operative's CA certificate with --ca FILE (ca.pem)."
-                        .formatted(address)
+                ? notPubliclyTrusted(address)
                 : certificateRejected(address);
+    }
+
+    private static String notPubliclyTrusted(CoordinatorAddress address) {
+        return "The coordinator at %s has no publicly trusted certificate for that name: check the name, join with an invitation link ('sahkar join LINK'), or specify the co-operative's CA certificate with --ca FILE (ca.pem)."
+                .formatted(address);
     }
 
     public static String certificateRejected(CoordinatorAddress address) {

@@ -14,7 +14,9 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Model.CommandSpec;
@@ -51,6 +53,7 @@ public class PoolOptions {
             })
     private @Nullable Path caFile;
 
+    private final Map<String, CoordinatorAddress> resolved = new ConcurrentHashMap<>();
     private @Nullable Path data;
     private @Nullable Boolean localPlaintext;
     private @Nullable Boolean publicCa;
@@ -240,7 +243,12 @@ public class PoolOptions {
     public List<CoordinatorAddress> addresses() {
         try {
             return (usesDefaultAddresses() ? knownAddresses() : coordinators)
-                    .stream().map(CoordinatorAddressParser::parse).distinct().toList();
+                    .stream()
+                            .map(text ->
+                                    resolved.computeIfAbsent(
+                                            text, CoordinatorAddressParser::resolve))
+                            .distinct()
+                            .toList();
         } catch (IllegalArgumentException e) {
             throw new CommandFailure(ExitCode.USAGE, "--coordinator: " + e.getMessage() + ".", e);
         }

@@ -154,7 +154,7 @@ public final class CoordinatorCommand extends Subcommand {
             new SecureRandom().nextBytes(suffix);
             String newId = DEFAULT_ID + "-" + HexFormat.of().formatHex(suffix);
             try {
-                CoordinatorAddress gateway = CoordinatorAddressParser.parse(seedAddress);
+                CoordinatorAddress gateway = CoordinatorAddressParser.resolve(seedAddress);
                 runner.join(token.token(), newId, this::note);
                 if (!NodeMembership.load(runner.dataPath()).hasCertificate()
                         && (CoordinatorAddressParser.isHttps(seedAddress)
