@@ -20,7 +20,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import picocli.CommandLine;
 
-/** Resolves options only: nothing here listens or looks up a name. */
+/** Resolves options only: nothing here listens or looks up another machine's name. */
 class AddressOptionsTest {
     @TempDir private Path folder = Path.of("");
 
@@ -161,5 +161,12 @@ class AddressOptionsTest {
         assertThat(BindErrors.explain(address, listen, "0.0.0.0:443 (Address already in use)"))
                 .contains("Stop the program", "--listen 0.0.0.0:8443")
                 .doesNotContain("sysctl");
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"0.0.0.0:7311", "[::]:7311"})
+    void aWildcardIsNeverAdvertised(String wildcard) {
+        assertThat(start("--listen", "0.0.0.0:7311", "--advertise", wildcard).advertised())
+                .containsExactly(new Endpoint("0.0.0.0", 7311).advertised().toString());
     }
 }

@@ -39,7 +39,7 @@ public final class ListenOptions {
     public String advertised() {
         return advertised == null
                 ? listen().advertised().host()
-                : parseAdvertisedHost(advertised, listen().port());
+                : Endpoint.withoutWildcard(parseAdvertisedHost(advertised, listen().port()));
     }
 
     /**

@@ -34,7 +34,7 @@ public record SavedAddresses(Endpoint listen, List<String> advertised, boolean r
     private static final String ADVERTISE = "advertise";
 
     public SavedAddresses {
-        advertised = List.copyOf(advertised);
+        advertised = advertised.stream().map(Endpoint::withoutWildcard).toList();
     }
 
     /**

@@ -9,6 +9,7 @@ import java.net.InetSocketAddress;
 import java.net.UnknownHostException;
 import java.util.Arrays;
 import java.util.Optional;
+import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.ITypeConverter;
@@ -24,6 +25,9 @@ public record Endpoint(String host, int port) {
     private static final Pattern HOST_PATTERN = Pattern.compile("[^\\s/@\\[\\]]+");
 
     private static final Pattern LOOPBACK = Pattern.compile("127\\.|localhost:|\\[::1]");
+
+    private static final Pattern WILDCARD =
+            Pattern.compile("(?:0\\.0\\.0\\.0|\\[::]|::)((?::\\d+)?)");
 
     /** True if only this machine can reach the address. */
     public boolean isLoopback() {
@@ -44,6 +48,14 @@ public record Endpoint(String host, int port) {
         } catch (UnknownHostException e) {
             return this;
         }
+    }
+
+    /** Replaces a wildcard host in {@code HOST} or {@code HOST:PORT}, which no peer could dial. */
+    public static String withoutWildcard(String address) {
+        Matcher wildcard = WILDCARD.matcher(address);
+        return wildcard.matches()
+                ? new Endpoint("0.0.0.0", 0).advertised().host() + wildcard.group(1)
+                : address;
     }
 
     /** The address for clients on this machine: a wildcard host is replaced by loopback. */
