@@ -20,6 +20,7 @@ import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.PolicySettings;
 import coop.sahkar.governance.Role;
+import java.time.Duration;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Objects;
@@ -39,7 +40,11 @@ import java.util.random.RandomGenerator;
 public final class AccountService extends AdminServiceBase {
     private static final long MAX_NOTICE_MILLIS = 10L * 365 * 24 * 60 * 60 * 1_000;
 
+    /** Anyone can become a guest, and each key is an entry in the replicated log. */
+    public static final int MAX_GUEST_KEYS_PER_HOUR = 10;
+
     private final AssemblyService assembly;
+    private final AttemptLimiter guestKeys;
 
     /** The reason for a refusal. */
     public enum Reason {
@@ -86,6 +91,12 @@ public final class AccountService extends AdminServiceBase {
     public AccountService(ReplicatedLog log, RandomGenerator random, LongSupplier unixMillis) {
         super(log, random, unixMillis);
         this.assembly = new AssemblyService(log, random, unixMillis);
+        this.guestKeys =
+                new AttemptLimiter(
+                        MAX_GUEST_KEYS_PER_HOUR,
+                        Duration.ofHours(1),
+                        "new API keys for this account",
+                        unixMillis);
     }
 
     /** Returns the service for member votes and worker exclusion. */
@@ -115,6 +126,9 @@ public final class AccountService extends AdminServiceBase {
             throw new RefusedException(
                     Reason.INVALID,
                     "A label is at most %d characters.".formatted(ApiKey.MAX_LABEL_CHARS));
+        }
+        if (caller.role() == Role.GUEST) {
+            guestKeys.acquire(caller.account());
         }
         Optional<Role> requestedRole =
                 role.isEmpty() ? Optional.empty() : Optional.of(parseRole(role));

@@ -14,7 +14,7 @@ public final class AttemptLimiter {
     private final int maxAttempts;
     private final long windowMillis;
     private final String what;
-    private final LongSupplier monotonicMillis;
+    private final LongSupplier clockMillis;
     private final LinkedHashMap<String, Window> windows = new LinkedHashMap<>();
 
     /** Thrown when the limit is reached. */
@@ -40,18 +40,17 @@ public final class AttemptLimiter {
      *
      * @param what the attempts, in the plural, for the error message
      */
-    public AttemptLimiter(
-            int maxAttempts, Duration window, String what, LongSupplier monotonicMillis) {
+    public AttemptLimiter(int maxAttempts, Duration window, String what, LongSupplier clockMillis) {
         this.maxAttempts = maxAttempts;
         this.windowMillis = window.toMillis();
         this.what = what;
-        this.monotonicMillis = monotonicMillis;
+        this.clockMillis = clockMillis;
     }
 
     /** Throws {@link LimitedException} if no attempt is left, without counting one. */
     public synchronized void check(String key) {
         Window window = windows.get(key);
-        long now = monotonicMillis.getAsLong();
+        long now = clockMillis.getAsLong();
         if (window != null && now < window.endMillis() && window.attempts() >= maxAttempts) {
             throw new LimitedException(what, window.endMillis() - now);
         }
@@ -60,7 +59,7 @@ public final class AttemptLimiter {
     /** Counts an attempt, or throws {@link LimitedException} if none is left. */
     public synchronized void acquire(String key) {
         check(key);
-        long now = monotonicMillis.getAsLong();
+        long now = clockMillis.getAsLong();
         Window window = windows.get(key);
         if (window != null && now < window.endMillis()) {
             windows.put(key, new Window(window.endMillis(), window.attempts() + 1));

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.zxing.common.BitMatrix;
 import com.google.zxing.qrcode.decoder.Decoder;
+import coop.sahkar.coordinator.accounts.AccountService;
 import coop.sahkar.coordinator.accounts.SignupService;
 import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.state.WorkerRecord;
@@ -140,6 +141,18 @@ class InvitationRoutesTest {
             assertThat(signUp("bela" + i, "").status()).isEqualTo(200);
         }
         assertThat(signUp("chitra", "").status()).isEqualTo(429);
+    }
+
+    @Test
+    void aGuestCreatesOnlyAFewKeysPerHour() {
+        set("signup.open", "on");
+        String key = text(signUp("asha", "").json(), "key");
+        for (int i = 0; i < AccountService.MAX_GUEST_KEYS_PER_HOUR; i++) {
+            ok("POST", "/v1/account/keys", key, Map.of());
+        }
+        assertThat(send("POST", "/v1/account/keys", key, Map.of()).status()).isEqualTo(429);
+        fixture.jump(Duration.ofHours(1).toMillis());
+        ok("POST", "/v1/account/keys", key, Map.of());
     }
 
     @Test

@@ -4,6 +4,7 @@ import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.accounts.AccessControl;
 import coop.sahkar.coordinator.accounts.AccountService;
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
+import coop.sahkar.coordinator.accounts.AttemptLimiter;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.limits.UsageSnapshot;
@@ -350,6 +351,8 @@ public final class AccountsGrpcService extends AccountsGrpc.AccountsImplBase {
                         case CONFLICT -> Status.ABORTED;
                     };
             fail(out, status, String.valueOf(refused.getMessage()));
+        } catch (AttemptLimiter.LimitedException limited) {
+            fail(out, Status.RESOURCE_EXHAUSTED, String.valueOf(limited.getMessage()));
         } catch (IllegalArgumentException invalid) {
             fail(out, Status.INVALID_ARGUMENT, String.valueOf(invalid.getMessage()));
         } catch (LogUnavailableException unavailable) {
