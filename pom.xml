@@ -74,6 +74,7 @@
         <jackson-annotations.version>2.22</jackson-annotations.version>
         <bouncycastle.version>1.87</bouncycastle.version>
         <acme4j.version>4.0.0</acme4j.version>
+        <commons-compress.version>1.28.0</commons-compress.version>
         <zxing.version>3.5.4</zxing.version>
         <micrometer.version>1.17.2</micrometer.version>
         <opentelemetry.version>1.62.0</opentelemetry.version>
@@ -271,6 +272,11 @@
                 <groupId>org.shredzone.acme4j</groupId>
                 <artifactId>acme4j-client</artifactId>
                 <version>${acme4j.version}</version>
+            </dependency>
+            <dependency>
+                <groupId>org.apache.commons</groupId>
+                <artifactId>commons-compress</artifactId>
+                <version>${commons-compress.version}</version>
             </dependency>
             <dependency>
                 <groupId>com.google.zxing</groupId>

@@ -21,7 +21,7 @@ final class DonorFiles {
                     "lib/(armeria|ratis|netty|byte-buddy|brotli4j|native|service|context-propagation"
                             + "|reactive-streams|jackson-datatype|jackson-(core|databind)-2"
                             + "|protobuf-jackson|protobuf-java-util|grpc-services|opentelemetry"
-                            + "|acme4j|jose4j|dompurify|highlightjs|katex|marked|preact"
+                            + "|acme4j|jose4j|commons|dompurify|highlightjs|katex|marked|preact"
                             + "|sahkar-lab)[-.].*");
 
     private static final Pattern PROGRAM =
