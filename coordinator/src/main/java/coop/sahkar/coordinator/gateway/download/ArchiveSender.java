@@ -10,6 +10,7 @@ import com.linecorp.armeria.common.stream.StreamMessage;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.gateway.download.Archives.Archive;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
+import coop.sahkar.proto.tls.HalfOpen;
 import java.net.InetAddress;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -55,7 +56,7 @@ final class ArchiveSender {
         if (context.method() == HttpMethod.HEAD) {
             return HttpResponse.of(headers.build());
         }
-        InetAddress client = context.clientAddress();
+        InetAddress client = HalfOpen.network(context.clientAddress());
         if (!acquire(client)) {
             return OpenAiErrors.httpError(
                             429, "Too many downloads are running; try again shortly.", null)

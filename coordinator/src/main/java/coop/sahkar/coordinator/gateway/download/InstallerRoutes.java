@@ -19,12 +19,9 @@ import coop.sahkar.coordinator.gateway.download.Archives.Archive;
 import coop.sahkar.coordinator.gateway.http.ApiPaths;
 import coop.sahkar.coordinator.gateway.http.MethodFilter;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
-import coop.sahkar.proto.tls.NodeTls;
 import java.nio.charset.StandardCharsets;
-import java.security.cert.CertificateEncodingException;
 import java.time.Duration;
 import java.util.Arrays;
-import java.util.Base64;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
@@ -36,8 +33,6 @@ import tools.jackson.databind.node.ObjectNode;
 public final class InstallerRoutes {
     /** Limits packing and sending together. The installer resumes a download that exceeds it. */
     private static final Duration TIMEOUT = Duration.ofMinutes(15);
-
-    private static final int PEM_LINE_CHARS = 64;
 
     private final GatewayPool pool;
     private final GatewayOptions options;
@@ -148,19 +143,9 @@ public final class InstallerRoutes {
     }
 
     private InstallScripts scripts() {
-        String authority = pool.transport().tls().map(InstallerRoutes::authorityPem).orElse("");
+        String authority =
+                pool.transport().tls().map(tls -> tls.credentials().authorityPem()).orElse("");
         return new InstallScripts(options.baseUrl(pool), authority);
-    }
-
-    private static String authorityPem(NodeTls tls) {
-        try {
-            return "-----BEGIN CERTIFICATE-----\n"
-                    + Base64.getMimeEncoder(PEM_LINE_CHARS, new byte[] {'\n'})
-                            .encodeToString(tls.credentials().authority().getEncoded())
-                    + "\n-----END CERTIFICATE-----";
-        } catch (CertificateEncodingException e) {
-            throw new IllegalStateException("the CA certificate cannot be encoded", e);
-        }
     }
 
     private static HttpResponse text(String body) {

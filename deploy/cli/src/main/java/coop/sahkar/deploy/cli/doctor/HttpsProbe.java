@@ -5,6 +5,7 @@ import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import com.fasterxml.jackson.databind.node.MissingNode;
 import coop.sahkar.coordinator.gateway.core.PublicAddress;
+import coop.sahkar.proto.tls.PublicTrust;
 import io.netty.handler.ssl.util.InsecureTrustManagerFactory;
 import java.io.IOException;
 import java.io.InputStream;
@@ -12,7 +13,6 @@ import java.net.InetSocketAddress;
 import java.net.Socket;
 import java.nio.charset.StandardCharsets;
 import java.security.GeneralSecurityException;
-import java.security.KeyStore;
 import java.security.cert.X509Certificate;
 import java.util.Arrays;
 import java.util.List;
@@ -20,8 +20,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLSocket;
-import javax.net.ssl.TrustManagerFactory;
-import javax.net.ssl.X509TrustManager;
 
 /**
  * The response to one HTTPS request, as a browser would get it from one IP address of a name. The
@@ -107,16 +105,14 @@ record HttpsProbe(List<X509Certificate> chain, JsonNode body) {
         return chain.getFirst();
     }
 
-    /** Whether the chain leads to a root that this JVM trusts. */
+    /** Whether the chain leads to a root of the JVM or of {@code SSL_CERT_FILE}. */
     boolean isTrustedHere() {
         try {
-            TrustManagerFactory factory =
-                    TrustManagerFactory.getInstance(TrustManagerFactory.getDefaultAlgorithm());
-            factory.init((KeyStore) null);
-            ((X509TrustManager) factory.getTrustManagers()[0])
+            PublicTrust.system()
+                    .manager()
                     .checkServerTrusted(chain.toArray(X509Certificate[]::new), "UNKNOWN");
             return true;
-        } catch (GeneralSecurityException _) {
+        } catch (GeneralSecurityException | IOException _) {
             return false;
         }
     }

@@ -1,6 +1,7 @@
 package coop.sahkar.deploy.cli.doctor;
 
 import com.fasterxml.jackson.databind.JsonNode;
+import coop.sahkar.coordinator.common.AddressScope;
 import coop.sahkar.coordinator.gateway.core.PublicAddress;
 import coop.sahkar.deploy.cli.doctor.Finding.Urgency;
 import coop.sahkar.deploy.cli.support.Endpoint;
@@ -250,18 +251,8 @@ final class PublicAddressCheck {
         }
     }
 
-    /** Loopback, link-local, RFC 1918, carrier-grade NAT (100.64/10) or unique local (fc00::/7). */
     static boolean isPrivate(InetAddress address) {
-        byte[] bytes = address.getAddress();
-        boolean sharedRange =
-                address instanceof Inet6Address
-                        ? (bytes[0] & 0xfe) == 0xfc
-                        : bytes[0] == 100 && (bytes[1] & 0xc0) == 0x40;
-        return sharedRange
-                || address.isLoopbackAddress()
-                || address.isAnyLocalAddress()
-                || address.isLinkLocalAddress()
-                || address.isSiteLocalAddress();
+        return AddressScope.of(address) != AddressScope.INTERNET;
     }
 
     private Optional<HttpsProbe> tryGet(PublicAddress name, InetSocketAddress target, String path) {
