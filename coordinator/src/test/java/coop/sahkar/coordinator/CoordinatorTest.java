@@ -220,7 +220,7 @@ class CoordinatorTest {
                         .isEqualTo(
                                 "No worker serves layers 0 to 5 of tiny (6 in all)."
                                         + " tiny waits for workers: none is online."
-                                        + " Start one with \"sahkar worker\"."));
+                                        + " Start one with \"sahkar worker\", or invite donors with \"sahkar invite\"."));
         assertThat(problem("tiny", 513).kind()).isEqualTo(Problem.Kind.CONTEXT_LENGTH_EXCEEDED);
     }
 

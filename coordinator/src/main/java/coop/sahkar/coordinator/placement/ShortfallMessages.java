@@ -27,7 +27,7 @@ final class ShortfallMessages {
     static String explain(ModelAllocation draft, List<WorkerAllocation> workers, int kvCells) {
         PlanModel model = draft.spec();
         if (workers.isEmpty()) {
-            return "%s waits for workers: none is online. Start one with \"sahkar worker\"."
+            return "%s waits for workers: none is online. Start one with \"sahkar worker\", or invite donors with \"sahkar invite\"."
                     .formatted(model.name());
         }
         List<WorkerAllocation> capable =

@@ -381,7 +381,7 @@ class PlannerTest {
         Plan none = plan(Placement.EMPTY, List.of(SIX), List.of());
         assertThat(none.shortfalls().get(SIX.id()))
                 .isEqualTo(
-                        "six waits for workers: none is online. Start one with \"sahkar worker\".");
+                        "six waits for workers: none is online. Start one with \"sahkar worker\", or invite donors with \"sahkar invite\".");
         Plan small = plan(Placement.EMPTY, List.of(SIX), List.of(worker("a", 500_000, MB)));
         assertThat(small.shortfalls().get(SIX.id()))
                 .startsWith(

@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import coop.sahkar.coordinator.FreePort;
+import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.testing.OpenSsl;
 import coop.sahkar.testing.Pebble;
@@ -102,8 +103,11 @@ class PublicCertificateIT {
             assertThat(member(pebble.root(), "invite" + pool + key)).contains("/invite#");
             assertThat(member(pebble.root(), "chat hello" + pool + key))
                     .containsIgnoringCase("no model");
+            assertThat(member(pebble.root(), "chat hello" + pool))
+                    .contains("SAHKAR_API_KEY", "sahkar join LINK");
             assertThat(member(pebble.directoryRoot(), "status" + pool))
                     .contains("no publicly trusted certificate");
+            assertThat(processes.getLast().exitValue()).isEqualTo(ExitCode.USAGE);
             String ca = " --ca " + scratch.resolve("server/coordinator/tls/ca.pem");
             assertThat(member(pebble.directoryRoot(), "keys list" + pool + key + ca))
                     .contains("asha");

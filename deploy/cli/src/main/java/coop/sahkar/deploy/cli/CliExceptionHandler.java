@@ -27,6 +27,8 @@ import picocli.CommandLine.ParseResult;
 /** Reports any failure as a one-line message and an exit code; {@code -vv} adds the stack trace. */
 final class CliExceptionHandler implements IExecutionExceptionHandler, IParameterExceptionHandler {
     private static final int MAX_CAUSES = 16;
+    private static final String KEY_HINT =
+            " Commands take the key from SAHKAR_API_KEY, or from 'sahkar join LINK'.";
 
     @Override
     public int handleExecutionException(
@@ -49,6 +51,9 @@ final class CliExceptionHandler implements IExecutionExceptionHandler, IParamete
         Optional<String> proxy = ConnectionDiagnosis.findProxy(failedAddresses(failure, command));
         if (proxy.isPresent()) {
             return new CommandFailure(exitCode(failure), proxy.get(), failure);
+        }
+        if (failure instanceof InferenceException.Unauthorized) {
+            return new CommandFailure(exitCode(failure), errorMessage(failure) + KEY_HINT, failure);
         }
         return failure instanceof InferenceException.Unreachable
                 ? PoolOptions.find(command)
