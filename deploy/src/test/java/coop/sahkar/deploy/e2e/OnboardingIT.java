@@ -37,6 +37,7 @@ class OnboardingIT {
     private static final String ORIGIN = "https://" + POOL;
     private static final String CA = "ca.test";
     private static final String QUESTION = "What is the capital of France?";
+    private static final String LINK = "https://\\S+/invite#[\\w.-]+";
     private static final String SERVING = "Serving \\S+ layers (.+)\\n";
     private static final Path JAVA_HOME = Path.of(System.getProperty("java.home"));
 
@@ -62,6 +63,10 @@ class OnboardingIT {
 
     @TempDir private Path scratch = Path.of("");
 
+    private interface Story {
+        void run(TestInternet internet) throws Exception;
+    }
+
     /** What a person does in the browser after signing up. */
     private interface Visit<T> {
         T apply(Visitor visitor) throws Exception;
@@ -82,9 +87,53 @@ class OnboardingIT {
         assumeTrue(
                 Pebble.isInstalled() && Chromium.findExecutable("certutil").isPresent(),
                 "founding and joining a public pool, which needs pebble, openssl and certutil");
+        inNamespaces(internet -> foundAndJoin(internet, model.toAbsolutePath()));
+    }
+
+    @Test
+    void aPoolWithoutADomainServesAModelThatIsPublishedFromBehindNat() throws Exception {
+        inNamespaces(internet -> {
+            Machine server = internet.addServer("server", "unused.test", 443);
+            Machine asha = internet.addHome("asha");
+            Machine bela = internet.addHome("bela");
+            Node service =
+                    server.start(
+                            "JOURNAL_STREAM=8:1",
+                            "JAVA_HOME=" + JAVA_HOME,
+                            Distribution.launcher(),
+                            "coordinator",
+                            "init",
+                            "--public",
+                            TestInternet.FIRST_PUBLIC_ADDRESS);
+            awaitOutput(service, "sahkar invite --role operator");
+            assertThat(service.output()).as("what systemd would log").doesNotContain("/invite#");
+
+            succeed(asha, "join", link(server, "--role=operator"), "--name", "asha");
+            Node publisher = sahkar(asha, "publish", Distribution.bundledModel());
+            succeed(bela, "join", link(asha, "--role=member"), "--name", "bela");
+            Node worker = sahkar(bela, "worker", "--threads", "1", "--speed", "1000000000");
+            assertThat(TestInternet.awaitExit(publisher)).as(publisher::output).isZero();
+            awaitOutput(worker, SERVING);
+            assertThat(succeed(bela, "complete", "--max-tokens", "4", "A worker")).isNotBlank();
+        });
+    }
+
+    private static String link(Machine machine, String role) throws IOException {
+        Node invite = sahkar(machine, "invite", role);
+        assertThat(TestInternet.awaitExit(invite)).as(invite::output).isZero();
+        return awaitOutput(invite, LINK).group();
+    }
+
+    private static String succeed(Machine machine, Object... arguments) throws IOException {
+        Node command = sahkar(machine, arguments);
+        assertThat(TestInternet.awaitExit(command)).as(command::output).isZero();
+        return command.output();
+    }
+
+    private void inNamespaces(Story story) throws Exception {
         try (TestInternet internet = TestInternet.createOrSkip(scratch)) {
             try {
-                foundAndJoin(internet, model.toAbsolutePath());
+                story.run(internet);
             } catch (Exception | AssertionError e) {
                 System.out.println(internet.transcript());
                 throw e;
@@ -113,7 +162,7 @@ class OnboardingIT {
                         "https://" + CA + "/dir",
                         "--acme-ca",
                         ca.home().resolve("api.pem"));
-        String founderLink = awaitOutput(coordinator, "https://\\S+/invite#[\\w.-]+").group();
+        String founderLink = awaitOutput(coordinator, LINK).group();
         Node publisher = sahkar(server, "publish", model);
         awaitOutput(coordinator, "new certificate for " + POOL);
         awaitOutput(coordinator, "Port 80 redirects");
@@ -196,11 +245,20 @@ class OnboardingIT {
             founder.page().getByText("Create an invitation").click();
             links.add(founder.page().locator("#invitation-link").textContent());
         }
+        founder.page().locator(".invitations tbody tr").nth(people).waitFor();
+        screenshot(founder, "public-invitations", 960);
         return links;
     }
 
     private static String installCommand(Visitor donor) {
-        return donor.page().locator("#install-command").textContent();
+        String command = donor.page().locator("#install-command").textContent();
+        screenshot(donor, "public-invite", 1040);
+        return command;
+    }
+
+    private static void screenshot(Visitor visitor, String name, int height) {
+        visitor.page().setViewportSize(1000, height);
+        visitor.screenshot(name);
     }
 
     private static Donor paste(Machine machine, String line) throws IOException {
@@ -261,6 +319,17 @@ class OnboardingIT {
         System.out.println("In Chromium: " + reply);
         assertThat(reply).isNotBlank();
         member.screenshot("onboarding");
+
+        member.open("/pool");
+        page.locator("span.relayed").nth(1).waitFor();
+        screenshot(member, "public-pool", 1340);
+        member.open("/account");
+        page.locator("#snippet").getByText("smollm2").waitFor();
+        screenshot(member, "public-account", 1280);
+        member.open("/join");
+        page.getByText("Get an install command").click();
+        page.locator("#install-command").waitFor();
+        screenshot(member, "public-join", 700);
         return access;
     }
 

@@ -26,6 +26,9 @@ final class TestInternet implements AutoCloseable {
     /** Reserved for documentation, and not a private range. */
     private static final String PUBLIC_SUBNET = "203.0.113.";
 
+    /** The address of the first machine or router that is added. */
+    static final String FIRST_PUBLIC_ADDRESS = PUBLIC_SUBNET + 1;
+
     /** All homes use the same private addresses, as real ones do. */
     private static final String ROUTER_ADDRESS = "192.168.1.1";
 

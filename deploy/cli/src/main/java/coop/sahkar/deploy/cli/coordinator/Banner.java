@@ -3,11 +3,13 @@ package coop.sahkar.deploy.cli.coordinator;
 import coop.sahkar.coordinator.gateway.core.PublicAddress;
 import coop.sahkar.deploy.cli.connect.NodeMembership;
 import coop.sahkar.deploy.cli.support.Endpoint;
+import coop.sahkar.deploy.terminal.StandardStreams;
 import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Tier;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 
 /**
@@ -35,11 +37,15 @@ record Banner(String id, GatewayEndpoints endpoints, AccessPolicy access, Path f
     /**
      * The lines for a public pool.
      *
-     * @param founderLink the invitation for the first operator; empty if the pool has one
+     * @param founderLink the invitation for the first operator; empty if there is none
+     * @param hasOperator whether the pool has an operator account
      * @param hasModels whether a model has been published
      */
     List<String> publicLines(
-            PublicAddress address, Optional<String> founderLink, boolean hasModels) {
+            PublicAddress address,
+            Optional<String> founderLink,
+            boolean hasOperator,
+            boolean hasModels) {
         List<String> lines = new ArrayList<>();
         lines.add("Coordinator '%s' is ready at %s".formatted(id, address.url()));
         lines.add("  OpenAI API   %s/v1".formatted(address.url()));
@@ -54,6 +60,10 @@ record Banner(String id, GatewayEndpoints endpoints, AccessPolicy access, Path f
                                 "",
                                 "Open this link to create your operator account. It works once; do not share it:",
                                 "  " + link)));
+        if (founderLink.isEmpty() && !hasOperator) {
+            lines.add("");
+            lines.add("To create your operator account, run: sahkar invite --role operator");
+        }
         if (!hasModels) {
             lines.add("");
             lines.add("Next, in another terminal:");
@@ -62,6 +72,14 @@ record Banner(String id, GatewayEndpoints endpoints, AccessPolicy access, Path f
             lines.add("  sahkar doctor               check the name, port and certificate");
         }
         return lines;
+    }
+
+    /**
+     * Whether systemd logs the output, which must then contain no invitation. Some desktops pass
+     * the variable on to their terminals.
+     */
+    static boolean goesToJournal(Map<String, String> environment) {
+        return environment.containsKey("JOURNAL_STREAM") && !StandardStreams.isStderrTerminal();
     }
 
     /** A warning if callers on other machines can use the pool without a key. */

@@ -420,7 +420,12 @@ public final class CoordinatorRunner {
                         ? banner.lines(gateway.url(), NodeMembership.load(dataPath()))
                         : banner.publicLines(
                                 address,
-                                coordinator.invitations().createFounderLink(address.url()),
+                                Banner.goesToJournal(System.getenv())
+                                        ? Optional.empty()
+                                        : coordinator
+                                                .invitations()
+                                                .createFounderLink(address.url()),
+                                state.accounts().hasOperator(),
                                 !state.models().isEmpty());
         lines.forEach(out::println);
         out.flush();
