@@ -23,6 +23,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -115,7 +116,20 @@ class OnboardingIT {
             assertThat(TestInternet.awaitExit(publisher)).as(publisher::output).isZero();
             awaitOutput(worker, SERVING);
             assertThat(succeed(bela, "complete", "--max-tokens", "4", "A worker")).isNotBlank();
+            checkRefusalWithoutKey(internet.addHome("chen"), server);
         });
+    }
+
+    private static void checkRefusalWithoutKey(Machine stranger, Machine server)
+            throws IOException {
+        Path ca;
+        try (Stream<Path> files = Files.walk(server.home())) {
+            ca = files.filter(file -> file.endsWith("tls/ca.pem")).findFirst().orElseThrow();
+        }
+        String pool = TestInternet.FIRST_PUBLIC_ADDRESS + ":443";
+        Node refused = sahkar(stranger, "complete", "-c", pool, "--ca", ca, "A worker");
+        assertThat(TestInternet.awaitExit(refused)).as(refused::output).isNotZero();
+        assertThat(refused.output()).contains("SAHKAR_API_KEY", "sahkar join LINK");
     }
 
     private static String link(Machine machine, String role) throws IOException {

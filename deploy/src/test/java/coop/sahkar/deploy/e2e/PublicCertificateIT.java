@@ -103,8 +103,6 @@ class PublicCertificateIT {
             assertThat(member(pebble.root(), "invite" + pool + key)).contains("/invite#");
             assertThat(member(pebble.root(), "chat hello" + pool + key))
                     .containsIgnoringCase("no model");
-            assertThat(member(pebble.root(), "chat hello" + pool))
-                    .contains("SAHKAR_API_KEY", "sahkar join LINK");
             assertThat(member(pebble.directoryRoot(), "status" + pool))
                     .contains("no publicly trusted certificate");
             assertThat(processes.getLast().exitValue()).isEqualTo(ExitCode.USAGE);
