@@ -112,9 +112,16 @@ final class Candidates {
 
     /** Removes these tokens, unless no candidate would remain. */
     void ban(BitSet banned) {
+        if (!banned.isEmpty()) {
+            ban(banned::get);
+        }
+    }
+
+    /** Removes the tokens that pass this test, unless no candidate would remain. */
+    void ban(IntPredicate banned) {
         MemorySegment data = data();
         int size = size();
-        if (!banned.isEmpty() && retain(data, i -> !banned.get(id(data, i))) == 0) {
+        if (retain(data, i -> !banned.test(id(data, i))) == 0) {
             array.set(JAVA_LONG, SIZE, size); // nothing was moved
         }
     }

@@ -53,7 +53,7 @@ final class LlamaSampler implements TokenSampler {
         grammar =
                 sampling.grammar().isEmpty()
                         ? null
-                        : new TokenGrammar(calls, vocabulary, candidates, sampling);
+                        : new TokenGrammar(calls, vocabulary, candidates, tokenText, sampling);
         bias = sampling.logitBias().isEmpty() ? null : openBias(sampling.logitBias());
         sampling.logitBias().forEach((token, added) -> banned.set(token, added <= LogitBias.BAN));
         sampling.stop().tokens().forEach(endTokens::set);

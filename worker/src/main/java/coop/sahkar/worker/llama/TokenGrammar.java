@@ -4,11 +4,16 @@ import coop.sahkar.worker.stage.Sampling;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.util.Arrays;
+import java.util.Objects;
+import java.util.function.IntFunction;
 
 /**
  * Constrains sampling with a llama.cpp grammar. Its state reflects the tokens it last accepted; if
  * a call's history differs, as after a repair, it resets and replays the tokens. Each token is
  * checked before it is accepted, because llama.cpp aborts on one that the grammar forbids.
+ *
+ * <p>llama.cpp takes some malformed UTF-8 for one character, which clients then receive as several
+ * replacement characters. That would break a schema's length limit, so such tokens are not sampled.
  */
 final class TokenGrammar implements AutoCloseable {
     private static final String ROOT = "root ::= ";
@@ -16,7 +21,9 @@ final class TokenGrammar implements AutoCloseable {
     private final SamplerBindings calls;
     private final Candidates candidates;
     private final MemorySegment sampler;
+    private final IntFunction<byte[]> tokenText;
     private final int firstPosition;
+    private Utf8State utf8 = Utf8State.BETWEEN_CHARACTERS;
     private int[] accepted = new int[64];
     private int count;
 
@@ -31,8 +38,10 @@ final class TokenGrammar implements AutoCloseable {
             SamplerBindings calls,
             MemorySegment vocabulary,
             Candidates candidates,
+            IntFunction<byte[]> tokenText,
             Sampling sampling) {
         this.calls = calls;
+        this.tokenText = tokenText;
         this.candidates = candidates;
         this.firstPosition = sampling.grammarFrom();
         sampler = parse(vocabulary, sampling.grammar());
@@ -91,24 +100,37 @@ final class TokenGrammar implements AutoCloseable {
                 || !Arrays.equals(
                         accepted, 0, common, history, firstPosition, firstPosition + common)) {
             calls.reset(sampler);
+            utf8 = Utf8State.BETWEEN_CHARACTERS;
             count = 0;
         }
         accepted =
                 targetCount > accepted.length ? Arrays.copyOf(accepted, 2 * targetCount) : accepted;
         while (count < targetCount) {
             int token = history[firstPosition + count];
-            if (!allows(token)) {
+            if (!matches(token)) {
                 throw new IllegalStateException(
                         "the completion violates its grammar at position "
                                 + (firstPosition + count));
             }
             calls.accept(sampler, token);
+            // A tail of an older release may have sampled malformed text before a repair.
+            utf8 =
+                    Objects.requireNonNullElse(
+                            utf8.after(tokenText.apply(token)), Utf8State.BETWEEN_CHARACTERS);
             accepted[count++] = token;
         }
     }
 
     /** True if the token may come next. Overwrites the candidates with this one token. */
     boolean allows(int token) {
+        return matches(token) && !isMalformed(token);
+    }
+
+    private boolean isMalformed(int token) {
+        return utf8.after(tokenText.apply(token)) == null;
+    }
+
+    private boolean matches(int token) {
         candidates.fillSingle(token);
         calls.apply(sampler, candidates.array());
         return candidates.dropImpossible() == 1;
@@ -125,6 +147,7 @@ final class TokenGrammar implements AutoCloseable {
             throw new IllegalStateException(
                     "the grammar allows no token of the model at position " + position);
         }
+        candidates.ban(this::isMalformed);
     }
 
     @Override

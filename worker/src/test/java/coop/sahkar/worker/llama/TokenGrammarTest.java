@@ -82,6 +82,19 @@ class TokenGrammarTest {
         }
     }
 
+    /** Noise often selects byte tokens, which can form overlong sequences and surrogates. */
+    @ParameterizedTest
+    @MethodSource("libraries")
+    void aCharacterOfTheGrammarIsOneWellFormedCharacter(LlamaLibrary library) throws Exception {
+        String nonAscii = "root ::= [^\\x00-\\x7F]{8}\n";
+        try (LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0)) {
+            for (long seed = 1; seed <= 20; seed++) {
+                String text = generate(library, model, sampling(nonAscii, 1, seed * 1000));
+                assertThat(text.codePoints()).hasSize(8).doesNotContain(0xFFFD);
+            }
+        }
+    }
+
     /** Uses the tool call grammar that the gateway generates, with the rules that the head adds. */
     @ParameterizedTest
     @MethodSource("libraries")
