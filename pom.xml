@@ -76,6 +76,11 @@
         <acme4j.version>4.0.0</acme4j.version>
         <commons-compress.version>1.28.0</commons-compress.version>
         <zxing.version>3.5.4</zxing.version>
+        <oshi.version>7.5.0</oshi.version>
+        <portmapper.version>2.0.6</portmapper.version>
+        <commons-collections.version>4.6.0</commons-collections.version>
+        <commons-io.version>2.20.0</commons-io.version>
+        <commons-lang.version>3.18.0</commons-lang.version>
         <micrometer.version>1.17.2</micrometer.version>
         <opentelemetry.version>1.62.0</opentelemetry.version>
         <guava.version>33.6.0-jre</guava.version>
@@ -282,6 +287,32 @@
                 <groupId>com.google.zxing</groupId>
                 <artifactId>core</artifactId>
                 <version>${zxing.version}</version>
+            </dependency>
+            <dependency>
+                <groupId>com.github.oshi</groupId>
+                <artifactId>oshi-core</artifactId>
+                <version>${oshi.version}</version>
+            </dependency>
+            <dependency>
+                <groupId>com.offbynull.portmapper</groupId>
+                <artifactId>portmapper</artifactId>
+                <version>${portmapper.version}</version>
+            </dependency>
+            <!-- portmapper asks for much older releases of these. -->
+            <dependency>
+                <groupId>org.apache.commons</groupId>
+                <artifactId>commons-collections4</artifactId>
+                <version>${commons-collections.version}</version>
+            </dependency>
+            <dependency>
+                <groupId>commons-io</groupId>
+                <artifactId>commons-io</artifactId>
+                <version>${commons-io.version}</version>
+            </dependency>
+            <dependency>
+                <groupId>org.apache.commons</groupId>
+                <artifactId>commons-lang3</artifactId>
+                <version>${commons-lang.version}</version>
             </dependency>
             <dependency>
                 <groupId>io.opentelemetry</groupId>

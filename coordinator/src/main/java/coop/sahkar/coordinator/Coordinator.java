@@ -8,6 +8,7 @@ import coop.sahkar.coordinator.cluster.ClusterMonitor;
 import coop.sahkar.coordinator.cluster.ClusterService;
 import coop.sahkar.coordinator.cluster.LeaderTransferMonitor;
 import coop.sahkar.coordinator.common.CoordinatorException;
+import coop.sahkar.coordinator.control.DirectLinksService;
 import coop.sahkar.coordinator.control.GatewayAddresses;
 import coop.sahkar.coordinator.control.LimitsManager;
 import coop.sahkar.coordinator.control.ModelsService;
@@ -134,7 +135,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         this.log = log;
         this.gateways = new GatewayAddresses(id, options.advertised(), log);
         this.relay = RelayComponents.of(id, gateways, log, liveness, random, unixMillis, time);
-        this.placement = new PlacementLoop(log, liveness, relay.monitor(), time);
+        this.placement = new PlacementLoop(log, liveness, relay.monitor(), latencies, time);
         this.routes =
                 createRouter(
                         log, liveness, latencies, losses, placement::reason, signer, random, clock);
@@ -405,6 +406,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
                 new PoolService(statusView, time),
                 relay.service(),
                 relay.publishers(),
+                new DirectLinksService(relay.service(), workerControl, log),
                 routesService,
                 limits.service(),
                 ledger.service(),

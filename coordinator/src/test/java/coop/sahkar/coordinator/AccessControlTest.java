@@ -96,6 +96,7 @@ class AccessControlTest extends TlsCoordinatorTest {
         assertThat(allowedMethods(joined("w1")))
                 .containsExactlyElementsOf(
                         publicMethodsPlus(
+                                "DirectLinks/Rendezvous",
                                 "Models/GetManifest",
                                 "Relay/Attach",
                                 "Relay/Carry",

@@ -7,6 +7,7 @@ import static org.awaitility.Awaitility.await;
 import coop.sahkar.coordinator.common.CoordinatorException;
 import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
+import coop.sahkar.coordinator.identity.CaBootstrap;
 import coop.sahkar.coordinator.identity.CoordinatorIdentity;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.tls.Credentials;
@@ -271,6 +272,19 @@ class IdentityTest extends TlsCoordinatorTest {
                 .isEqualTo(fresh.certificate());
         FakeWorker worker = new FakeWorker(channel(transport(fresh)), "w1");
         await().until(() -> worker.received.stream().anyMatch(m -> m.hasWelcome()));
+    }
+
+    @Test
+    void aCoordinatorWhoseCertificateExpiredWhileItWasOffStartsWithANewOne() throws Exception {
+        Path offline = directory.resolve("offline");
+        long founded = time.unixMillis() - Duration.ofDays(40).toMillis();
+        NodeFolder folder =
+                CaBootstrap.create(offline, "forest", "c2", List.of("127.0.0.1"), founded);
+
+        Coordinator.start(CoordinatorOptions.single("c2", offline), time).close();
+
+        assertThat(folder.credentials().orElseThrow().renewAtMillis())
+                .isGreaterThan(time.unixMillis());
     }
 
     private SSLSocket connect(String protocol) throws Exception {

@@ -17,6 +17,7 @@ public final class HiddenStates {
 
     // Bit patterns of F32 magnitudes. They sort like the values, with infinity and NaN on top.
     private static final int MAGNITUDE_MASK = 0x7fff_ffff;
+    private static final int INFINITY = Float.floatToRawIntBits(Float.POSITIVE_INFINITY);
     private static final int F16_MAX = Float.floatToRawIntBits(65_504f);
     private static final int F16_MIN_NORMAL = Float.floatToRawIntBits(0x1p-14f);
 
@@ -37,7 +38,11 @@ public final class HiddenStates {
             throw new IllegalArgumentException(
                     "a hidden state has 1 to %s floats, not %s".formatted(Limits.MAX_WIDTH, width));
         }
-        long bytes = (long) positions * width * codec.bytesPerValue();
+        if (!codec.supportsWidth(width)) {
+            throw new IllegalArgumentException(
+                    "%s cannot encode a width of %s".formatted(codec, width));
+        }
+        long bytes = codec.bytes((long) positions * width);
         if (bytes > Limits.MAX_FRAME_BYTES) {
             throw new IllegalArgumentException(
                     "a frame carries at most %s bytes, not %s"
@@ -77,6 +82,7 @@ public final class HiddenStates {
         return switch (codec) {
             case F32 -> f32.asReadOnlyBuffer().order(ByteOrder.LITTLE_ENDIAN);
             case F16 -> toF16(f32);
+            case Q8 -> Q8Blocks.encode(f32);
         };
     }
 
@@ -86,8 +92,8 @@ public final class HiddenStates {
      * @param target must have room for at least as many F32 values as {@code source} holds
      */
     public static void decode(ByteBuffer source, HiddenCodec codec, ByteBuffer target) {
-        int count = source.remaining() / codec.bytesPerValue();
-        if (source.remaining() % codec.bytesPerValue() != 0
+        int count = codec.values(source.remaining());
+        if (codec.bytes(count) != source.remaining()
                 || (long) count * Float.BYTES > target.remaining()) {
             throw new IllegalArgumentException(
                     "%s bytes of %s do not fit %s bytes of F32"
@@ -96,7 +102,46 @@ public final class HiddenStates {
         switch (codec) {
             case F32 -> target.duplicate().put(source.duplicate());
             case F16 -> fromF16(source, target);
+            case Q8 -> Q8Blocks.decode(source, target);
         }
+    }
+
+    /** Decodes values to F32; returns the input itself for F32. */
+    public static ByteBuffer toF32(ByteBuffer source, HiddenCodec codec) {
+        if (codec == HiddenCodec.F32) {
+            return source;
+        }
+        ByteBuffer f32 = ByteBuffer.allocate(codec.values(source.remaining()) * Float.BYTES);
+        decode(source, codec, f32);
+        return f32;
+    }
+
+    /** True if none of these F32 values is NaN or infinite. */
+    public static boolean isFinite(ByteBuffer f32) {
+        // Array loops are fast even before the JIT has warmed up.
+        int[] bits = new int[f32.remaining() / Float.BYTES];
+        f32.duplicate().order(ByteOrder.LITTLE_ENDIAN).asIntBuffer().get(bits);
+        int max = 0;
+        for (int value : bits) {
+            max = Math.max(max, value & MAGNITUDE_MASK);
+        }
+        return max < INFINITY;
+    }
+
+    /**
+     * Returns the preferred codec if it can represent these F32 hidden states, and otherwise the
+     * next wider one that can.
+     *
+     * @param rows the number of hidden states in the buffer
+     */
+    public static HiddenCodec codecFor(ByteBuffer f32, int rows, HiddenCodec preferred) {
+        int width = f32.remaining() / Float.BYTES / rows;
+        if (preferred == HiddenCodec.Q8 && preferred.supportsWidth(width) && isFinite(f32)) {
+            return preferred;
+        }
+        return preferred != HiddenCodec.F32 && fitF16(f32, rows)
+                ? HiddenCodec.F16
+                : HiddenCodec.F32;
     }
 
     private static ByteBuffer toF16(ByteBuffer f32) {

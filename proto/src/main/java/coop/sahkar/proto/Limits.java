@@ -139,6 +139,12 @@ public final class Limits {
      */
     public static final int MAX_DRAFTS = 31;
 
+    /** Rows of a draft tree in one frame. */
+    public static final int MAX_DRAFT_FRAME_ROWS = 64;
+
+    /** Addresses of its own that a worker offers for a direct link. */
+    public static final int MAX_LAN_ADDRESSES = 8;
+
     /** This release's protocol version; raised when an older peer would misread a message. */
     public static final int PROTOCOL_VERSION = 3;
 

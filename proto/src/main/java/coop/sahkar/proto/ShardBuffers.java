@@ -1,8 +1,8 @@
 package coop.sahkar.proto;
 
 /**
- * An upper bound on the memory that llama.cpp needs for a shard besides weights and KV cache. The
- * planner and the workers use this same formula, so a worker always has room for its assignment.
+ * An upper bound on the compute buffers that llama.cpp needs for a shard, if it stores attention
+ * scores. {@link coop.sahkar.proto.memory.ModelFootprint} has the complete formula.
  *
  * @param width the number of floats in one hidden state
  * @param vocabulary the vocabulary size
@@ -16,7 +16,7 @@ public record ShardBuffers(int width, int vocabulary, int attentionHeads) {
     public static final int MAX_ROWS = 128;
 
     /** The activations that are live at once, in multiples of the model width per row. */
-    private static final int WIDTHS_PER_ROW = 16;
+    public static final int WIDTHS_PER_ROW = 16;
 
     private static final int DEFAULT_HEAD_DIM = 64;
 

@@ -1,5 +1,6 @@
 package coop.sahkar.proto;
 
+import com.google.protobuf.ByteString;
 import java.util.List;
 
 /**
@@ -17,6 +18,8 @@ import java.util.List;
  * @param generation the placement that the route was selected from
  * @param extendedSampling whether every worker of the route supports {@link ExtendedSampling};
  *     repairs must preserve this
+ * @param tailKey the public key to which the head encrypts what only the tail needs; empty if the
+ *     route has no middle stage, or a worker that lacks this feature
  */
 public record Ticket(
         SessionId session,
@@ -28,7 +31,34 @@ public record Ticket(
         int maxPositions,
         long expiresAtMillis,
         long generation,
-        boolean extendedSampling) {
+        boolean extendedSampling,
+        ByteString tailKey) {
+
+    /** A ticket without a tail key. */
+    public Ticket(
+            SessionId session,
+            int epoch,
+            String modelId,
+            int blockCount,
+            List<RouteStage> stages,
+            String account,
+            int maxPositions,
+            long expiresAtMillis,
+            long generation,
+            boolean extendedSampling) {
+        this(
+                session,
+                epoch,
+                modelId,
+                blockCount,
+                stages,
+                account,
+                maxPositions,
+                expiresAtMillis,
+                generation,
+                extendedSampling,
+                ByteString.EMPTY);
+    }
 
     /** A ticket whose route may include workers without extended sampling. */
     public Ticket(
@@ -72,6 +102,22 @@ public record Ticket(
             next = stage.span().end();
         }
         require(next == blockCount, "a route must cover all blocks");
+    }
+
+    /** Returns a copy with the given tail key. */
+    public Ticket withTailKey(ByteString key) {
+        return new Ticket(
+                session,
+                epoch,
+                modelId,
+                blockCount,
+                stages,
+                account,
+                maxPositions,
+                expiresAtMillis,
+                generation,
+                extendedSampling,
+                key);
     }
 
     public RouteStage head() {

@@ -159,6 +159,7 @@ public final class Tickets {
                 .setExpiresAtMillis(ticket.expiresAtMillis())
                 .setGeneration(ticket.generation())
                 .setExtendedSampling(ticket.extendedSampling())
+                .setTailKey(ticket.tailKey())
                 .build();
     }
 
@@ -179,7 +180,8 @@ public final class Tickets {
                 wire.getMaxPositions(),
                 wire.getExpiresAtMillis(),
                 wire.getGeneration(),
-                wire.getExtendedSampling());
+                wire.getExtendedSampling(),
+                wire.getTailKey());
     }
 
     private static Refused refused(Problem.Kind kind, String message) {

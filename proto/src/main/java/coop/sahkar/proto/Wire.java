@@ -12,6 +12,11 @@ import java.util.Optional;
  * rejection.
  */
 public final class Wire {
+    /**
+     * The field of the refusal that a worker receives when another process attaches with its id.
+     */
+    public static final String DUPLICATE_WORKER_FIELD = "worker_id";
+
     private Wire() {}
 
     public static SpanMessage toWire(Span span) {
@@ -40,6 +45,7 @@ public final class Wire {
         return switch (codec) {
             case F32 -> HiddenCodecMessage.HIDDEN_CODEC_F32;
             case F16 -> HiddenCodecMessage.HIDDEN_CODEC_F16;
+            case Q8 -> HiddenCodecMessage.HIDDEN_CODEC_Q8;
         };
     }
 
@@ -48,6 +54,7 @@ public final class Wire {
         return switch (codec) {
             case HIDDEN_CODEC_F32 -> Optional.of(HiddenCodec.F32);
             case HIDDEN_CODEC_F16 -> Optional.of(HiddenCodec.F16);
+            case HIDDEN_CODEC_Q8 -> Optional.of(HiddenCodec.Q8);
             case HIDDEN_CODEC_UNSPECIFIED, UNRECOGNIZED -> Optional.empty();
         };
     }

@@ -56,7 +56,7 @@ final class HiddenStatesTest {
     }
 
     @ParameterizedTest
-    @EnumSource(HiddenCodec.class)
+    @EnumSource(names = {"F32", "F16"})
     void mismatchedBufferSizesAreRejected(HiddenCodec codec) {
         ByteBuffer source = ByteBuffer.allocate(codec.bytesPerValue() * 3);
         assertThatThrownBy(() -> HiddenStates.decode(source, codec, ByteBuffer.allocate(8)))

@@ -8,6 +8,7 @@ import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
+import coop.sahkar.governance.ledger.CreditAccount;
 import coop.sahkar.proto.time.Time;
 import java.security.SecureRandom;
 import java.util.NavigableMap;
@@ -21,8 +22,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Audits workers while this coordinator is the leader, at about the policy's interval. A new leader
- * starts with no suspicion scores.
+ * Audits workers while this coordinator is the leader, at most at about the policy's interval. A
+ * new leader starts with no suspicion scores.
  */
 public final class AuditLoop implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(AuditLoop.class);
@@ -81,7 +82,7 @@ public final class AuditLoop implements AutoCloseable {
             } else if (liveness.clockMillis() >= nextAuditMillis) {
                 scheduleNext(interval); // applies even if this audit throws
                 NavigableMap<String, WorkerPresence> serving = servingWorkers();
-                auditor.audit(state, serving);
+                auditor.audit(state, serving, useMicros(state));
                 scheduleNext(auditor.hasSuspects(serving) ? interval / SUSPECT_SPEEDUP : interval);
             }
         } catch (InterruptedException closing) {
@@ -91,6 +92,14 @@ public final class AuditLoop implements AutoCloseable {
         } catch (RuntimeException bug) {
             LOG.error("an audit failed; the next one runs as scheduled", bug);
         }
+    }
+
+    /** Audits are not posted to the ledger, so what all accounts have spent is real use. */
+    private static long useMicros(PoolState state) {
+        return (long)
+                state.ledger().accounts().values().stream()
+                        .mapToDouble(CreditAccount::spentMicros)
+                        .sum();
     }
 
     /** Schedules the next audit after 0.5 to 1.5 intervals, so that workers cannot predict it. */

@@ -65,7 +65,7 @@ final class AuditTrial {
         avoid.add(subject);
         return switch (probes.run(probe, avoid, withSubject.workers())) {
             case Completed tieBreaker when tieBreaker.tokens().equals(withoutSubject.tokens()) ->
-                    confirm(tieBreaker, withSubject.workers(), avoid);
+                    confirm(tieBreaker, withSubject, avoid);
             case Completed tieBreaker when tieBreaker.tokens().equals(withSubject.tokens()) ->
                     new TrialResult.OthersSuspected(replacements);
             case Completed _ ->
@@ -83,8 +83,9 @@ final class AuditTrial {
      * subject's run by chance. In that case the routes without the subject soon disagree with each
      * other.
      */
-    private TrialResult confirm(Completed tieBreaker, List<String> shared, Set<String> avoid)
+    private TrialResult confirm(Completed tieBreaker, Completed withSubject, Set<String> avoid)
             throws InterruptedException {
+        List<String> shared = withSubject.workers();
         for (int i = 0; i < CONFIRMATIONS; i++) {
             Set<String> excluded = i % 2 == 0 ? Set.of(subject) : avoid;
             ProbeResult result = probes.run(probe, excluded, shared);
@@ -94,6 +95,9 @@ final class AuditTrial {
                         "the routes without it do not agree consistently");
             }
         }
-        return new TrialResult.Outvoted();
+        return probes.isNearTie(probe, avoid, shared, withSubject.tokens())
+                ? new TrialResult.Inconclusive(
+                        "it differs from the others only where two tokens are almost tied")
+                : new TrialResult.Outvoted();
     }
 }

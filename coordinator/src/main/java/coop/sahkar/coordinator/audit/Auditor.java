@@ -9,11 +9,13 @@ import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.Command.ExcludeWorker;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
+import coop.sahkar.governance.ledger.Work;
 import java.util.List;
 import java.util.NavigableMap;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.SortedMap;
+import java.util.SortedSet;
 import java.util.TreeMap;
 import java.util.function.LongSupplier;
 import java.util.random.RandomGenerator;
@@ -40,6 +42,12 @@ final class Auditor {
     private final RandomGenerator random;
     private final LongSupplier unixMillis;
     private final SuspicionTracker suspicions = new SuspicionTracker();
+    private final AuditBudget budget = new AuditBudget();
+
+    /** The tokens that the probes of the running trial have computed. */
+    private long promptTokens;
+
+    private long completionTokens;
 
     /**
      * Creates the auditor.
@@ -56,11 +64,19 @@ final class Auditor {
             RandomGenerator random,
             LongSupplier unixMillis) {
         this.log = log;
-        this.probes = probes;
-        this.generator = new ProbeGenerator(probes, random);
+        this.probes = (probe, avoid, prefer) -> count(probes.run(probe, avoid, prefer));
+        this.generator = new ProbeGenerator(this.probes, random);
         this.counts = counts;
         this.random = random;
         this.unixMillis = unixMillis;
+    }
+
+    private ProbeResult count(ProbeResult result) {
+        if (result instanceof ProbeResult.Completed completed) {
+            promptTokens += completed.promptTokens();
+            completionTokens += completed.tokens().size();
+        }
+        return result;
     }
 
     /** Returns whether any of these workers is under suspicion. */
@@ -68,11 +84,22 @@ final class Auditor {
         return suspicions.anySuspect(serving.navigableKeySet());
     }
 
-    /** Audits the next worker in turn that other workers could replace. */
-    void audit(PoolState state, NavigableMap<String, WorkerPresence> serving)
+    /**
+     * Audits the next worker in turn that other workers could replace. Once the budget is spent,
+     * only new and suspected workers have a turn.
+     *
+     * @param useMicros the cost of all requests that the pool has ever served
+     */
+    void audit(PoolState state, NavigableMap<String, WorkerPresence> serving, long useMicros)
             throws InterruptedException {
+        budget.observeUse(useMicros);
+        suspicions.retainWorkers(state.workers().keySet());
+        SortedSet<String> candidates =
+                budget.allowsTrial()
+                        ? serving.navigableKeySet()
+                        : suspicions.dueExtraTrial(serving.navigableKeySet());
         for (int i = 0; i < MAX_CANDIDATES; i++) {
-            Optional<String> next = suspicions.nextToAudit(serving.navigableKeySet());
+            Optional<String> next = suspicions.nextToAudit(candidates);
             if (next.isEmpty()) {
                 return;
             }
@@ -106,7 +133,17 @@ final class Auditor {
     }
 
     private void audit(PoolState state, String worker, String modelId) throws InterruptedException {
+        promptTokens = 0;
+        completionTokens = 0;
         TrialResult finding = AuditTrial.of(probes, generator.generate(modelId), worker);
+        if (budget.allowsTrial()) {
+            int blocks =
+                    Objects.requireNonNull(state.models().get(modelId)).manifest().blockCount();
+            budget.spend(
+                    Work.of(promptTokens, completionTokens, blocks)
+                            .micros(state.policy().ledger()));
+        }
+        suspicions.countTrial(worker, finding);
         suspicions.record(worker, finding);
         counts.record(worker, finding);
         LOG.debug("audit of {}: {}", worker, finding);

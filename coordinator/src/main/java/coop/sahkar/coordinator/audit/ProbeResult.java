@@ -8,10 +8,11 @@ public sealed interface ProbeResult {
      * The probe completed.
      *
      * @param workers the workers that computed it, in route order
+     * @param promptTokens the prompt's size, counted as for a user's request
      * @param tokens the generated token ids
      * @param text the generated text
      */
-    record Completed(List<String> workers, List<Integer> tokens, String text)
+    record Completed(List<String> workers, int promptTokens, List<Integer> tokens, String text)
             implements ProbeResult {
         public Completed {
             workers = List.copyOf(workers);

@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.audit;
 
 import java.util.Collection;
+import java.util.List;
 
 /** Runs probe requests on routes of workers. */
 @FunctionalInterface
@@ -13,4 +14,18 @@ public interface ProbeRunner {
      */
     ProbeResult run(ProbeRequest probe, Collection<String> avoid, Collection<String> prefer)
             throws InterruptedException;
+
+    /**
+     * True if, on a route like that of {@link #run}, the first of these tokens that differs from
+     * the output is so close behind the best that rounding explains it: 8-bit rows on a slow link,
+     * or other batches.
+     */
+    default boolean isNearTie(
+            ProbeRequest probe,
+            Collection<String> avoid,
+            Collection<String> prefer,
+            List<Integer> tokens)
+            throws InterruptedException {
+        return false;
+    }
 }

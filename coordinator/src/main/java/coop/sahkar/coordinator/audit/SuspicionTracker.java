@@ -5,8 +5,10 @@ import java.util.Comparator;
 import java.util.Map;
 import java.util.NavigableMap;
 import java.util.Optional;
+import java.util.Set;
 import java.util.SortedSet;
 import java.util.TreeMap;
+import java.util.TreeSet;
 
 /**
  * Tracks a suspicion score per worker and selects the next worker to audit. Pure.
@@ -25,10 +27,22 @@ final class SuspicionTracker {
     /** One failed trial offsets this many passed ones. */
     private static final int FAILURE_WEIGHT = 3;
 
+    /** Trials outside the budget for a new worker. */
+    static final int TRIALS_WHEN_NEW = 2;
+
+    /**
+     * Trials outside the budget after a failed one: enough for an honest worker to clear itself.
+     */
+    static final int TRIALS_WHEN_SUSPECTED = FAILURE_WEIGHT + 1;
+
     /** The maximum number of tracked workers; the same as the pool's limit. */
     private static final int MAX_WORKERS = Transition.MAX_WORKERS;
 
     private final NavigableMap<String, Score> scores = new TreeMap<>();
+
+    /** The trials that each worker has left outside the budget; a worker not listed is new. */
+    private final NavigableMap<String, Integer> extraTrials = new TreeMap<>();
+
     private long turn;
 
     /**
@@ -81,6 +95,34 @@ final class SuspicionTracker {
                 });
     }
 
+    /** Records that a trial of this worker has run probes, and grants more to its suspects. */
+    void countTrial(String worker, TrialResult result) {
+        extraTrials.put(
+                worker,
+                result instanceof TrialResult.Outvoted
+                        ? TRIALS_WHEN_SUSPECTED
+                        : Math.max(0, extraTrialsOf(worker) - 1));
+        if (result instanceof TrialResult.OthersSuspected(var others)) {
+            others.forEach(other -> extraTrials.put(other, Math.max(1, extraTrialsOf(other))));
+        }
+    }
+
+    /** Returns those of the workers that are due a trial even if the pool is not used. */
+    SortedSet<String> dueExtraTrial(SortedSet<String> workers) {
+        SortedSet<String> due = new TreeSet<>(workers);
+        due.removeIf(worker -> extraTrialsOf(worker) == 0);
+        return due;
+    }
+
+    private int extraTrialsOf(String worker) {
+        return extraTrials.getOrDefault(worker, TRIALS_WHEN_NEW);
+    }
+
+    /** Makes all other workers count as new when they return. */
+    void retainWorkers(Set<String> registered) {
+        extraTrials.keySet().retainAll(registered);
+    }
+
     private Score markVisited(Score before) {
         return new Score(
                 before.suspicion(), before.failedTrials(), before.conclusiveTrials(), turn);
@@ -122,5 +164,6 @@ final class SuspicionTracker {
     /** Resets a worker's record. */
     void forget(String worker) {
         scores.remove(worker);
+        extraTrials.put(worker, 0);
     }
 }

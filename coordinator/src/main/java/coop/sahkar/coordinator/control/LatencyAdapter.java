@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.control;
 
 import coop.sahkar.coordinator.liveness.LatencyTable;
+import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.routing.LatencyProbePlan;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.WorkerRecord;
@@ -10,21 +11,28 @@ import coop.sahkar.proto.v1.PeerEndpoint;
 import coop.sahkar.proto.v1.PeerLatencies;
 import coop.sahkar.proto.v1.PeerLatency;
 import java.util.List;
+import java.util.Map;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.stream.Collectors;
 
 /** Converts latency measurement requests and workers' results to and from protobuf. */
 final class LatencyAdapter {
     private LatencyAdapter() {}
 
-    static MeasurePeers of(PoolState state, List<String> peers) {
+    static MeasurePeers of(
+            PoolState state, SortedMap<String, WorkerPresence> presence, List<String> peers) {
         MeasurePeers.Builder measure =
                 MeasurePeers.newBuilder().setIntervalMillis(LatencyProbePlan.INTERVAL_MILLIS);
         for (String id : peers) {
             WorkerRecord peer = state.workers().get(id);
-            if (peer != null) {
-                measure.addPeers(
-                        PeerEndpoint.newBuilder().setWorkerId(id).setEndpoint(peer.endpoint()));
+            WorkerPresence status = presence.get(id);
+            if (peer != null && status != null) {
+                String endpoint =
+                        status.reach() == WorkerPresence.Reach.RELAYED
+                                ? status.relayEndpoint()
+                                : peer.endpoint();
+                measure.addPeers(PeerEndpoint.newBuilder().setWorkerId(id).setEndpoint(endpoint));
             }
         }
         return measure.build();
@@ -53,18 +61,25 @@ final class LatencyAdapter {
         return micros;
     }
 
-    static List<PeerLatency> toWire(SortedMap<String, Integer> micros) {
-        return micros.entrySet().stream()
-                .map(entry ->
-                        PeerLatency.newBuilder()
-                                .setWorkerId(entry.getKey())
-                                .setMicros(entry.getValue())
-                                .build())
-                .toList();
+    /** Returns the wire number of each reported link's kind, by peer id. */
+    static Map<String, Integer> kinds(PeerLatencies latencies) {
+        return latencies.getPeersList().stream()
+                .collect(
+                        Collectors.toMap(
+                                PeerLatency::getWorkerId,
+                                PeerLatency::getKindValue,
+                                (_, last) -> last));
     }
 
     /** Returns one worker's known latencies, for the status. */
     static List<PeerLatency> of(LatencyTable latencies, String workerId, long nowMillis) {
-        return toWire(latencies.of(workerId, nowMillis));
+        return latencies.of(workerId, nowMillis).entrySet().stream()
+                .map(entry ->
+                        PeerLatency.newBuilder()
+                                .setWorkerId(entry.getKey())
+                                .setMicros(entry.getValue())
+                                .setKindValue(latencies.kind(workerId, entry.getKey()))
+                                .build())
+                .toList();
     }
 }

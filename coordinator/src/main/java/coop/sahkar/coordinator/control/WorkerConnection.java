@@ -1,9 +1,11 @@
 package coop.sahkar.coordinator.control;
 
+import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.common.AddressScope;
 import coop.sahkar.coordinator.liveness.LeaseTable;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
+import coop.sahkar.coordinator.liveness.WorkerTraits;
 import coop.sahkar.coordinator.routing.LatencyProbePlan;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.proto.Limits;
@@ -18,6 +20,7 @@ import coop.sahkar.proto.v1.MeasurePeers;
 import coop.sahkar.proto.v1.PeerLatencies;
 import coop.sahkar.proto.v1.Reachability;
 import coop.sahkar.proto.v1.RelayWish;
+import coop.sahkar.proto.v1.RendezvousCall;
 import coop.sahkar.proto.v1.Revocations;
 import coop.sahkar.proto.v1.Welcome;
 import coop.sahkar.proto.v1.WorkerHello;
@@ -35,6 +38,8 @@ import org.slf4j.LoggerFactory;
 /** One worker's control stream, from its hello to its end. */
 final class WorkerConnection implements StreamObserver<WorkerMessage> {
     private static final Logger LOG = LoggerFactory.getLogger(WorkerConnection.class);
+
+    private static final long CLOCK_INTERVAL_MILLIS = 60_000;
 
     private enum Phase {
         /** No message has been received yet. */
@@ -54,9 +59,14 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
     private RelayWish relayMode = RelayWish.RELAY_WISH_UNSPECIFIED;
     private boolean supportsMultipleStages;
     private boolean extendedSampling;
+    private ByteString tailKey = ByteString.EMPTY;
+    private boolean flashAttention;
+    private boolean directLinks;
+    private long instance;
     private long lease;
     private Reach sentReach = Reach.TESTING;
     private long admittedAtMillis;
+    private long clockSentAtMillis;
     private final @Nullable NodeName peerName;
     private final PeerOrigin origin;
     private String probedEndpoint = "";
@@ -134,6 +144,10 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
             relayMode = hello.getRelay();
             supportsMultipleStages = hello.getSeveralStages();
             extendedSampling = hello.getExtendedSampling();
+            tailKey = hello.getTailKey();
+            flashAttention = hello.getFlashAttention();
+            instance = hello.getInstance();
+            directLinks = hello.getDirectLinks() && relayMode != RelayWish.RELAY_WISH_ALWAYS;
         }
         service.register(this, worker);
     }
@@ -177,6 +191,9 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
         admittedAtMillis = service.liveness().clockMillis();
         lease = leases().attached(id, supportsMultipleStages, admittedAtMillis);
         leases().setExtendedSampling(id, lease, extendedSampling);
+        leases().setTailKey(id, lease, tailKey);
+        leases().setTraits(id, lease, new WorkerTraits(flashAttention, false));
+        clockSentAtMillis = admittedAtMillis;
         sentCoordinators = List.copyOf(welcome.getCoordinatorsList());
         send(CoordinatorMessage.newBuilder().setWelcome(welcome).build());
         initReachability();
@@ -256,6 +273,13 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
         List<ShardStatus> shards = WorkerAdapter.shards(report);
         leases().setDiskBytes(workerId, lease, Math.max(0, report.getDiskBytes()));
         leases().setGpuMemory(workerId, lease, WorkerAdapter.gpuMemory(report));
+        int stopsIn = report.getStopsInSeconds();
+        leases().setTraits(
+                        workerId,
+                        lease,
+                        new WorkerTraits(
+                                flashAttention,
+                                stopsIn > 0 && stopsIn <= WorkerTraits.NOTICE_SECONDS));
         boolean changed =
                 leases().onReport(
                                 workerId,
@@ -275,6 +299,7 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
                     .onReport(
                             workerId,
                             LatencyAdapter.fromWire(reported),
+                            LatencyAdapter.kinds(reported),
                             service.liveness().clockMillis());
         }
     }
@@ -307,6 +332,31 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
             sentMeasurePeers = measure;
             send(CoordinatorMessage.newBuilder().setMeasure(measure).build());
         }
+    }
+
+    /** Sends this coordinator's time if that is due, so that the worker's estimate cannot drift. */
+    synchronized void sendClock() {
+        long now = service.liveness().clockMillis();
+        if (phase == Phase.ADMITTED && now - clockSentAtMillis >= CLOCK_INTERVAL_MILLIS) {
+            clockSentAtMillis = now;
+            send(CoordinatorMessage.newBuilder().setUnixMillis(service.unixMillis()).build());
+        }
+    }
+
+    /** True if the worker lets peers learn its address in order to bypass the relay. */
+    synchronized boolean wantsDirectLinks() {
+        return phase == Phase.ADMITTED && directLinks;
+    }
+
+    synchronized void invite(RendezvousCall call) {
+        if (wantsDirectLinks()) {
+            send(CoordinatorMessage.newBuilder().setRendezvous(call).build());
+        }
+    }
+
+    /** The random number of the worker's process; 0 for an older worker. */
+    synchronized long instance() {
+        return instance;
     }
 
     /** Sends the coordinators' addresses, unless unchanged. */

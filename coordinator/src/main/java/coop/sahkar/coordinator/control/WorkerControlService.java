@@ -17,11 +17,13 @@ import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.ProtocolVersions;
+import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.PeerGate;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.Assignment;
 import coop.sahkar.proto.v1.CoordinatorMessage;
+import coop.sahkar.proto.v1.RendezvousCall;
 import coop.sahkar.proto.v1.Welcome;
 import coop.sahkar.proto.v1.WorkerControlGrpc;
 import coop.sahkar.proto.v1.WorkerMessage;
@@ -43,8 +45,10 @@ import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Function;
 import java.util.function.LongSupplier;
 import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -159,6 +163,10 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
                 return;
             }
             WorkerRecord existing = log.state().workers().get(worker.id());
+            if (existing != null && !existing.endpoint().equals(worker.endpoint())) {
+                // Otherwise the old stream's shards would count as served at the new endpoint.
+                supersede(worker.id(), connection, id -> admitted.remove(id));
+            }
             Optional<Refusal> refusal =
                     existing != null && existing.sameAs(worker)
                             ? Optional.empty()
@@ -174,18 +182,7 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
                             "the worker cannot be registered now: " + e.getMessage()));
             return;
         }
-        WorkerConnection previous;
-        synchronized (admitted) {
-            previous = admitted.put(worker.id(), connection);
-        }
-        if (previous != null) {
-            previous.refuse(
-                    Problem.of(
-                            Problem.Kind.PROTOCOL,
-                            ("worker %s attached again on another stream; if two run with "
-                                            + "one --id or one data directory, stop one")
-                                    .formatted(worker.id())));
-        }
+        supersede(worker.id(), connection, id -> admitted.put(id, connection));
         widenPoolScope(connection.origin().scope());
         connection.admit(worker.id(), welcome(worker.id(), connection.origin()));
         requestSend();
@@ -195,6 +192,21 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
                 worker.endpoint(),
                 connection::needsReachabilityProbe,
                 error -> onProbeResult(connection, worker.endpoint(), error));
+    }
+
+    /** Ends the worker's earlier stream, which {@code displace} takes out of the admitted ones. */
+    private void supersede(
+            String workerId,
+            WorkerConnection successor,
+            Function<String, @Nullable WorkerConnection> displace) {
+        WorkerConnection previous;
+        synchronized (admitted) {
+            previous = displace.apply(workerId);
+        }
+        if (previous != null) {
+            previous.refuse(
+                    supersededProblem(workerId, previous.instance() != successor.instance()));
+        }
     }
 
     private void onProbeResult(
@@ -222,6 +234,21 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
     /** Returns the scope that a worker's endpoint needs, so that all other workers can use it. */
     AddressScope poolScope() {
         return Objects.requireNonNull(poolScope.get());
+    }
+
+    boolean wantsDirectLinks(String workerId) {
+        return connection(workerId).filter(WorkerConnection::wantsDirectLinks).isPresent();
+    }
+
+    /** Tells a worker that a peer waits for it in a rendezvous. */
+    void invite(String workerId, RendezvousCall call) {
+        connection(workerId).ifPresent(connection -> connection.invite(call));
+    }
+
+    private Optional<WorkerConnection> connection(String workerId) {
+        synchronized (admitted) {
+            return Optional.ofNullable(admitted.get(workerId));
+        }
     }
 
     private List<WorkerConnection> connections() {
@@ -254,6 +281,7 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
         return Welcome.newBuilder()
                 .setProtocol(ProtocolVersions.ours())
                 .setCoordinatorId(coordinatorId)
+                .setUnixMillis(unixMillis())
                 .setVerifiedOwner(state.verifiedOwner(workerId).orElse(""))
                 .setReportIntervalMillis(state.policy().reportIntervalMillis())
                 .setLeaseMillis(
@@ -320,8 +348,22 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
                             ? AssignmentBuilder.forLeavingWorker(assignment, placeable)
                             : assignment);
             connection.sendCoordinators(coordinatorsFor(connection.origin()));
-            connection.sendMeasurePeers(LatencyAdapter.of(state, plan.peers(id, measureRound)));
+            connection.sendClock();
+            connection.sendMeasurePeers(
+                    LatencyAdapter.of(
+                            state,
+                            presence,
+                            plan.peers(id, connection.wantsDirectLinks(), measureRound)));
         }
+    }
+
+    private static Problem supersededProblem(String workerId, boolean byAnotherProcess) {
+        return new Problem(
+                Problem.Kind.PROTOCOL,
+                "worker %s attached again on another stream; if two run with one --id or one data directory, stop one"
+                        .formatted(workerId),
+                byAnotherProcess ? Wire.DUPLICATE_WORKER_FIELD : "",
+                0);
     }
 
     private static Problem exclusionProblem(Exclusion exclusion) {

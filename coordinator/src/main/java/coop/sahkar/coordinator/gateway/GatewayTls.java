@@ -15,6 +15,7 @@ import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.v1.AccountsGrpc;
 import coop.sahkar.proto.v1.ClusterGrpc;
+import coop.sahkar.proto.v1.DirectLinksGrpc;
 import coop.sahkar.proto.v1.GenerationGrpc;
 import coop.sahkar.proto.v1.IdentityGrpc;
 import coop.sahkar.proto.v1.LedgerGrpc;
@@ -95,6 +96,7 @@ final class GatewayTls {
                 Map.ofEntries(
                         Map.entry(WorkerControlGrpc.SERVICE_NAME, PeerRule.WORKER),
                         Map.entry(RelayGrpc.SERVICE_NAME, PeerRule.WORKER),
+                        Map.entry(DirectLinksGrpc.SERVICE_NAME, PeerRule.WORKER),
                         Map.entry(RelayGrpc.getCarryMethod().getFullMethodName(), PeerRule.MEMBER),
                         Map.entry(PublishersGrpc.SERVICE_NAME, PUBLISHERS),
                         Map.entry(RoutesGrpc.SERVICE_NAME, PeerRule.WORKER),

@@ -23,6 +23,7 @@ import java.net.InetAddress;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.security.SecureRandom;
+import java.security.cert.X509Certificate;
 import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
@@ -82,11 +83,22 @@ public final class CoordinatorIdentity implements AutoCloseable {
                                 .formatted(folder.path(), name, id));
             }
             CertificateAuthority authority = folder.authority(new SecureRandom()).orElse(null);
-            return new CoordinatorIdentity(
-                    folder, new NodeTls(credentials, time::unixMillis), authority, time);
+            NodeTls tls = new NodeTls(credentials, time::unixMillis);
+            CoordinatorIdentity identity = new CoordinatorIdentity(folder, tls, authority, time);
+            if (authority != null && !isValid(credentials, time)) {
+                // The log connects to itself with this certificate, before renewal starts.
+                var _ = identity.renew(tls, null, List.of());
+            }
+            return identity;
         } catch (IdentityException e) {
             throw new CoordinatorException(String.valueOf(e.getMessage()), e);
         }
+    }
+
+    private static boolean isValid(Credentials credentials, Time time) {
+        X509Certificate certificate = credentials.certificate();
+        return !time.now().isBefore(certificate.getNotBefore().toInstant())
+                && time.now().isBefore(certificate.getNotAfter().toInstant());
     }
 
     /** Returns the transport for connections to other nodes: TLS or plaintext. */

@@ -30,7 +30,11 @@ public final class LatencyTable {
 
     private final Map<String, Row> rows = new ConcurrentHashMap<>();
 
-    private record Row(SortedMap<String, Integer> micros, int medianMicros, long atMillis) {
+    private record Row(
+            SortedMap<String, Integer> micros,
+            Map<String, Integer> kinds,
+            int medianMicros,
+            long atMillis) {
         boolean isFresh(long nowMillis) {
             return nowMillis - atMillis < TTL_MILLIS;
         }
@@ -51,12 +55,23 @@ public final class LatencyTable {
      * @param micros one-way latency by peer id; {@link #UNREACHABLE} if the peer did not respond
      */
     public void onReport(String workerId, SortedMap<String, Integer> micros, long nowMillis) {
+        onReport(workerId, micros, Map.of(), nowMillis);
+    }
+
+    /** Like the above, with the number of each link's {@code LinkKind}, which is only displayed. */
+    public void onReport(
+            String workerId,
+            SortedMap<String, Integer> micros,
+            Map<String, Integer> kinds,
+            long nowMillis) {
         if (micros.size() > Limits.MAX_MEASURED_PEERS) {
             throw new IllegalArgumentException(
                     "a worker reported latencies to %d peers; the maximum is %d"
                             .formatted(micros.size(), Limits.MAX_MEASURED_PEERS));
         }
-        rows.put(workerId, new Row(new TreeMap<>(micros), median(micros), nowMillis));
+        rows.put(
+                workerId,
+                new Row(new TreeMap<>(micros), Map.copyOf(kinds), median(micros), nowMillis));
     }
 
     /** Drops a worker's measurements when its control stream ends. */
@@ -71,6 +86,17 @@ public final class LatencyTable {
     public SortedMap<String, Integer> of(String workerId, long nowMillis) {
         Row row = rows.get(workerId);
         return row == null || !row.isFresh(nowMillis) ? new TreeMap<>() : row.micros();
+    }
+
+    /** Returns the number of a link's kind; 0 if none was reported. */
+    public int kind(String from, String to) {
+        Row row = rows.get(from);
+        return row == null ? 0 : row.kinds().getOrDefault(to, 0);
+    }
+
+    /** True if the sender itself has a current measurement of this link. */
+    public boolean hasMeasured(String from, String to, long nowMillis) {
+        return measurement(rows.get(from), to, nowMillis) != null;
     }
 
     /** Returns the measured or estimated latency from one worker to another. */

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.liveness;
 
+import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.proto.RouteStage;
@@ -30,6 +31,8 @@ public final class LeaseTable {
     private static final long HOUR_MILLIS = 60 * 60 * 1_000L;
     private static final int MAX_ATTACH_HISTORY = 32;
 
+    private static final int MAX_TAIL_KEY_BYTES = 64;
+
     private final int timeoutFactor;
     private long awaitStartMillis;
     private final SortedMap<String, Lease> leases = new TreeMap<>();
@@ -43,6 +46,7 @@ public final class LeaseTable {
         boolean leaving;
         boolean multiStage;
         boolean lacksExtendedSampling;
+        ByteString tailKey = ByteString.EMPTY;
         long lastHeardMillis;
         long endedAtMillis;
         long generation;
@@ -50,6 +54,7 @@ public final class LeaseTable {
         List<HeldShard> onDisk = List.of();
         long diskBytes;
         GpuMemory gpus = GpuMemory.NONE;
+        WorkerTraits traits = WorkerTraits.NONE;
         Reach probedReach = Reach.DIRECT;
         String relayEndpoint = "";
         final Reservations reservations = new Reservations();
@@ -98,6 +103,7 @@ public final class LeaseTable {
         lease.open = true;
         lease.leaving = false;
         lease.multiStage = multiStage;
+        lease.tailKey = ByteString.EMPTY;
         lease.lastHeardMillis = nowMillis;
         lease.attachedAtMillis.add(nowMillis);
         if (lease.attachedAtMillis.size() > MAX_ATTACH_HISTORY) {
@@ -116,6 +122,27 @@ public final class LeaseTable {
         if (lease != null) {
             lease.lacksExtendedSampling = !supported;
         }
+    }
+
+    /** Records the tail key that the worker on this stream has announced. */
+    public synchronized void setTailKey(String workerId, long streamId, ByteString key) {
+        Lease lease = currentLease(workerId, streamId);
+        if (lease != null && key.size() <= MAX_TAIL_KEY_BYTES) {
+            lease.tailKey = key;
+        }
+    }
+
+    /** Returns the {@link Ticket#tailKey} for a route. */
+    public synchronized ByteString tailKey(List<RouteStage> route) {
+        ByteString key = ByteString.EMPTY;
+        for (RouteStage stage : route) {
+            Lease lease = leases.get(stage.workerId());
+            if (lease == null || lease.tailKey.isEmpty()) {
+                return ByteString.EMPTY;
+            }
+            key = lease.tailKey;
+        }
+        return route.size() > 2 ? key : ByteString.EMPTY;
     }
 
     /** Returns the workers that hold part of a model and are known to lack extended sampling. */
@@ -177,6 +204,13 @@ public final class LeaseTable {
         Lease lease = currentLease(workerId, streamId);
         if (lease != null) {
             lease.diskBytes = bytes;
+        }
+    }
+
+    public synchronized void setTraits(String workerId, long streamId, WorkerTraits traits) {
+        Lease lease = currentLease(workerId, streamId);
+        if (lease != null) {
+            lease.traits = traits;
         }
     }
 
@@ -377,7 +411,8 @@ public final class LeaseTable {
                 lease.multiStage,
                 state == State.CONNECTED || state == State.LEAVING ? lease.onDisk : List.of(),
                 lease.diskBytes,
-                lease.gpus);
+                lease.gpus,
+                lease.traits);
     }
 
     private static Reach reach(Lease lease) {

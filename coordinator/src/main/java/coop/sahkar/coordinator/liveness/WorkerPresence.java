@@ -18,6 +18,7 @@ import java.util.Map;
  * @param onDisk the shards on its disk as last reported; empty unless it is connected
  * @param diskBytes its disk capacity for shards, including those stored; 0 if not reported
  * @param gpus the GPU memory it contributes
+ * @param traits its memory formula and its schedule
  */
 public record WorkerPresence(
         String workerId,
@@ -31,7 +32,8 @@ public record WorkerPresence(
         boolean multiStage,
         List<HeldShard> onDisk,
         long diskBytes,
-        GpuMemory gpus) {
+        GpuMemory gpus,
+        WorkerTraits traits) {
 
     /** The liveness state of a worker. */
     public enum State {
@@ -93,7 +95,8 @@ public record WorkerPresence(
                 multiStage,
                 onDisk,
                 diskBytes,
-                GpuMemory.NONE);
+                GpuMemory.NONE,
+                WorkerTraits.NONE);
     }
 
     /** Creates the status of a worker that supports only one stage per route. */

@@ -6,6 +6,7 @@ import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.rules.ManifestRules;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.LlamaRelease;
+import coop.sahkar.proto.memory.MemoryProfile;
 import coop.sahkar.proto.v1.Manifest;
 import coop.sahkar.proto.v1.TensorEntryMessage;
 import java.util.ArrayList;
@@ -68,6 +69,7 @@ public final class ManifestReader {
                 m.getFileBytes(),
                 m.getKvBytesPerPositionPerBlock(),
                 m.getAttentionHeads(),
+                MemoryProfile.fromWire(m.getMemory(), m.getBlockCount()),
                 m.getKeyValues().getBytes(),
                 tensors,
                 new Encoded(encoded));

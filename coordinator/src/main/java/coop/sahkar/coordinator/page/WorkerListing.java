@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator.page;
 
+import coop.sahkar.proto.LinkKinds;
+import coop.sahkar.proto.v1.PeerLatency;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.ReachState;
 import coop.sahkar.proto.v1.ShardReport;
@@ -193,7 +195,21 @@ public final class WorkerListing {
         fields.put("sessions", sessions);
         fields.put("load_percent", cells == 0 ? 0 : reserved * 100 / cells);
         fields.put("relayed", isRelayed(worker));
+        fields.put(
+                "links",
+                worker.getLatenciesList().stream()
+                        .filter(link -> link.getMicros() > 0)
+                        .map(this::linkJson)
+                        .toList());
         fields.put("parts", worker.getShardsList().stream().map(WorkerListing::shardJson).toList());
+        return fields;
+    }
+
+    private Map<String, Object> linkJson(PeerLatency link) {
+        Map<String, Object> fields = new LinkedHashMap<>();
+        fields.put("to", displayNames.apply(link.getWorkerId()));
+        fields.put("kind", LinkKinds.name(link.getKind()));
+        fields.put("one_way_micros", link.getMicros());
         return fields;
     }
 

@@ -4,6 +4,7 @@ import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Span;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.Comparator;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -14,9 +15,9 @@ import org.jspecify.annotations.Nullable;
 /**
  * Finds a chain (one complete copy) for an unplaced model: the fewest stages that fit, but at least
  * the requested number, then the fastest. With few workers it tries several plausible selections
- * and orders, and computes the exact split for each. With many it splits the model evenly, as
- * coarsely as still lets most of the pool's speed be used, so that spans are interchangeable and
- * small workers can contribute.
+ * and orders, among them the shortest ring, and computes the exact split for each. With many it
+ * splits the model evenly, as coarsely as still lets most of the pool's speed be used, so that
+ * spans are interchangeable and small workers can contribute.
  */
 final class ChainFinder {
     /** With up to this many workers, the split is fitted to each worker. */
@@ -25,10 +26,13 @@ final class ChainFinder {
     /** The share of the pool's speed that an even split must be able to use. */
     private static final double MIN_USABLE_SPEED_SHARE = 0.85;
 
+    private static final long NANOS_PER_MICRO = 1_000;
+
     private final ModelAllocation model;
     private final List<WorkerAllocation> workers;
     private final Cuts cuts;
     private final int kvCells;
+    private final Distances distances;
 
     /** Element n is the total speed of those among the first n workers that can load the model. */
     private final double[] speedPrefixSums;
@@ -38,7 +42,12 @@ final class ChainFinder {
      *
      * @param workers the candidate workers, most free memory first
      */
-    ChainFinder(ModelAllocation model, List<WorkerAllocation> workers, int kvCells) {
+    ChainFinder(
+            ModelAllocation model,
+            List<WorkerAllocation> workers,
+            int kvCells,
+            Distances distances) {
+        this.distances = distances;
         this.model = model;
         this.workers = workers;
         this.cuts = model.spec().cuts();
@@ -70,7 +79,11 @@ final class ChainFinder {
             long bestNanos = Long.MAX_VALUE;
             for (List<WorkerAllocation> order : candidateOrders(stages)) {
                 Chain chain = new LayerSplitter(model, order, kvCells).split();
-                long nanos = chain == null ? Long.MAX_VALUE : chain.slowestNanos(model);
+                long nanos =
+                        chain == null
+                                ? Long.MAX_VALUE
+                                : stages * chain.slowestNanos(model)
+                                        + NANOS_PER_MICRO * ringMicros(order);
                 if (chain != null && nanos < bestNanos) {
                     best = chain;
                     bestNanos = nanos;
@@ -101,8 +114,45 @@ final class ChainFinder {
             List<WorkerAllocation> largestAtEnds = new ArrayList<>(chosen.subList(1, stages));
             largestAtEnds.add(chosen.getFirst());
             candidateOrders.add(List.copyOf(largestAtEnds));
+            List<WorkerAllocation> ring = shortRing(chosen);
+            for (int i = 0;
+                    i < stages
+                            && ringMicros(ring) < ringMicros(chosen.stream().sorted(byId).toList());
+                    i++) {
+                Collections.rotate(ring, 1);
+                candidateOrders.add(List.copyOf(ring));
+            }
         }
         return candidateOrders;
+    }
+
+    /** Reverses parts of an order for as long as that shortens the ring (2-opt). */
+    private List<WorkerAllocation> shortRing(List<WorkerAllocation> chosen) {
+        List<WorkerAllocation> ring = new ArrayList<>(chosen);
+        long shortest = ringMicros(ring);
+        for (long before = Long.MAX_VALUE; shortest < before; ) {
+            before = shortest;
+            for (int first = 0; first < ring.size(); first++) {
+                for (int end = first + 2; end <= ring.size(); end++) {
+                    Collections.reverse(ring.subList(first, end));
+                    if (ringMicros(ring) < shortest) {
+                        shortest = ringMicros(ring);
+                    } else {
+                        Collections.reverse(ring.subList(first, end));
+                    }
+                }
+            }
+        }
+        return ring;
+    }
+
+    /** The latency of all hops, including the one from the tail back to the head. */
+    private long ringMicros(List<WorkerAllocation> order) {
+        long micros = 0;
+        for (int i = 0; i < order.size() && order.size() > 1; i++) {
+            micros += distances.micros(order.get(i).id(), order.get((i + 1) % order.size()).id());
+        }
+        return micros;
     }
 
     private Optional<Chain> findEven(int minStages) {

@@ -126,9 +126,11 @@ final class CoveragePlanner {
         Optional<Chain> findChain(int cells) {
             Optional<Chain> chain = Optional.empty();
             if (idle.size() >= minStages) {
-                chain = new ChainFinder(model, idle, cells).find(minStages);
+                chain = new ChainFinder(model, idle, cells, view.distances()).find(minStages);
             }
-            return chain.isPresent() ? chain : new ChainFinder(model, all(), cells).find(minStages);
+            return chain.isPresent()
+                    ? chain
+                    : new ChainFinder(model, all(), cells, view.distances()).find(minStages);
         }
 
         private List<WorkerAllocation> all() {

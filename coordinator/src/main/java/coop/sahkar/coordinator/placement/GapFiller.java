@@ -41,10 +41,11 @@ final class GapFiller {
     }
 
     private boolean assignWhole(Span gap) {
-        long bytes = model.costs().memoryBytes(gap, kvCells);
+
         WorkerAllocation best = null;
         long bestCost = Long.MAX_VALUE;
         for (WorkerAllocation worker : workers) {
+            long bytes = model.costs().memoryBytes(gap, kvCells, worker);
             if (mayEvict || worker.freeBytes() >= bytes) {
                 long cost = cost(worker, gap, bytes);
                 if (cost < bestCost) {
@@ -117,7 +118,7 @@ final class GapFiller {
         Span longest = null;
         for (int e = unit + 1; e <= end; e++) {
             Span span = cuts.span(unit, e);
-            if (model.costs().memoryBytes(span, kvCells) > availableBytes(worker)
+            if (model.costs().memoryBytes(span, kvCells, worker) > availableBytes(worker)
                     || !worker.accepts(model, span)) {
                 break;
             }
@@ -128,7 +129,7 @@ final class GapFiller {
 
     private boolean assign(WorkerAllocation worker, Span span) {
         if (mayEvict) {
-            evictReplicas(worker, model.costs().memoryBytes(span, kvCells));
+            evictReplicas(worker, model.costs().memoryBytes(span, kvCells, worker));
         }
         if (!model.canAssign(worker, span, kvCells)) {
             return false;

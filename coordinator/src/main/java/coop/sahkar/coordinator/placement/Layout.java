@@ -181,7 +181,7 @@ final class Layout {
                 Span span = span(worker, m);
                 ModelAllocation model = models.get(m);
                 boolean alreadyAssigned = isAlreadyAssigned(worker, m, span);
-                free -= model.costs().memoryBytes(span, kvCells[m]);
+                free -= model.costs().memoryBytes(span, kvCells[m], workers.get(worker));
                 boolean accepts =
                         workers.get(worker).accepts(model, span) && model.isObtainable(span);
                 if (free < 0 || !(alreadyAssigned || accepts)) {

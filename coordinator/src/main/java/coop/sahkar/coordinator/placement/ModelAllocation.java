@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.placement;
 
 import coop.sahkar.coordinator.routing.Coverage;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.KvMode;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
@@ -28,9 +29,9 @@ final class ModelAllocation {
     /** The cached result of {@code kvCells()}; {@link #UNKNOWN} if it must be recomputed. */
     private int kvCells = UNKNOWN;
 
-    ModelAllocation(PlanModel spec) {
+    ModelAllocation(PlanModel spec, List<KvMode> modes) {
         this.spec = spec;
-        this.costs = new SpanCosts(spec.footprint(), spec.draftBytes());
+        this.costs = new SpanCosts(spec.footprint(), spec.draftBytes(), modes);
         this.served = new boolean[blockCount()];
         this.stored = new boolean[blockCount()];
     }
@@ -151,7 +152,7 @@ final class ModelAllocation {
     /** True if the span can be assigned to a worker as its only shard of this model. */
     boolean canAssign(WorkerAllocation worker, Span span, int kvCells) {
         return worker.shardOf(this) == null
-                && costs.memoryBytes(span, kvCells) <= worker.freeBytes()
+                && costs.memoryBytes(span, kvCells, worker) <= worker.freeBytes()
                 && worker.accepts(this, span)
                 && isObtainable(span);
     }
@@ -170,7 +171,7 @@ final class ModelAllocation {
                 return false;
             }
         }
-        return costs.memoryBytes(span, kvCells) <= worker.freeBytes()
+        return costs.memoryBytes(span, kvCells, worker) <= worker.freeBytes()
                 && worker.accepts(this, span)
                 && isObtainable(span);
     }

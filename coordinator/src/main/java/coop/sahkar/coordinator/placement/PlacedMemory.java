@@ -4,6 +4,7 @@ import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.KvMode;
 import java.util.List;
 import java.util.SortedMap;
 import java.util.TreeMap;
@@ -26,7 +27,10 @@ public final class PlacedMemory {
             ModelRecord model = state.models().get(id);
             if (model != null) {
                 spans.forEach((span, cells) ->
-                        bytes.merge(id, model.footprint().memoryBytes(span, cells), Long::sum));
+                        bytes.merge(
+                                id,
+                                model.footprint().memoryBytes(span, cells, KvMode.F16),
+                                Long::sum));
             }
         });
         return bytes;

@@ -70,7 +70,7 @@ public final class PlacementController {
         PlanInput view = viewBuilder.build(snapshot, workers, history);
         List<Command> proposals = new ArrayList<>();
         if (isSettled(view, snapshot.nowMillis())) {
-            Plan target = planFor(view);
+            Plan target = planFor(view, snapshot.distances());
             if (snapshot.isLeader()) {
                 proposeIfChanged(snapshot, target, proposals);
             }
@@ -113,10 +113,10 @@ public final class PlacementController {
                 || now - unsettledSinceMillis >= MAX_DEBOUNCE_MILLIS;
     }
 
-    private Plan planFor(PlanInput view) {
+    private Plan planFor(PlanInput view, Distances distances) {
         Plan target = plan;
         if (target == null || !view.equals(lastPlanned)) {
-            target = Planner.plan(view);
+            target = Planner.plan(view.withDistances(distances));
             plan = target;
             unavailableReasons = ShortfallMessages.explainUnavailable(view);
             plansMade++;

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.placement;
 
+import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.SourceMonitor;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
@@ -31,6 +32,7 @@ public final class PlacementLoop implements AutoCloseable {
 
     private final ReplicatedLog log;
     private final Liveness liveness;
+    private final Distances distances;
     private final SourceMonitor sources;
     private final ScheduledExecutorService scheduler;
 
@@ -41,7 +43,13 @@ public final class PlacementLoop implements AutoCloseable {
     private volatile SortedMap<String, String> shortfalls = new TreeMap<>();
     private volatile SortedMap<String, String> reasons = new TreeMap<>();
 
-    public PlacementLoop(ReplicatedLog log, Liveness liveness, SourceMonitor sources, Time time) {
+    public PlacementLoop(
+            ReplicatedLog log,
+            Liveness liveness,
+            SourceMonitor sources,
+            LatencyTable latencies,
+            Time time) {
+        this.distances = (from, to) -> latencies.between(from, to, liveness.clockMillis()).micros();
         this.log = log;
         this.liveness = liveness;
         this.sources = sources;
@@ -90,7 +98,8 @@ public final class PlacementLoop implements AutoCloseable {
                             presence,
                             sources.modelsWithoutSource(),
                             isLeader,
-                            liveness.clockMillis());
+                            liveness.clockMillis(),
+                            distances);
             var proposals = controller.decide(snapshot);
             shortfalls = controller.shortfalls();
             reasons = controller.reasons();

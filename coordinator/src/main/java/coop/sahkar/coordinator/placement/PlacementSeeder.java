@@ -98,7 +98,7 @@ final class PlacementSeeder {
                     && model.spec().cuts().allow(shard.span())
                     && (serving || worker.accepts(model, shard.span()))
                     && (!worker.isReporting()
-                            || model.costs().memoryBytes(shard.span(), shard.kvCells())
+                            || model.costs().memoryBytes(shard.span(), shard.kvCells(), worker)
                                     <= worker.freeBytes())) {
                 model.assign(worker, shard.span(), shard.kvCells());
             }

@@ -14,10 +14,22 @@ import java.util.SortedSet;
  *     workers have their weights
  * @param isLeader whether this coordinator may propose
  * @param nowMillis the monotonic time, on the same clock as {@code presence}
+ * @param distances the latencies between workers; their changes cause no new plan
  */
 public record PlacementSnapshot(
         PoolState state,
         SortedMap<String, WorkerPresence> presence,
         SortedSet<String> modelsWithoutSource,
         boolean isLeader,
-        long nowMillis) {}
+        long nowMillis,
+        Distances distances) {
+    /** Creates a snapshot without latencies. */
+    public PlacementSnapshot(
+            PoolState state,
+            SortedMap<String, WorkerPresence> presence,
+            SortedSet<String> modelsWithoutSource,
+            boolean isLeader,
+            long nowMillis) {
+        this(state, presence, modelsWithoutSource, isLeader, nowMillis, Distances.NONE);
+    }
+}

@@ -2,8 +2,10 @@ package coop.sahkar.coordinator.placement;
 
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Placement;
+import coop.sahkar.proto.memory.KvMode;
 import java.util.List;
 import java.util.SortedMap;
+import java.util.stream.Stream;
 
 /**
  * All inputs of the planner.
@@ -15,6 +17,7 @@ import java.util.SortedMap;
  * @param current the active placement
  * @param kvPositions the target KV cache size of every shard
  * @param minKvPositions the smallest KV cache with which a model is still placed
+ * @param distances the latencies between the workers
  */
 public record PlanInput(
         List<PlanWorker> workers,
@@ -22,11 +25,28 @@ public record PlanInput(
         List<PlanModel> models,
         Placement current,
         int kvPositions,
-        int minKvPositions) {
+        int minKvPositions,
+        Distances distances) {
     public PlanInput {
         workers = List.copyOf(workers);
         leaving = List.copyOf(leaving);
         models = List.copyOf(models);
+    }
+
+    /** Creates an input without latencies. */
+    public PlanInput(
+            List<PlanWorker> workers,
+            List<PlanWorker> leaving,
+            List<PlanModel> models,
+            Placement current,
+            int kvPositions,
+            int minKvPositions) {
+        this(workers, leaving, models, current, kvPositions, minKvPositions, Distances.NONE);
+    }
+
+    /** Returns a copy with these latencies. */
+    public PlanInput withDistances(Distances known) {
+        return new PlanInput(workers, leaving, models, current, kvPositions, minKvPositions, known);
     }
 
     /** Creates an input with no leaving workers. */
@@ -57,7 +77,8 @@ public record PlanInput(
                         .map(worker -> worker.serving(planned.getOrDefault(worker.id(), List.of())))
                         .toList();
         Placement placement = new Placement(current.generation() + 1, 0, planned);
-        return new PlanInput(serving, leaving, models, placement, kvPositions, minKvPositions);
+        return new PlanInput(
+                serving, leaving, models, placement, kvPositions, minKvPositions, distances);
     }
 
     /** True if any model reserves memory for a draft model. */
@@ -67,12 +88,43 @@ public record PlanInput(
 
     PlanInput withoutDrafts() {
         List<PlanModel> plainModels = models.stream().map(PlanModel::withoutDraft).toList();
-        return new PlanInput(workers, leaving, plainModels, current, kvPositions, minKvPositions);
+        return new PlanInput(
+                workers, leaving, plainModels, current, kvPositions, minKvPositions, distances);
     }
 
     /** Returns a copy without the workers' recent failures. */
     PlanInput ignoringFailures() {
         List<PlanWorker> cleared = workers.stream().map(PlanWorker::withoutFailures).toList();
-        return new PlanInput(cleared, leaving, models, current, kvPositions, minKvPositions);
+        return new PlanInput(
+                cleared, leaving, models, current, kvPositions, minKvPositions, distances);
+    }
+
+    /** Returns the KV modes that the reporting workers use by default. */
+    List<KvMode> kvModes() {
+        List<KvMode> modes =
+                workers.stream()
+                        .filter(PlanWorker::reporting)
+                        .map(worker ->
+                                worker.traits().flashAttention() ? KvMode.F16 : KvMode.LEGACY)
+                        .distinct()
+                        .toList();
+        return modes.isEmpty() ? List.of(KvMode.LEGACY) : modes;
+    }
+
+    /** Returns the workers whose hours end soon. */
+    List<PlanWorker> stoppingSoon() {
+        return workers.stream().filter(worker -> worker.traits().stopsSoon()).toList();
+    }
+
+    /** Returns the input as it will be when those workers begin to leave. */
+    PlanInput atScheduledStop() {
+        return new PlanInput(
+                workers.stream().filter(worker -> !worker.traits().stopsSoon()).toList(),
+                Stream.concat(leaving.stream(), stoppingSoon().stream()).toList(),
+                models,
+                current,
+                kvPositions,
+                minKvPositions,
+                distances);
     }
 }

@@ -9,6 +9,7 @@ import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.KvMode;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.LinkedHashMap;
@@ -57,6 +58,7 @@ final class PlanInputBuilder {
                     && onDisk == presence.onDisk()
                     && worker.diskBytes() == presence.diskBytes()
                     && worker.gpus().equals(presence.gpus())
+                    && worker.traits().equals(presence.traits())
                     && placed.equals(otherPlaced)
                     && failed.equals(otherFailed);
         }
@@ -130,7 +132,8 @@ final class PlanInputBuilder {
                         presence.multiStage(),
                         presence.onDisk(),
                         presence.diskBytes(),
-                        presence.gpus());
+                        presence.gpus(),
+                        presence.traits());
         PlanWorker reused =
                 cached != null && cached.worker().equals(fresh) ? cached.worker() : fresh;
         return new CacheEntry(
@@ -182,6 +185,7 @@ final class PlanInputBuilder {
                         : draft.footprint()
                                 .memoryBytes(
                                         new Span(0, draft.manifest().blockCount()),
-                                        draftPositions));
+                                        draftPositions,
+                                        KvMode.F16));
     }
 }

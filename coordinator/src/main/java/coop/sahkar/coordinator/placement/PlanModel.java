@@ -1,8 +1,8 @@
 package coop.sahkar.coordinator.placement;
 
-import coop.sahkar.coordinator.state.ModelFootprint;
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.LlamaRelease;
+import coop.sahkar.proto.memory.ModelFootprint;
 
 /**
  * A model as input to the planner.

@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.placement;
 
 import coop.sahkar.coordinator.liveness.GpuMemory;
 import coop.sahkar.coordinator.liveness.HeldShard;
+import coop.sahkar.coordinator.liveness.WorkerTraits;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.proto.LlamaRelease;
 import java.util.List;
@@ -21,6 +22,7 @@ import java.util.List;
  * @param onDisk the shards on its disk, which it can load and others can download
  * @param diskBytes its disk capacity for shards, including those stored; 0 if not reported
  * @param gpus the GPU memory it contributes in addition
+ * @param traits its memory formula and its schedule
  */
 public record PlanWorker(
         String id,
@@ -33,7 +35,8 @@ public record PlanWorker(
         boolean multiStage,
         List<HeldShard> onDisk,
         long diskBytes,
-        GpuMemory gpus) {
+        GpuMemory gpus,
+        WorkerTraits traits) {
     public PlanWorker {
         onDisk = List.copyOf(onDisk);
         serving = List.copyOf(serving);
@@ -60,7 +63,8 @@ public record PlanWorker(
                 false,
                 List.of(),
                 0,
-                GpuMemory.NONE);
+                GpuMemory.NONE,
+                WorkerTraits.NONE);
     }
 
     /** Creates a single-stage worker that serves nothing yet. */
@@ -90,6 +94,22 @@ public record PlanWorker(
         return with(serving, failed, multiStage, onDisk, newGpus);
     }
 
+    public PlanWorker withTraits(WorkerTraits newTraits) {
+        return new PlanWorker(
+                id,
+                memoryBytes,
+                bytesPerSecond,
+                release,
+                serving,
+                failed,
+                reporting,
+                multiStage,
+                onDisk,
+                diskBytes,
+                gpus,
+                newTraits);
+    }
+
     private PlanWorker with(
             List<AssignedShard> newServing,
             List<AssignedShard> newFailed,
@@ -107,6 +127,7 @@ public record PlanWorker(
                 newMultiStage,
                 newOnDisk,
                 diskBytes,
-                newGpus);
+                newGpus,
+                traits);
     }
 }

@@ -17,7 +17,7 @@ final class PlannedShard {
         this.model = model;
         this.span = span;
         this.kvCells = kvCells;
-        this.memoryBytes = model.costs().memoryBytes(span, kvCells);
+        this.memoryBytes = model.costs().memoryBytes(span, kvCells, worker);
         this.tokenNanos = model.costs().tokenNanos(span, worker);
     }
 

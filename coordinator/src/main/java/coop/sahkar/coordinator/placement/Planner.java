@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.placement;
 
 import coop.sahkar.coordinator.state.AssignedShard;
+import coop.sahkar.proto.memory.KvMode;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.LinkedHashMap;
@@ -63,17 +64,50 @@ public final class Planner {
         this.input = input;
         this.localSearch = localSearch;
         this.roster = new WorkerRoster(input.workers(), input.leaving());
-        input.models().forEach(model -> models.add(new ModelAllocation(model)));
+        List<KvMode> modes = input.kvModes();
+        input.models().forEach(model -> models.add(new ModelAllocation(model, modes)));
         models.stream()
                 .sorted(Comparator.comparing(ModelAllocation::id))
                 .forEach(allocation -> byId.put(allocation.id(), allocation));
     }
 
     /**
-     * Makes a plan. If its successors would lead back to the active placement, that placement is
-     * kept to avoid oscillation, unless more layers get assigned on the way.
+     * Makes a plan. Workers whose hours end soon keep their shards and get no new ones, while the
+     * others prepare to serve without them, unless that would leave another model uncovered.
      */
     public static Plan plan(PlanInput input) {
+        Plan usual = planWithoutOscillation(input);
+        List<PlanWorker> stopping = input.stoppingSoon();
+        if (stopping.isEmpty()) {
+            return usual;
+        }
+        Plan ahead = planWithoutOscillation(input.atScheduledStop());
+        if (!usual.shortfalls().keySet().containsAll(ahead.shortfalls().keySet())) {
+            return usual;
+        }
+        SortedMap<String, List<AssignedShard>> assignments = new TreeMap<>(ahead.assignments());
+        for (PlanWorker worker : stopping) {
+            // What the usual plan drops is withdrawn, or no longer fits.
+            List<AssignedShard> kept =
+                    input.current().of(worker.id()).stream()
+                            .filter(shard ->
+                                    usual.assignments()
+                                                    .getOrDefault(worker.id(), List.of())
+                                                    .contains(shard)
+                                            || ahead.assignments()
+                                                    .getOrDefault(worker.id(), List.of())
+                                                    .contains(shard))
+                            .toList();
+            assignments.compute(worker.id(), (_, _) -> kept.isEmpty() ? null : kept);
+        }
+        return new Plan(assignments, ahead.shortfalls());
+    }
+
+    /**
+     * If the successors of a plan would lead back to the active placement, that placement is kept,
+     * unless more layers get assigned on the way.
+     */
+    private static Plan planWithoutOscillation(PlanInput input) {
         SortedMap<String, List<AssignedShard>> current = input.current().assignments();
         long currentBlocks = assignedBlocks(current);
         Plan plan = planOnce(input);

@@ -64,7 +64,8 @@ final class ShortfallMessages {
         SortedMap<String, ModelAllocation> models = new TreeMap<>();
         view.models().stream()
                 .filter(model -> !model.hasSource())
-                .forEach(model -> models.put(model.id(), new ModelAllocation(model)));
+                .forEach(model ->
+                        models.put(model.id(), new ModelAllocation(model, view.kvModes())));
         SortedMap<String, String> reasons = new TreeMap<>();
         if (models.isEmpty() || !view.allReporting()) {
             return reasons;
@@ -91,7 +92,7 @@ final class ShortfallMessages {
         int stages = Math.min(workers.size(), model.cuts().units());
         long needed =
                 draft.costs().memoryBytes(all, kvCells)
-                        + (stages - 1) * draft.costs().bufferBytes(false, kvCells);
+                        + (stages - 1) * draft.costs().stageOverheadBytes(kvCells);
         long free = workers.stream().mapToLong(worker -> availableBytes(worker, draft)).sum();
         if (free < needed) {
             boolean holdsOtherModels =

@@ -1,9 +1,12 @@
 package coop.sahkar.coordinator.placement;
 
-import coop.sahkar.coordinator.state.ModelFootprint;
+import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.KvMode;
+import coop.sahkar.proto.memory.ModelFootprint;
+import java.util.List;
 
-/** Estimates the memory and compute time of a model's spans, from precomputed prefix sums. */
+/** Estimates the memory and compute time of a model's spans. */
 final class SpanCosts {
     /** The fixed cost per layer, whatever its size: graph, attention and callbacks. */
     private static final long BLOCK_OVERHEAD_NANOS = 50_000;
@@ -18,53 +21,58 @@ final class SpanCosts {
 
     private final ModelFootprint footprint;
     private final long draftBytes;
-    private final long[] prefixBytes;
+    private final List<KvMode> modes;
 
-    /** Creates the costs of a model without a draft model. */
+    /** Creates the costs of a model without a draft model, on workers without flash attention. */
     SpanCosts(ModelFootprint footprint) {
-        this(footprint, 0);
+        this(footprint, 0, List.of(KvMode.LEGACY));
     }
 
     /**
      * Creates the costs of a model.
      *
      * @param draftBytes the memory reserved for a draft model at each head
+     * @param modes the modes that the pool's workers use by default; not empty
      */
-    SpanCosts(ModelFootprint footprint, long draftBytes) {
+    SpanCosts(ModelFootprint footprint, long draftBytes, List<KvMode> modes) {
         this.footprint = footprint;
         this.draftBytes = draftBytes;
-        this.prefixBytes = new long[footprint.blockCount() + 1];
-        for (int i = 0; i < footprint.blockCount(); i++) {
-            prefixBytes[i + 1] = prefixBytes[i] + footprint.blockBytes().get(i);
-        }
-    }
-
-    private long blockBytes(Span span) {
-        return prefixBytes[span.end()] - prefixBytes[span.first()];
+        this.modes = modes;
     }
 
     /** Returns the size of a shard's weights, which is what a worker must download. */
     long weightBytes(Span span) {
-        boolean head = span.isHead();
-        boolean tail = span.isTail(footprint.blockCount());
-        return footprint.sharedBytes()
-                + blockBytes(span)
-                + (head ? footprint.embeddingBytes() : 0)
-                + (tail && !(head && footprint.tied()) ? footprint.outputBytes() : 0);
+        return footprint.weightBytes(span);
     }
 
-    /** Returns a shard's total memory, including the draft model for a head. */
+    /** Returns the most memory that a shard takes on any worker, including a head's draft model. */
     long memoryBytes(Span span, int kvCells) {
-        boolean tail = span.isTail(footprint.blockCount());
-        return weightBytes(span)
-                + footprint.kvBytes(span, kvCells)
-                + bufferBytes(tail, kvCells)
-                + (span.isHead() ? draftBytes : 0);
+        long bytes = 0;
+        for (KvMode mode : modes) {
+            bytes = Math.max(bytes, memoryBytes(span, kvCells, mode));
+        }
+        return bytes;
     }
 
-    /** Returns the memory of a shard's buffers: everything but weights and KV cache. */
-    long bufferBytes(boolean tail, int kvCells) {
-        return footprint.buffers().bytes(tail, kvCells);
+    /** Returns the memory that a shard takes on this worker, including a head's draft model. */
+    long memoryBytes(Span span, int kvCells, WorkerAllocation worker) {
+        return memoryBytes(
+                span,
+                kvCells,
+                worker.hasFlashAttention()
+                        ? footprint.modeFor(span, kvCells, worker.memoryBytes())
+                        : KvMode.LEGACY);
+    }
+
+    private long memoryBytes(Span span, int kvCells, KvMode mode) {
+        return footprint.memoryBytes(span, kvCells, mode) + (span.isHead() ? draftBytes : 0);
+    }
+
+    /** Returns the memory that each further stage adds to a chain. */
+    long stageOverheadBytes(int kvCells) {
+        return modes.contains(KvMode.LEGACY)
+                ? footprint.buffers().bytes(false, kvCells)
+                : footprint.computeBytes(new Span(0, 1), kvCells, ShardBuffers.MAX_ROWS);
     }
 
     /**
@@ -73,7 +81,9 @@ final class SpanCosts {
      */
     long tokenNanos(Span span, WorkerAllocation worker) {
         boolean tail = span.isTail(footprint.blockCount());
-        double bytesRead = blockBytes(span) + (tail ? OUTPUT_WEIGHT * footprint.outputBytes() : 0);
+        double bytesRead =
+                footprint.blockBytes().sum(span)
+                        + (tail ? OUTPUT_WEIGHT * footprint.outputBytes() : 0);
         return span.length() * BLOCK_OVERHEAD_NANOS + worker.readNanos(bytesRead);
     }
 }

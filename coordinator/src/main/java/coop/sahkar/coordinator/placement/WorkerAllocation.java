@@ -70,6 +70,10 @@ final class WorkerAllocation {
         return worker.multiStage() || !worker.reporting();
     }
 
+    boolean hasFlashAttention() {
+        return worker.traits().flashAttention();
+    }
+
     /** Returns the host and GPU memory it contributes. */
     long memoryBytes() {
         return worker.memoryBytes() + worker.gpus().bytes();

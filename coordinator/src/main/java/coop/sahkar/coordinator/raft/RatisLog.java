@@ -24,6 +24,8 @@ import java.util.Arrays;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.ReadWriteLock;
+import java.util.concurrent.locks.ReentrantReadWriteLock;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.apache.ratis.conf.Parameters;
@@ -53,6 +55,13 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
     private static final int READ_TIMEOUT_MILLIS = 3_000;
     private static final int POLL_MILLIS = 10;
     private static final int DISK_PROBE_INTERVAL_MILLIS = 2_000;
+
+    /**
+     * Servers with one id in one JVM share Ratis's metric registries, and a server that starts
+     * while another closes may get a null one. A start takes the write lock, and a close the read
+     * lock.
+     */
+    private static final ReadWriteLock METRIC_REGISTRIES = new ReentrantReadWriteLock();
 
     private final RaftNode node;
     private final Path directory;
@@ -259,6 +268,7 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
         ExitUtils.disableSystemExit();
         requireFreePort(node);
         RaftServer server = null;
+        METRIC_REGISTRIES.writeLock().lock();
         try {
             RaftMetaRepair.repairIfNeeded(directory.toPath(), node);
             server =
@@ -280,6 +290,8 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
                                     + "or start with an empty one")
                             .formatted(directory, rootMessage(e)),
                     e);
+        } finally {
+            METRIC_REGISTRIES.writeLock().unlock();
         }
     }
 
@@ -362,12 +374,20 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
                         realTime.nanoTime()
                                 + TimeUnit.MILLISECONDS.toNanos(DISK_PROBE_INTERVAL_MILLIS);
             }
-            if (leaderId().isEmpty() || !members().hasSelf()) {
+            if (leaderId().isEmpty() || !members().hasSelf() || isLeaderStarting()) {
                 realTime.park(POLL_MILLIS, TimeUnit.MILLISECONDS);
             } else if (tryQuorumRead(Math.min(remainingMillis, READ_TIMEOUT_MILLIS))) {
                 return;
             }
         }
+    }
+
+    /**
+     * In a group of one, Ratis serves reads before a new leader has committed the log's last
+     * entries.
+     */
+    private boolean isLeaderStarting() {
+        return info().map(i -> i.isLeader() && !i.isLeaderReady()).orElse(false);
     }
 
     private boolean tryQuorumRead(long timeoutMillis) {
@@ -478,10 +498,13 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
         closing = true;
         staleness.close();
         clients.close();
+        METRIC_REGISTRIES.readLock().lock();
         try {
             server.close();
         } catch (IOException e) {
             LOG.warn("the log did not close cleanly: {}", e.getMessage());
+        } finally {
+            METRIC_REGISTRIES.readLock().unlock();
         }
     }
 }

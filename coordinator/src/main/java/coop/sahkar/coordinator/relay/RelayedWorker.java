@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.relay;
 
+import coop.sahkar.proto.BandwidthPacer;
 import java.util.HashMap;
 import java.util.LinkedHashSet;
 import java.util.Map;

@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.routing;
 import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
+import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.proto.Limits;
@@ -18,12 +19,20 @@ import java.util.TreeSet;
 /**
  * Chooses the peers whose latency each worker should measure: those that could be the next stage
  * after one of its own, and for a tail the heads. If there are too many, half are the nearest known
- * peers and half rotate each round, so that the worker eventually finds the nearest ones. Relayed
- * peers are omitted, since their endpoints are useless to other workers. Pure.
+ * peers and half rotate each round, so that the worker eventually finds the nearest ones. A worker
+ * that takes part in direct links also gets relayed peers and, while it has no shards in a small
+ * pool, all others, so that the planner can order a new chain. Pure.
  */
 public final class LatencyProbePlan {
     /** The interval between a worker's measurement rounds. */
     public static final int INTERVAL_MILLIS = 10_000;
+
+    /**
+     * With fewer workers every order makes the same ring, and with more the planner orders none.
+     */
+    private static final int MIN_ORDERED_WORKERS = 4;
+
+    private static final int MAX_ORDERED_WORKERS = 16;
 
     private static final int NEAREST_PEERS = Limits.MAX_MEASURED_PEERS / 2;
 
@@ -45,7 +54,7 @@ public final class LatencyProbePlan {
         this.nowMillis = nowMillis;
         for (WorkerPresence worker : presence.values()) {
             for (ShardStatus shard : worker.shards()) {
-                if (shard.serving() && worker.reach() == WorkerPresence.Reach.DIRECT) {
+                if (shard.serving()) {
                     workersByFirstBlock
                             .computeIfAbsent(shard.modelId(), _ -> new TreeMap<>())
                             .computeIfAbsent(shard.span().first(), _ -> new TreeSet<>())
@@ -56,12 +65,33 @@ public final class LatencyProbePlan {
     }
 
     /**
+     * True if two workers are assigned layers of one model, or the pool is so small that they may
+     * be.
+     */
+    public static boolean mayBeNeighbours(PoolState state, String one, String other) {
+        List<String> models =
+                state.placement().of(one).stream().map(AssignedShard::modelId).toList();
+        return !one.equals(other)
+                && (state.workers().size() <= MAX_ORDERED_WORKERS
+                        || state.placement().of(other).stream()
+                                .anyMatch(shard -> models.contains(shard.modelId())));
+    }
+
+    /**
      * Returns the ids of the peers that a worker should measure, sorted.
      *
+     * @param directLinks whether the worker shows its address to peers in order to get direct links
      * @param round selects the rotating subset if there are too many
      */
-    public List<String> peers(String workerId, long round) {
-        SortedSet<String> candidates = candidates(workerId);
+    public List<String> peers(String workerId, boolean directLinks, long round) {
+        SortedSet<String> candidates = candidates(workerId, directLinks);
+        candidates.removeIf(id -> {
+            WorkerPresence peer = presence.get(id);
+            return peer == null
+                    || !peer.isReporting()
+                    || !(peer.reach() == WorkerPresence.Reach.DIRECT
+                            || (directLinks && peer.reach() == WorkerPresence.Reach.RELAYED));
+        });
         if (candidates.size() <= Limits.MAX_MEASURED_PEERS) {
             return List.copyOf(candidates);
         }
@@ -87,11 +117,17 @@ public final class LatencyProbePlan {
         return List.copyOf(chosen);
     }
 
-    private SortedSet<String> candidates(String workerId) {
+    private SortedSet<String> candidates(String workerId, boolean directLinks) {
         SortedSet<String> candidates = new TreeSet<>();
         WorkerPresence worker = presence.get(workerId);
         if (worker == null) {
             return candidates;
+        }
+        if (directLinks
+                && worker.shards().isEmpty()
+                && presence.size() >= MIN_ORDERED_WORKERS
+                && presence.size() <= MAX_ORDERED_WORKERS) {
+            candidates.addAll(presence.keySet());
         }
         for (ShardStatus shard : worker.shards()) {
             ModelRecord model = state.models().get(shard.modelId());

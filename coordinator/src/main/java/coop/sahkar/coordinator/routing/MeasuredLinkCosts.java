@@ -7,14 +7,22 @@ public record MeasuredLinkCosts(LatencyTable table, long nowMillis) implements L
     /** The one-way latency assumed between workers on the same host until it is measured. */
     static final long SAME_HOST_MICROS = 100;
 
+    /**
+     * The detour through a coordinator that is assumed for a relayed worker until a link is
+     * measured.
+     */
+    static final long RELAY_MICROS = 30_000;
+
     @Override
     public long micros(StageOffer from, StageOffer to) {
         LatencyTable.PathLatency path = table.between(from.workerId(), to.workerId(), nowMillis);
         if (!path.reachable()) {
             return UNREACHABLE_MICROS;
         }
-        boolean unmeasuredSameHost =
-                !path.measured() && !to.isRelayed() && host(from).equals(host(to));
+        if (to.isRelayed() && !table.hasMeasured(from.workerId(), to.workerId(), nowMillis)) {
+            return path.micros() + RELAY_MICROS;
+        }
+        boolean unmeasuredSameHost = !path.measured() && host(from).equals(host(to));
         return unmeasuredSameHost ? SAME_HOST_MICROS : path.micros();
     }
 

@@ -258,7 +258,7 @@ public final class PoolRouteRepairer implements RouteRepairer {
                         state.placement().generation(),
                         current.extendedSampling());
         liveness.leases().onRerouted(current, next, liveness.clockMillis());
-        return new SignedRoute(sealer.seal(next));
+        return new SignedRoute(sealer.seal(next.withTailKey(liveness.leases().tailKey(stages))));
     }
 
     private Problem explainNoRoute(

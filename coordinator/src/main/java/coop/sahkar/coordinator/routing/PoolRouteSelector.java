@@ -168,7 +168,7 @@ public final class PoolRouteSelector implements RouteSelector {
                         state.placement().generation(),
                         !request.extendedSampling().isEmpty());
         liveness.leases().onRouted(ticket, liveness.clockMillis());
-        return new SignedRoute(sealer.seal(ticket));
+        return new SignedRoute(sealer.seal(ticket.withTailKey(liveness.leases().tailKey(stages))));
     }
 
     /** Returns the positions of the longest session that some chain can hold when it is empty. */

@@ -12,9 +12,6 @@ final class StageCost {
     /** The cost of a hop apart from network latency: serialization and waiting for a batch. */
     static final long HOP_MICROS = 500;
 
-    /** The extra cost of a worker whose traffic is relayed through a coordinator. */
-    static final long RELAY_MICROS = 30_000;
-
     /** This many concurrent sessions double a stage's cost. */
     private static final int SESSIONS_TO_DOUBLE = 4;
 
@@ -38,8 +35,7 @@ final class StageCost {
         // The bonus grows with compute time, because a slow worker takes longer to recompute the
         // cache.
         long affinityBonus = preferred ? terms.affinityBonusMicros() + compute : 0;
-        long relay = offer.isRelayed() ? RELAY_MICROS : 0;
-        return HOP_MICROS + relay + load + noise - affinityBonus;
+        return HOP_MICROS + load + noise - affinityBonus;
     }
 
     private static long kvPressure(StageOffer offer, long compute) {

@@ -1,62 +1,30 @@
 package coop.sahkar.coordinator.state;
 
 import coop.sahkar.proto.ShardBuffers;
-import java.util.ArrayList;
-import java.util.Arrays;
-import java.util.List;
-import java.util.OptionalInt;
-import java.util.regex.Matcher;
-import java.util.regex.Pattern;
+import coop.sahkar.proto.memory.MemoryProfile;
+import coop.sahkar.proto.memory.ModelFootprint;
+import java.util.LinkedHashMap;
+import java.util.Map;
 
-/** Computes a model's memory footprint from the names and sizes of its tensors. */
+/** Computes a model's memory footprint from its manifest. */
 public final class Footprints {
     public static final String EMBEDDING = "token_embd.weight";
-    static final String OUTPUT = "output.weight";
     public static final String OUTPUT_NORM = "output_norm.weight";
-
-    private static final Pattern BLOCK = Pattern.compile("blk\\.([0-9]{1,4})\\..+");
 
     private Footprints() {}
 
     /** Returns the footprint of a manifest that has passed {@code ManifestRules}. */
     public static ModelFootprint of(ModelManifest manifest) {
-        long[] blocks = new long[manifest.blockCount()];
-        long embedding = 0;
-        long output = 0;
-        long shared = 0;
-        for (ModelManifest.Tensor tensor : manifest.tensors()) {
-            OptionalInt block = blockIndex(tensor.name());
-            if (block.isPresent()) {
-                // Layers beyond the last are for multi-token prediction and are never loaded.
-                if (block.getAsInt() < blocks.length) {
-                    blocks[block.getAsInt()] += tensor.bytes();
-                }
-            } else if (tensor.name().equals(EMBEDDING)) {
-                embedding = tensor.bytes();
-            } else if (tensor.name().equals(OUTPUT)) {
-                output = tensor.bytes();
-            } else {
-                shared += tensor.bytes();
-            }
-        }
-        boolean tied = output == 0;
-        List<Long> perBlock = new ArrayList<>(Arrays.stream(blocks).boxed().toList());
-        return new ModelFootprint(
-                perBlock,
-                embedding,
-                tied ? embedding : output,
-                tied,
-                shared,
-                manifest.kvBytesPerPositionPerBlock(),
-                ShardBuffers.of(
-                        manifest.width(), manifest.vocabulary(), manifest.attentionHeads()));
-    }
-
-    /** Returns the index of the layer that a tensor belongs to; empty for other tensors. */
-    public static OptionalInt blockIndex(String tensorName) {
-        Matcher matcher = BLOCK.matcher(tensorName);
-        return matcher.matches()
-                ? OptionalInt.of(Integer.parseInt(matcher.group(1)))
-                : OptionalInt.empty();
+        Map<String, Long> tensors = new LinkedHashMap<>();
+        manifest.tensors().forEach(tensor -> tensors.put(tensor.name(), tensor.bytes()));
+        return ModelFootprint.of(
+                tensors,
+                manifest.keyValueBytes(),
+                ShardBuffers.of(manifest.width(), manifest.vocabulary(), manifest.attentionHeads()),
+                manifest.memoryProfile()
+                        .orElseGet(() ->
+                                MemoryProfile.uniform(
+                                        manifest.blockCount(),
+                                        manifest.kvBytesPerPositionPerBlock())));
     }
 }

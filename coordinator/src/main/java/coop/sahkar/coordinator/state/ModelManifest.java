@@ -2,7 +2,9 @@ package coop.sahkar.coordinator.state;
 
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.LlamaRelease;
+import coop.sahkar.proto.memory.MemoryProfile;
 import java.util.List;
+import java.util.Optional;
 
 /**
  * The parts of a model's manifest that a coordinator needs.
@@ -20,6 +22,7 @@ import java.util.List;
  * @param fileBytes the size of the published file
  * @param kvBytesPerPositionPerBlock the KV cache bytes per position and layer
  * @param attentionHeads query heads per layer; 0 if unspecified
+ * @param memoryProfile more exact sizes; empty in manifests of older publishers
  * @param keyValueBytes the size of the GGUF metadata section
  * @param tensors every tensor, in file order
  * @param encoded the manifest exactly as it was published
@@ -38,6 +41,7 @@ public record ModelManifest(
         long fileBytes,
         long kvBytesPerPositionPerBlock,
         int attentionHeads,
+        Optional<MemoryProfile> memoryProfile,
         long keyValueBytes,
         List<Tensor> tensors,
         Encoded encoded) {

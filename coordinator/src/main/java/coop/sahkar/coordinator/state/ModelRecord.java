@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.state;
 
+import coop.sahkar.proto.memory.ModelFootprint;
 import java.util.List;
 import java.util.stream.Stream;
 

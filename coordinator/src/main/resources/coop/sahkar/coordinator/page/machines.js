@@ -19,6 +19,13 @@ const POLL_MILLIS = 10_000;
  */
 
 /**
+ * @typedef {object} Link
+ * @property {string} to
+ * @property {"direct" | "relayed" | "lan" | "public" | "dial_back" | "hole_punch" | "port_mapping"} kind
+ * @property {number} one_way_micros
+ */
+
+/**
  * @typedef {object} Machine
  * @property {string} machine
  * @property {"serving" | "preparing" | "failing" | "unreachable" | "spare" | "waiting" | "leaving" | "excluded" | "away"} doing
@@ -30,6 +37,7 @@ const POLL_MILLIS = 10_000;
  * @property {number} weight_bytes_per_second
  * @property {number} load_percent
  * @property {boolean} relayed whether other machines reach it through a coordinator
+ * @property {Link[]} links to its possible neighbours in a route
  * @property {Shard[]} parts
  */
 
@@ -41,12 +49,33 @@ function statusText(machine) {
   return t(`status_${machine.doing}`, { percent: formatPercent(done, total) });
 }
 
-/** How other machines reach this one. @param {Machine} machine */
+/** How other machines reach this one, and how it reaches its neighbours. @param {Machine} machine */
 function renderLink(machine) {
   if (machine.doing === "away" || machine.doing === "unreachable") {
     return "–";
   }
-  return machine.relayed ? h("span", { class: "relayed" }, t("linkRelayed")) : t("linkDirect");
+  const reach = machine.relayed
+    ? h("span", { class: "relayed" }, t("linkRelayed"))
+    : t("linkDirect");
+  if (machine.links.length === 0) {
+    return reach;
+  }
+  return h(
+    "details",
+    { class: "links" },
+    h("summary", null, reach),
+    machine.links.map((link) =>
+      h(
+        "div",
+        { key: link.to },
+        t("linkTo", {
+          to: link.to,
+          kind: t(`linkKind_${link.kind}`),
+          millis: Math.ceil(link.one_way_micros / 1000),
+        }),
+      ),
+    ),
+  );
 }
 
 /**

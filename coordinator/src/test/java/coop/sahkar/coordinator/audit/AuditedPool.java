@@ -9,9 +9,12 @@ import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.command.Command.PublishModel;
 import coop.sahkar.coordinator.state.command.Command.RegisterWorker;
+import coop.sahkar.governance.ledger.LedgerPolicy;
+import coop.sahkar.governance.ledger.Work;
 import coop.sahkar.proto.Span;
 import java.util.ArrayList;
 import java.util.Collection;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
@@ -31,6 +34,9 @@ final class AuditedPool implements ProbeRunner {
      */
     private static final int NEAR_TIE_PERCENT = 8;
 
+    static final int BLOCKS = 6;
+    private static final int PROMPT_TOKENS = 16;
+
     private static final List<String> SHARDS = List.of("a", "b", "c");
 
     /** How a faulty worker behaves. */
@@ -48,8 +54,14 @@ final class AuditedPool implements ProbeRunner {
     final Set<String> absent = new TreeSet<>();
     private final int copies;
     private final Random random;
-    private final ModelManifest model = Fixtures.model("m", 6);
+    private final ModelManifest model = Fixtures.model("m", BLOCKS);
     int probes;
+
+    /** What all probes would have cost a user. */
+    long probeMicros;
+
+    /** The cost of all users' requests. */
+    long useMicros;
 
     AuditedPool(int copies, long seed) {
         this.copies = copies;
@@ -123,7 +135,10 @@ final class AuditedPool implements ProbeRunner {
                             ? candidates.get(random.nextInt(candidates.size()))
                             : preferred.getFirst());
         }
-        return new ProbeResult.Completed(route, output(request, route), " and why");
+        List<Integer> tokens = new ArrayList<>(output(request, route));
+        tokens.addAll(Collections.nCopies(Math.max(0, request.maxTokens() - tokens.size()), 0));
+        probeMicros += Work.of(PROMPT_TOKENS, tokens.size(), BLOCKS).micros(LedgerPolicy.DEFAULT);
+        return new ProbeResult.Completed(route, PROMPT_TOKENS, tokens, " and why");
     }
 
     private List<Integer> output(ProbeRequest request, List<String> route) {

@@ -4,6 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.audit.AuditedPool.Fault;
 import coop.sahkar.coordinator.state.command.Command.ReadmitWorker;
+import coop.sahkar.governance.ledger.LedgerPolicy;
+import coop.sahkar.governance.ledger.Work;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;
 import org.junit.jupiter.api.Test;
@@ -16,6 +19,10 @@ class AuditorTest {
     private static final boolean CAMPAIGN = Boolean.getBoolean("sahkar.campaign");
     private static final int SEEDS = CAMPAIGN ? 1_000 : 40;
     private static final int LONG_SEEDS = CAMPAIGN ? 100 : 4;
+    private static final int MAX_REQUESTS_TO_CATCH = 10_000;
+
+    /** Use between two audits that pays for any trial. */
+    private static final long HEAVY_USE_MICROS = 100_000_000;
 
     @Test
     void roundingDifferencesDoNotExcludeHonestWorkers() throws InterruptedException {
@@ -118,7 +125,89 @@ class AuditorTest {
     private static void run(Auditor auditor, AuditedPool pool, int trials)
             throws InterruptedException {
         for (int i = 0; i < trials; i++) {
-            auditor.audit(pool.log.state(), pool.serving());
+            pool.useMicros += HEAVY_USE_MICROS;
+            auditor.audit(pool.log.state(), pool.serving(), pool.useMicros);
         }
+    }
+
+    /**
+     * Serves requests of 200 prompt and 200 completion tokens, with a chance to audit after each.
+     */
+    private static void serve(Auditor auditor, AuditedPool pool, int requests)
+            throws InterruptedException {
+        for (int i = 0; i < requests; i++) {
+            pool.useMicros += Work.of(200, 200, AuditedPool.BLOCKS).micros(LedgerPolicy.DEFAULT);
+            auditor.audit(pool.log.state(), pool.serving(), pool.useMicros);
+        }
+    }
+
+    private static void idle(Auditor auditor, AuditedPool pool, int ticks)
+            throws InterruptedException {
+        for (int i = 0; i < ticks; i++) {
+            auditor.audit(pool.log.state(), pool.serving(), pool.useMicros);
+        }
+    }
+
+    @Test
+    void anIdlePoolRunsOnlyTheTrialsOfNewWorkers() throws InterruptedException {
+        for (long seed = 0; seed < SEEDS; seed++) {
+            AuditedPool pool = new AuditedPool(3, seed);
+            AuditCounts counts = new AuditCounts();
+            Auditor auditor = auditor(pool, counts, seed);
+            idle(auditor, pool, 100);
+            int probes = pool.probes;
+
+            idle(auditor, pool, 1_000);
+
+            assertThat(counts.agreed() + counts.outvoted() + counts.inconclusive())
+                    .isGreaterThanOrEqualTo(9 * SuspicionTracker.TRIALS_WHEN_NEW);
+            assertThat(pool.probes).as("seed %s", seed).isEqualTo(probes);
+        }
+    }
+
+    @Test
+    void aNewWorkerThatIsWrongIsExcludedWithoutAnyUse() throws InterruptedException {
+        AuditedPool pool = new AuditedPool(4, 1);
+        pool.faults.put("b2", Fault.WRONG);
+
+        idle(auditor(pool, new AuditCounts(), 1), pool, 200);
+
+        assertThat(pool.excluded()).containsExactly("b2");
+    }
+
+    @Test
+    void auditsCostAboutTwoPercentOfUse() throws InterruptedException {
+        AuditedPool pool = new AuditedPool(3, 1);
+        Auditor auditor = auditor(pool, new AuditCounts(), 1);
+        idle(auditor, pool, 100);
+        pool.probeMicros = 0;
+
+        serve(auditor, pool, 20_000);
+
+        double share = (double) pool.probeMicros / pool.useMicros;
+        System.out.printf("audits cost %.2f %% of use%n", 100 * share);
+        assertThat(share).isBetween(0.018, 0.025);
+    }
+
+    @ParameterizedTest
+    @EnumSource(names = {"WRONG", "AT_TIMES"})
+    void aWorkerThatGoesWrongLaterIsCaughtAsThePoolIsUsed(Fault fault) throws InterruptedException {
+        List<Integer> requests = new ArrayList<>();
+        for (long seed = 0; seed < SEEDS; seed++) {
+            AuditedPool pool = new AuditedPool(3, seed);
+            Auditor auditor = auditor(pool, new AuditCounts(), seed);
+            serve(auditor, pool, 100 + 7 * (int) seed);
+            pool.faults.put("b2", fault);
+            int served = 0;
+            for (; pool.excluded().isEmpty() && served < MAX_REQUESTS_TO_CATCH; served++) {
+                serve(auditor, pool, 1);
+            }
+            assertThat(pool.excluded()).as("seed %s", seed).containsExactly("b2");
+            requests.add(served);
+        }
+        requests.sort(null);
+        System.out.printf(
+                "%s: excluded after a median of %d requests, at most %d%n",
+                fault, requests.get(SEEDS / 2), requests.getLast());
     }
 }

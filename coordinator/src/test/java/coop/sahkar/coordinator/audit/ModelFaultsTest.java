@@ -18,7 +18,7 @@ class ModelFaultsTest {
             faults.start((request, _, _) -> {
                 probed.add(request.modelId());
                 return request.modelId().equals("healthy")
-                        ? new ProbeResult.Completed(List.of("a"), List.of(1), "text")
+                        ? new ProbeResult.Completed(List.of("a"), 1, List.of(1), "text")
                         : new ProbeResult.Failed("NaN");
             });
             List.of("healthy", "broken", "withdrawn").forEach(id -> faults.record(id, "NaN"));

@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.liveness;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.liveness.ShardStatus.Phase;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.proto.RouteStage;
@@ -11,6 +12,7 @@ import coop.sahkar.proto.Ticket;
 import java.util.List;
 import java.util.Objects;
 import java.util.function.LongFunction;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
 class LeaseTableTest {
@@ -247,5 +249,20 @@ class LeaseTableTest {
                 0,
                 0,
                 ShardStatus.TokenTimings.UNKNOWN);
+    }
+
+    @Test
+    void aRouteGetsItsTailsKeyOnlyWithAMiddleStageAndNoOlderWorker() {
+        LeaseTable leases = new LeaseTable(0);
+        for (String id : List.of("a", "b", "c")) {
+            leases.setTailKey(id, leases.attached(id, 0), ByteString.copyFromUtf8(id));
+        }
+        List<RouteStage> route =
+                Stream.of("a", "b", "c").map(id -> new RouteStage(id, "", new Span(0, 1))).toList();
+
+        assertThat(leases.tailKey(route).toStringUtf8()).isEqualTo("c");
+        assertThat(leases.tailKey(route.subList(0, 2)).toStringUtf8()).isEmpty();
+        var _ = leases.attached("b", 1);
+        assertThat(leases.tailKey(route).toStringUtf8()).isEmpty();
     }
 }

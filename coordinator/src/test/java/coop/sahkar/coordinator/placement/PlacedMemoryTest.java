@@ -9,6 +9,7 @@ import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.KvMode;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
@@ -32,7 +33,7 @@ class PlacedMemoryTest {
                         new Placement(1, 0, placed),
                         new TreeMap<>(),
                         List.of());
-        SpanCosts costs = new SpanCosts(model.footprint());
+        SpanCosts costs = new SpanCosts(model.footprint(), 0, List.of(KvMode.F16));
         assertThat(PlacedMemory.byModel(state))
                 .containsExactly(
                         Map.entry(

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.Fixtures;
 import coop.sahkar.coordinator.liveness.GpuMemory;
+import coop.sahkar.coordinator.liveness.WorkerTraits;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Footprints;
 import coop.sahkar.coordinator.state.Placement;
@@ -11,9 +12,11 @@ import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.Span;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
 class PlannerTest {
@@ -34,6 +37,31 @@ class PlannerTest {
     void takesAsFewStagesAsFitAndLetsTheOthersReplicate() {
         Plan plan = plan(Placement.EMPTY, List.of(SIX), equalWorkers("a", "b"));
         assertThat(spans(plan)).containsExactly("a [0, 6)", "b [0, 6)");
+    }
+
+    @Test
+    void aRingCrossesAnOceanOnlyTwice() {
+        List<String> west = List.of("a", "c", "e");
+        Distances distances =
+                (from, to) -> west.contains(from) == west.contains(to) ? 5_000 : 80_000;
+        PlanInput input =
+                new PlanInput(
+                        equalWorkers("a", "b", "c", "d", "e", "f"),
+                        List.of(model("six", 6, 6, 1)),
+                        Placement.EMPTY,
+                        KV,
+                        64);
+
+        List<Boolean> inWest =
+                Planner.plan(input.withDistances(distances)).assignments().entrySet().stream()
+                        .sorted(Comparator.comparing(worker -> worker.getValue().getFirst().span()))
+                        .map(worker -> west.contains(worker.getKey()))
+                        .toList();
+
+        assertThat(
+                        IntStream.range(0, 6)
+                                .filter(i -> !inWest.get(i).equals(inWest.get((i + 1) % 6))))
+                .hasSize(2);
     }
 
     @Test
@@ -180,7 +208,8 @@ class PlannerTest {
                         false,
                         List.of(),
                         disk,
-                        GpuMemory.NONE);
+                        GpuMemory.NONE,
+                        WorkerTraits.NONE);
         Plan plan =
                 plan(
                         Placement.EMPTY,

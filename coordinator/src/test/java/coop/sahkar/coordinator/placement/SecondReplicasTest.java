@@ -3,12 +3,12 @@ package coop.sahkar.coordinator.placement;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.state.AssignedShard;
-import coop.sahkar.coordinator.state.ModelFootprint;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.ModelFootprint;
 import java.util.Collections;
 import java.util.List;
 import java.util.SortedMap;

@@ -53,7 +53,7 @@ class LatencyProbePlanTest {
     }
 
     @Test
-    void relayedPeersAreNotProbed() {
+    void relayedPeersAreListedOnlyForDirectLinks() {
         serve("head", 0, 2);
         serve("tail", 2, 6);
         presence.computeIfPresent(
@@ -69,6 +69,8 @@ class LatencyProbePlanTest {
                                 WorkerPresence.Reach.RELAYED,
                                 "relay://c:1/tail"));
         assertThat(peers("head", 0)).isEmpty();
+        assertThat(new LatencyProbePlan(PUBLISHED, presence, latencies, 1).peers("head", true, 0))
+                .containsExactly("tail");
         assertThat(peers("tail", 0)).containsExactly("head");
     }
 
@@ -95,7 +97,7 @@ class LatencyProbePlanTest {
     }
 
     private List<String> peers(String worker, long round) {
-        return new LatencyProbePlan(PUBLISHED, presence, latencies, 1).peers(worker, round);
+        return new LatencyProbePlan(PUBLISHED, presence, latencies, 1).peers(worker, false, round);
     }
 
     private void serve(String worker, int first, int end) {

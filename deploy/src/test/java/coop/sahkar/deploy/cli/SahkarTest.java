@@ -45,6 +45,9 @@ class SahkarTest {
                 "status",
                 "doctor",
                 "workers",
+                "pause",
+                "resume",
+                "limits",
                 "drain",
                 "upgrade",
                 "uninstall",
@@ -182,6 +185,14 @@ class SahkarTest {
         assertThat(result.err()).contains(address).hasLineCount(1);
     }
 
+    @Test
+    void limitsArePrintedAsJsonAsTheyCanBeSetAgain() {
+        InProcessCli.Run result =
+                run("limits", "--when-idle", "10m", "--json", "--data", folder.toString());
+
+        assertThat(result.out()).contains("\"when_idle\" : \"10m\"", "\"memory\" : \"default\"");
+    }
+
     /** The exceptions run until they are stopped, or have no structured result. */
     @Test
     void allOtherCommandsPrintJsonForPrograms() {
@@ -197,6 +208,8 @@ class SahkarTest {
                         "coordinator",
                         "worker",
                         "drain",
+                        "pause",
+                        "resume",
                         "service",
                         "upgrade",
                         "uninstall",

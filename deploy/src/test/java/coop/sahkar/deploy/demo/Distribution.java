@@ -20,7 +20,7 @@ public final class Distribution {
     public record Run(int exitCode, String out, String err) {}
 
     private static final String CODECS =
-            RingOptions.REMOTE_CODECS.stream().map(Enum::name).collect(Collectors.joining(","));
+            RingOptions.FAST_LINK_CODECS.stream().map(Enum::name).collect(Collectors.joining(","));
 
     private static final String JAVA_OPTIONS = "SAHKAR_JAVA_OPTS";
 

@@ -4,97 +4,191 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.governance.Policy;
+import coop.sahkar.proto.tls.PeerRule;
+import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.proto.v1.Chat;
+import coop.sahkar.proto.v1.ChatMessage;
+import coop.sahkar.proto.v1.Finished;
+import coop.sahkar.proto.v1.GenerateRequest;
+import coop.sahkar.proto.v1.GenerationEvent;
+import coop.sahkar.proto.v1.GenerationGrpc;
+import coop.sahkar.proto.v1.SamplingMessage;
+import coop.sahkar.proto.v1.Started;
+import coop.sahkar.proto.v1.TokenChance;
 import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;
-import java.net.URI;
-import java.net.http.HttpClient;
-import java.net.http.HttpRequest;
-import java.net.http.HttpResponse;
+import io.grpc.ManagedChannel;
 import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Iterator;
+import java.util.List;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
-import tools.jackson.databind.JsonNode;
-import tools.jackson.databind.json.JsonMapper;
 
 /** Speculative decoding with a draft model, over links with high latency. */
 @SystemStage
 class DraftModelIT {
     private static final int DELAY_MILLIS = 25;
+    private static final int STAGES = 3;
     private static final int TOKENS = 80;
+
+    /** Other batches and 8-bit rows round differently, which can reorder tokens this close. */
+    private static final float NEAR_TIE = 0.5f;
 
     @TempDir private Path scratch = Path.of("");
 
-    private static JsonNode ask(DemoPool pool) throws Exception {
-        String body =
-                """
-                {"model": "%s", "temperature": 0, "max_tokens": %d,
-                 "messages": [{"role": "user", "content": "Tell me a story about a fox."}]}\
-                """
-                        .formatted(pool.modelId(), TOKENS);
-        HttpRequest request =
-                HttpRequest.newBuilder(URI.create(pool.url() + "/v1/chat/completions"))
-                        .header("content-type", "application/json")
-                        .POST(HttpRequest.BodyPublishers.ofString(body))
-                        .build();
-        try (HttpClient client = HttpClient.newHttpClient()) {
-            HttpResponse<String> response =
-                    client.send(request, HttpResponse.BodyHandlers.ofString());
-            assertThat(response.statusCode()).as(response.body()).isEqualTo(200);
-            return JsonMapper.builder().build().readTree(response.body());
+    /** For each position, the token and then its closest alternatives. */
+    private record Reply(
+            List<List<TokenChance>> tokens, Finished end, int repairs, long longestGapMillis) {
+        void assertSameAs(Reply reference) {
+            for (int i = 0; i < reference.tokens.size(); i++) {
+                TokenChance expected = reference.tokens.get(i).getFirst();
+                int token = tokens.get(i).getFirst().getToken();
+                if (token != expected.getToken()) {
+                    assertThat(reference.tokens.get(i))
+                            .as("alternatives to token %d at %d", token, i)
+                            .anyMatch(other ->
+                                    other.getToken() == token
+                                            && expected.getLogProbability()
+                                                            - other.getLogProbability()
+                                                    < NEAR_TIE);
+                    return;
+                }
+            }
+            assertThat(tokens).hasSameSizeAs(reference.tokens);
         }
     }
 
-    private static String text(JsonNode response) {
-        return response.at("/choices/0/message/content").asString();
+    /** Runs a greedy generation, and kills its middle stage after that many tokens. */
+    private static Reply ask(DemoPool pool, int killAfter) {
+        GenerateRequest request =
+                GenerateRequest.newBuilder()
+                        .setModel(pool.modelId())
+                        .setChat(
+                                Chat.newBuilder()
+                                        .addMessages(
+                                                ChatMessage.newBuilder()
+                                                        .setRole("user")
+                                                        .setContent(
+                                                                "Tell me a story about a fox.")))
+                        .setMaxTokens(TOKENS)
+                        .setSampling(SamplingMessage.newBuilder().setChances(5))
+                        .build();
+        ManagedChannel channel = Transport.OPEN.to(pool.address(), PeerRule.COORDINATOR).build();
+        try {
+            Iterator<GenerationEvent> events =
+                    GenerationGrpc.newBlockingStub(channel).generate(request);
+            Started started = events.next().getStarted();
+            List<List<TokenChance>> tokens = new ArrayList<>();
+            int repairs = 0;
+            long lastNanos = 0;
+            long gapNanos = 0;
+            for (GenerationEvent event = events.next(); ; event = events.next()) {
+                assertThat(event.hasFailed()).as("%s", event).isFalse();
+                repairs += event.hasRerouted() ? 1 : 0;
+                if (event.hasFinished()) {
+                    return new Reply(
+                            tokens,
+                            event.getFinished(),
+                            repairs,
+                            TimeUnit.NANOSECONDS.toMillis(gapNanos));
+                } else if (event.getDelta().getChancesCount() > 0) {
+                    assertThat(event.getDelta().getPosition())
+                            .isEqualTo(started.getPromptTokens() + tokens.size());
+                    gapNanos =
+                            tokens.isEmpty()
+                                    ? 0
+                                    : Math.max(gapNanos, System.nanoTime() - lastNanos);
+                    lastNanos = System.nanoTime();
+                    event.getDelta()
+                            .getChancesList()
+                            .forEach(top -> tokens.add(top.getChancesList()));
+                    if (tokens.size() == killAfter) {
+                        pool.kill(started.getRoute(1).getWorkerId());
+                    }
+                }
+            }
+        } finally {
+            channel.shutdownNow();
+        }
     }
 
-    private static int acceptedTokens(JsonNode response) {
-        return response.at("/usage/completion_tokens_details/accepted_prediction_tokens").asInt();
+    private static Reply ask(DemoPool pool) {
+        return ask(pool, 0);
     }
 
-    private static boolean hasDraftModel(DemoPool pool) {
+    private static long headsWithDraftModel(DemoPool pool) {
         return pool.workers().stream()
                 .flatMap(worker -> worker.getShardsList().stream())
-                .filter(shard -> shard.getModelId().equals(pool.modelId()))
-                .anyMatch(shard -> !shard.getDraftModel().isEmpty());
+                .filter(shard ->
+                        shard.getModelId().equals(pool.modelId())
+                                && !shard.getDraftModel().isEmpty())
+                .count();
     }
 
     @Test
-    void mostTokensAreAcceptedDraftsAndTheTextIsUnchanged() throws Exception {
+    void mostTokensAreAcceptedDraftsAndAKilledWorkerLosesNone() throws Exception {
         Path model = Distribution.bundledModel();
         try (DemoPool pool = DemoPool.start(Policy.DEFAULT, null, TestDefaults.TIME)) {
-            DemoPool.WorkerConfig workers = new DemoPool.WorkerConfig(3, 1, 0, true, null);
-            pool.serve(Distribution.launcher(), model, workers, 3, _ -> {});
+            pool.serve(
+                    Distribution.launcher(),
+                    model,
+                    new DemoPool.WorkerConfig(2 * STAGES, 1, 0, true, null),
+                    STAGES,
+                    _ -> {});
+            pool.awaitReplicas();
+            Reply before = ask(pool);
             pool.setDelay(DELAY_MILLIS);
-            JsonNode before = ask(pool);
-            assertThat(acceptedTokens(before)).isLessThan(TOKENS / 4);
+            assertThat(ask(pool).end.getDraftsRight()).isLessThan(TOKENS / 4);
 
-            Path small = model.resolveSibling("sahkar-tiny-draft-F16.gguf");
-            try (DemoDraftModel _ = DemoDraftModel.publish(pool, small)) {
-                // The head may still be loading the draft model. A different text fails
-                // immediately.
+            try (DemoDraftModel _ =
+                    DemoDraftModel.publish(
+                            pool, model.resolveSibling("sahkar-tiny-draft-F16.gguf"))) {
+                await().until(() -> headsWithDraftModel(pool) == 2);
                 await("a response with accepted drafts")
                         .until(() -> {
-                            JsonNode drafted = ask(pool);
-                            assertThat(text(drafted)).isEqualTo(text(before));
-                            return acceptedTokens(drafted) > TOKENS / 2;
+                            Reply drafted = ask(pool);
+                            drafted.assertSameAs(before);
+                            return drafted.end.getDraftsRight() > TOKENS / 2;
                         });
-            }
 
-            Distribution.Run removal =
-                    new Distribution(scratch)
-                            .run(
-                                    "models",
-                                    "draft",
-                                    pool.modelId(),
-                                    "--none",
-                                    "--coordinator",
-                                    pool.address(),
-                                    "--data",
-                                    pool.folder().toString());
-            assertThat(removal.exitCode()).as(removal.err()).isZero();
-            await().until(() -> !hasDraftModel(pool));
-            assertThat(text(ask(pool))).isEqualTo(text(before));
+                Reply repaired = ask(pool, 10);
+
+                repaired.assertSameAs(before);
+                System.out.printf(
+                        "killed with a full ring: %d repairs, longest stall %d ms, round trip %d ms%n",
+                        repaired.repairs, repaired.longestGapMillis, STAGES * DELAY_MILLIS);
+            }
+        }
+    }
+
+    @Test
+    void anOperatorRemovesTheDraftModel() throws Exception {
+        Path model = Distribution.bundledModel();
+        try (DemoPool pool = DemoPool.start(Policy.DEFAULT, null, TestDefaults.TIME)) {
+            pool.serve(Distribution.launcher(), model, new DemoPool.WorkerConfig(1, 1), 1, _ -> {});
+            try (DemoDraftModel _ =
+                    DemoDraftModel.publish(
+                            pool, model.resolveSibling("sahkar-tiny-draft-F16.gguf"))) {
+                Reply drafted = ask(pool);
+
+                Distribution.Run removal =
+                        new Distribution(scratch)
+                                .run(
+                                        "models",
+                                        "draft",
+                                        pool.modelId(),
+                                        "--none",
+                                        "--coordinator",
+                                        pool.address(),
+                                        "--data",
+                                        pool.folder().toString());
+
+                assertThat(removal.exitCode()).as(removal.err()).isZero();
+                await().until(() -> headsWithDraftModel(pool) == 0);
+                drafted.assertSameAs(ask(pool));
+            }
         }
     }
 }

@@ -43,7 +43,7 @@ class GpuIT {
             pool.awaitPresent(3);
             pool.publish(Distribution.bundledModel(), 3);
             await("the GPU worker to serve a shard").until(() -> pool.chain().contains("card"));
-            awaitOutput(gpuWorker, "offloading 999 layers");
+            gpuWorker.awaitOutput("offloading 999 layers");
             assertThat(gpuWorker.output()).doesNotContain("GPU disabled, falling back to the CPU");
 
             Completion baseline = pool.client().complete(question(pool));
@@ -79,10 +79,10 @@ class GpuIT {
             Assumptions.assumeTrue(gpuWorker.output().contains("iB of GPU memory"), "no GPU");
             pool.publish(Distribution.bundledModel(), 1);
             pool.awaitOneShardEach(1);
-            awaitOutput(gpuWorker, "layers of span");
+            gpuWorker.awaitOutput("layers of span");
 
             assertThat(completeWithFault(pool, () -> Files.createFile(lost))).isNotBlank();
-            awaitOutput(gpuWorker, "its driver just crashed");
+            gpuWorker.awaitOutput("its driver just crashed");
             assertThat(gpuWorker.alive()).as("the same process").isTrue();
             assertThat(pool.client().complete(question(pool)).text()).isNotBlank();
         }
@@ -94,10 +94,6 @@ class GpuIT {
         } catch (IOException e) {
             return Assumptions.abort("the failing driver needs a C compiler: " + e);
         }
-    }
-
-    private static void awaitOutput(Node node, String text) {
-        await(text).until(() -> node.output().contains(text));
     }
 
     /** Makes llama.cpp accept an emulated GPU. */

@@ -104,7 +104,7 @@ final class InProcessPool extends Pool {
 
     /** Serves the bundled model on one worker per stage, with the codecs of remote links. */
     void serve(int stages) throws Exception {
-        serve(stages, RingOptions.REMOTE_CODECS);
+        serve(stages, RingOptions.FAST_LINK_CODECS);
     }
 
     /** Like {@link #serve(int)}, with the given codecs for hidden states. */

@@ -36,7 +36,7 @@ class ModelOutputIT extends WithPool {
 
     @Override
     void populate(InProcessPool empty) throws Exception {
-        empty.startWorkers(WORKERS, RingOptions.REMOTE_CODECS);
+        empty.startWorkers(WORKERS, RingOptions.FAST_LINK_CODECS);
         empty.run("policy", "set", "pool.withdrawal_notice_seconds=0");
     }
 

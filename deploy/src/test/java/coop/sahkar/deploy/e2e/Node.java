@@ -1,5 +1,8 @@
 package coop.sahkar.deploy.e2e;
 
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
@@ -57,6 +60,11 @@ final class Node implements AutoCloseable {
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
+    }
+
+    /** Waits until the process has printed this text. */
+    void awaitOutput(String text) {
+        await().untilAsserted(() -> assertThat(output()).contains(text));
     }
 
     /** Kills the process with SIGKILL. */

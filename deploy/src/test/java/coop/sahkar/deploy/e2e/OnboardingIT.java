@@ -43,7 +43,7 @@ class OnboardingIT {
     private static final Path JAVA_HOME = Path.of(System.getProperty("java.home"));
 
     /** Enough for half of SmolLM2-135M in Q8_0, but not for all of it. */
-    private static final String DONOR_MEMORY = "165M";
+    private static final String DONOR_MEMORY = "215M";
 
     private static final long MAX_INSTALLER_BYTES = 100_000_000;
     private static final int CURL_TIMED_OUT = 28;

@@ -52,7 +52,7 @@ class RelayedPublisherIT {
     void aPublisherThatKnowsOneCoordinatorIsRelayedByAll() throws Exception {
         try (InProcessPool pool = InProcessPool.start(scratch, ManualTime.START)) {
             pool.addCoordinator("second");
-            pool.startWorkers(2, RingOptions.REMOTE_CODECS);
+            pool.startWorkers(2, RingOptions.FAST_LINK_CODECS);
             PublishOptions options = unreachable(pool, pool.gateways().getLast()).withMinStages(2);
             try (Publication publication =
                     Publisher.publish(
@@ -82,7 +82,7 @@ class RelayedPublisherIT {
     @Test
     void aDownloadResumesAfterACoordinatorRestart() throws Exception {
         try (InProcessPool pool = InProcessPool.start(scratch, ManualTime.START, FreePort.pick())) {
-            pool.startWorkers(1, RingOptions.REMOTE_CODECS);
+            pool.startWorkers(1, RingOptions.FAST_LINK_CODECS);
             PausingOrigin origin = new PausingOrigin(LocalModel.open(Distribution.bundledModel()));
             try (Publication publication =
                     Publisher.publish(

@@ -21,6 +21,7 @@ import coop.sahkar.deploy.cli.InProcessCli;
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;
+import coop.sahkar.proto.memory.MemoryProfile;
 import coop.sahkar.testing.ManualTime;
 import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.agent.control.KnownCoordinators;
@@ -297,6 +298,22 @@ class ReleasedDataIT {
         assertThat(state.members().tokens().values())
                 .map(JoinTokenRecord::owner)
                 .containsExactly(owner);
+    }
+
+    @Test
+    void format4HasAMemoryProfileInItsManifest() throws IOException {
+        PoolState state =
+                PoolBackup.read(
+                        Files.readAllBytes(Path.of("src/test/resources/released/4/backup")));
+
+        assertThat(state.models().values())
+                .singleElement()
+                .satisfies(model -> {
+                    MemoryProfile profile = model.manifest().memoryProfile().orElseThrow();
+                    assertThat(profile.kvBytesPerPosition().toList())
+                            .hasSize(6)
+                            .containsOnly(model.manifest().kvBytesPerPositionPerBlock());
+                });
     }
 
     private void copyCoordinator(Fixture fixture) throws IOException {

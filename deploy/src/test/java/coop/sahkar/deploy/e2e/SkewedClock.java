@@ -6,6 +6,8 @@ import java.nio.ByteOrder;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
+import java.util.List;
+import java.util.stream.Stream;
 
 /** Skews the wall clock of child processes by preloading src/test/clock/offset.c. */
 final class SkewedClock {
@@ -30,6 +32,14 @@ final class SkewedClock {
     void applyTo(ProcessBuilder process) {
         process.environment().put("LD_PRELOAD", library.toString());
         process.environment().put("CLOCK_OFFSET_FILE", offset.toString());
+    }
+
+    /** Wraps a command so that it runs on this clock. */
+    List<String> wrap(List<String> command) {
+        return Stream.concat(
+                        Stream.of("env", "LD_PRELOAD=" + library, "CLOCK_OFFSET_FILE=" + offset),
+                        command.stream())
+                .toList();
     }
 
     /** Sets the offset from the real time, effective immediately. */

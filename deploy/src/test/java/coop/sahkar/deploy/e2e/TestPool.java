@@ -3,8 +3,10 @@ package coop.sahkar.deploy.e2e;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.coordinator.FreePort;
+import coop.sahkar.deploy.cli.InProcessCli;
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.deploy.network.LatencyProxy;
+import coop.sahkar.proto.v1.WorkerStatus;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
@@ -72,7 +74,8 @@ final class TestPool extends Pool {
         return start(scratch, LOOPBACK, new Distribution(scratch), "-vv");
     }
 
-    private static TestPool start(Path scratch, String host, Distribution sahkar, String option)
+    /** Starts a pool of this distribution, whose coordinator gets one more option. */
+    static TestPool start(Path scratch, String host, Distribution sahkar, String option)
             throws IOException {
         TestPool pool = new TestPool(scratch, host, sahkar);
         try {
@@ -181,6 +184,35 @@ final class TestPool extends Pool {
     /** Starts or restarts a worker, and does not wait. */
     Node startWorker(String id, String... more) throws IOException {
         return start(id, workerArguments(id, more));
+    }
+
+    /** Restarts a worker with only the options that it does not remember. */
+    Node restartWithoutLimits(String id) throws IOException {
+        return start(
+                id,
+                List.of(
+                        "worker",
+                        "--exit-with-parent",
+                        "--coordinator",
+                        address(),
+                        "--data",
+                        scratch().resolve(id).toString()));
+    }
+
+    /** Runs a donor's command, such as {@code pause}, on a worker's data folder. */
+    InProcessCli.Run asDonor(String id, String... command) {
+        List<String> arguments = new ArrayList<>(List.of(command));
+        arguments.addAll(List.of("--data", scratch().resolve(id).toString()));
+        return InProcessCli.run(
+                Map.of("HOME", scratch().toString()), arguments.toArray(String[]::new));
+    }
+
+    /** The status of a worker that the pool knows. */
+    WorkerStatus statusOf(String id) {
+        return status().getWorkersList().stream()
+                .filter(worker -> worker.getHello().getWorkerId().equals(id))
+                .findFirst()
+                .orElseThrow();
     }
 
     /** Runs {@code sahkar drain} for a worker in a separate process. */

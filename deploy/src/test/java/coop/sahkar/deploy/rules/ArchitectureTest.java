@@ -80,7 +80,7 @@ class ArchitectureTest {
                     "coop.sahkar.coordinator.gateway.generation.AdmissionQueue",
                     "coop.sahkar.coordinator.gateway.generation.GenerationStateMachine",
                     "coop.sahkar.coordinator.gateway.core.RequestRules",
-                    "coop.sahkar.coordinator.relay.BandwidthPacer",
+                    "coop.sahkar.proto.BandwidthPacer",
                     "coop.sahkar.coordinator.relay.RelayRules",
                     "coop.sahkar.coordinator.routing.Coverage",
                     "coop.sahkar.coordinator.routing.StageOffers",
@@ -212,6 +212,8 @@ class ArchitectureTest {
         noClasses()
                 .that()
                 .resideOutsideOfPackage("coop.sahkar.worker.llama..")
+                .and()
+                .doNotHaveSimpleName("TunDevice") // only benchmarks emulate networks
                 .should()
                 .dependOnClassesThat()
                 .belongToAnyOf(Linker.class, SymbolLookup.class, FunctionDescriptor.class)

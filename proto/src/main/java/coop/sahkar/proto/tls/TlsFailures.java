@@ -2,6 +2,8 @@ package coop.sahkar.proto.tls;
 
 import coop.sahkar.proto.NetworkErrors;
 import java.security.cert.CertificateException;
+import java.security.cert.CertificateExpiredException;
+import java.security.cert.CertificateNotYetValidException;
 import java.util.regex.Pattern;
 import javax.net.ssl.SSLException;
 import org.jspecify.annotations.Nullable;
@@ -13,6 +15,18 @@ public final class TlsFailures {
             Pattern.compile(NetworkErrors.CERTIFICATE_ALERT);
 
     private TlsFailures() {}
+
+    /** True if this side rejected the peer's certificate as expired or not yet valid. */
+    public static boolean isOutsideValidity(@Nullable Throwable failure) {
+        Throwable cause = failure;
+        for (int i = 0; cause != null && i < MAX_CAUSES; i++, cause = cause.getCause()) {
+            if (cause instanceof CertificateExpiredException
+                    || cause instanceof CertificateNotYetValidException) {
+                return true;
+            }
+        }
+        return false;
+    }
 
     /**
      * True if this side rejected the peer's certificate, or the peer reported that it rejected

@@ -1,6 +1,7 @@
 package coop.sahkar.proto.tls;
 
 import coop.sahkar.proto.time.Time;
+import io.grpc.ClientInterceptor;
 import io.grpc.netty.shaded.io.grpc.netty.GrpcSslContexts;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import io.grpc.netty.shaded.io.netty.handler.ssl.SslContext;
@@ -24,11 +25,21 @@ public final class Transport {
     private final @Nullable NodeTls tls;
     private final @Nullable Function<PeerRule, SslContext> clientContexts;
     private final boolean publicCa;
+    private final List<ClientInterceptor> interceptors;
 
     private Transport(
             @Nullable NodeTls tls,
             @Nullable Function<PeerRule, SslContext> clientContexts,
             boolean publicCa) {
+        this(tls, clientContexts, publicCa, List.of());
+    }
+
+    private Transport(
+            @Nullable NodeTls tls,
+            @Nullable Function<PeerRule, SslContext> clientContexts,
+            boolean publicCa,
+            List<ClientInterceptor> interceptors) {
+        this.interceptors = interceptors;
         this.publicCa = publicCa;
         this.tls = tls;
         this.clientContexts = clientContexts;
@@ -95,6 +106,11 @@ public final class Transport {
         return Optional.ofNullable(tls);
     }
 
+    /** Returns a copy whose calls pass through this interceptor, in place of any earlier one. */
+    public Transport withInterceptor(ClientInterceptor interceptor) {
+        return new Transport(tls, clientContexts, publicCa, List.of(interceptor));
+    }
+
     /** Creates a channel builder for a node. */
     public NettyChannelBuilder to(String target, PeerRule expected) {
         return secure(NettyChannelBuilder.forTarget(target), expected);
@@ -102,6 +118,7 @@ public final class Transport {
 
     /** Applies this transport's security to a channel builder. */
     public NettyChannelBuilder secure(NettyChannelBuilder builder, PeerRule expected) {
+        builder.intercept(interceptors);
         return clientContexts == null
                 ? builder.usePlaintext()
                 : builder.useTransportSecurity().sslContext(clientContexts.apply(expected));

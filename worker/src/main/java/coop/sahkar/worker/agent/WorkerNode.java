@@ -3,16 +3,19 @@ package coop.sahkar.worker.agent;
 import com.google.protobuf.ByteString;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Wire;
+import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.Assignment;
 import coop.sahkar.proto.v1.HeldShard;
 import coop.sahkar.proto.v1.MeasurePeers;
+import coop.sahkar.proto.v1.RendezvousCall;
 import coop.sahkar.proto.v1.Revocations;
 import coop.sahkar.proto.v1.Welcome;
 import coop.sahkar.proto.v1.WorkerReport;
 import coop.sahkar.worker.agent.config.Backoff;
 import coop.sahkar.worker.agent.config.DetachCause;
+import coop.sahkar.worker.agent.config.PoolTime;
 import coop.sahkar.worker.agent.config.ReconnectPolicy;
 import coop.sahkar.worker.agent.config.RelayMode;
 import coop.sahkar.worker.agent.config.WorkerCertificate;
@@ -25,7 +28,6 @@ import coop.sahkar.worker.agent.control.AssignmentAdapter;
 import coop.sahkar.worker.agent.control.ControlEvents;
 import coop.sahkar.worker.agent.control.ControlLinks;
 import coop.sahkar.worker.agent.control.KnownCoordinators;
-import coop.sahkar.worker.agent.control.MeasureAdapter;
 import coop.sahkar.worker.agent.control.RepairClient;
 import coop.sahkar.worker.agent.control.TicketKeys;
 import coop.sahkar.worker.agent.host.GpuAllocator;
@@ -42,9 +44,8 @@ import coop.sahkar.worker.agent.reconcile.ShardStatus;
 import coop.sahkar.worker.boundarylog.LogStorage;
 import coop.sahkar.worker.headservice.HeadService;
 import coop.sahkar.worker.llama.LlamaLibrary;
-import coop.sahkar.worker.peers.PeerLatencyMonitor;
 import coop.sahkar.worker.peers.PingService;
-import coop.sahkar.worker.peers.PingTarget;
+import coop.sahkar.worker.relay.PortMapping;
 import coop.sahkar.worker.relay.ReachService;
 import coop.sahkar.worker.relay.RelayClient;
 import coop.sahkar.worker.relay.TunneledSources;
@@ -58,6 +59,7 @@ import coop.sahkar.worker.store.TensorService;
 import coop.sahkar.worker.store.disk.TensorStore;
 import coop.sahkar.worker.store.piece.FetchPolicy;
 import coop.sahkar.worker.store.piece.ShardKey;
+import coop.sahkar.worker.traffic.Traffic;
 import io.grpc.BindableService;
 import java.io.IOException;
 import java.net.InetAddress;
@@ -69,6 +71,7 @@ import java.security.SecureRandom;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.OptionalInt;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
@@ -86,13 +89,15 @@ public final class WorkerNode implements AutoCloseable {
     private static final long DRAIN_MILLIS = 60_000;
     private static final long CLOSING_DRAIN_MILLIS = 3_000;
     private static final String STOP_REASON = "the donor has stopped the worker";
-    private static final int MAX_SEQUENCES = 64;
+
     private static final int ALL_LAYERS = 999;
     private static final Backoff RETRY = new Backoff(5_000, 300_000);
 
     private final WorkerOptions options;
     private final WorkerListener listener;
-    private final Time time;
+    private final PoolTime time;
+    private final Traffic traffic;
+    private final Transport transport;
     private final List<AutoCloseable> opened = new ArrayList<>();
     private final CountDownLatch stopped = new CountDownLatch(1);
     private final AtomicBoolean closing = new AtomicBoolean();
@@ -108,10 +113,11 @@ public final class WorkerNode implements AutoCloseable {
     private final WorkerCertificate certificate;
     private final RelayClient relays;
     private final InetSocketAddress localAddress;
-    private final PeerLatencyMonitor meter;
+    private final NeighbourLinks neighbours;
     private final RepairClient repairs;
     private final Ring ring;
     private final WorkerDrain drain;
+    private volatile long stopsInSeconds;
 
     /**
      * Starts a worker. Returns once it listens; it connects to coordinators and loads shards in the
@@ -122,10 +128,29 @@ public final class WorkerNode implements AutoCloseable {
      */
     public static WorkerNode start(WorkerOptions options, WorkerListener listener, Time time)
             throws WorkerException {
+        WorkerIdentity identity =
+                WorkerIdentity.open(options.data(), options.name(), new SecureRandom());
+        return start(
+                options, identity.workerId(), listener, time, new ArrayList<>(List.of(identity)));
+    }
+
+    /** Starts a worker in a data directory that the caller has locked, and keeps locked. */
+    public static WorkerNode start(
+            WorkerOptions options, WorkerIdentity identity, WorkerListener listener, Time time)
+            throws WorkerException {
+        return start(options, identity.workerId(), listener, time, new ArrayList<>());
+    }
+
+    private static WorkerNode start(
+            WorkerOptions options,
+            String workerId,
+            WorkerListener listener,
+            Time time,
+            List<AutoCloseable> opened)
+            throws WorkerException {
         JitWarmUp.startOnce();
-        List<AutoCloseable> opened = new ArrayList<>();
         try {
-            return new WorkerNode(options, listener, time, opened);
+            return new WorkerNode(options, workerId, listener, new PoolTime(time), opened);
         } catch (StageException | IOException e) {
             closeAll(opened);
             throw new WorkerException(String.valueOf(e.getMessage()), e);
@@ -137,58 +162,59 @@ public final class WorkerNode implements AutoCloseable {
 
     private WorkerNode(
             WorkerOptions options,
+            String workerId,
             WorkerListener listener,
-            Time time,
+            PoolTime time,
             List<AutoCloseable> resources)
             throws WorkerException, StageException, IOException {
         RandomGenerator random = new SecureRandom();
         this.options = options;
         this.listener = listener;
         this.time = time;
-        WorkerIdentity identity = WorkerIdentity.open(options.data(), options.name(), random);
-        resources.add(identity);
+        this.traffic = new Traffic(options.uploadBytesPerSecond(), time);
         this.coordinators = KnownCoordinators.load(options.data());
-        LlamaLibrary library = loadLibrary(options);
+        LlamaLibrary library =
+                LlamaLibrary.select(
+                        options.libraryDirectory(),
+                        options.home(),
+                        options.data().resolve("llama"));
         this.store = TensorStore.open(options.data().resolve("shards"), options.diskBytes(), time);
 
-        this.certificate = WorkerCertificate.open(options, identity.workerId(), time);
+        this.certificate = WorkerCertificate.open(options, workerId, time);
         resources.add(certificate);
-        Transport transport = certificate.transport();
-        this.relays = new RelayClient(identity.workerId(), transport, time);
+        this.transport = certificate.transport().withInterceptor(traffic.callCounter());
+        this.relays = new RelayClient(workerId, transport, time);
         resources.add(relays);
-        this.ring = new Ring(ringOptions(identity.workerId()), keys, relays, transport, time);
+        this.ring = new Ring(ringOptions(workerId), keys, relays, transport, traffic, time);
         resources.add(ring);
         HostedHeads heads = new HostedHeads();
         int port =
                 ring.listen(
                                 new InetSocketAddress(options.bindHost(), options.port()),
-                                services(identity.workerId(), heads))
+                                services(workerId, heads))
                         .port();
         this.localAddress = localAddress(port);
-        this.gpus = new GpuAllocator(library, options, listener::onGpuStatus);
+        this.gpus = new GpuAllocator(library, options, listener);
         this.gpuBytesPerSecond = gpus.isUsable() ? measureGpuSpeed(library) : 0;
-        this.self = self(identity.workerId(), port, library);
+        this.self = self(workerId, port, library);
         HostOptions hostOptions = hostOptions(library);
-        this.links = newControlLinks(random);
+        this.links = newControlLinks(library, random);
         resources.add(links);
-        this.meter = newPeerMeter();
-        resources.add(meter);
+        this.neighbours = new NeighbourLinks(ring, links, transport, time);
+        resources.add(neighbours);
+        enableDirectLinks(port, resources);
         this.repairs = new RepairClient(links::known, ring.directory(), transport, time);
         resources.add(repairs);
-        this.host =
-                new ShardHost(
-                        hostOptions,
-                        new HostPorts(
-                                new LlamaLoader(library, gpus),
-                                ring.links(),
-                                openLogStorage(resources),
-                                ring.directory(),
-                                heads,
-                                repairs,
-                                this::onShardsChanged),
-                        newFetcher(hostOptions),
-                        time,
-                        random);
+        HostPorts ports =
+                new HostPorts(
+                        new LlamaLoader(library, gpus),
+                        ring.links(),
+                        openLogStorage(resources),
+                        ring.directory(),
+                        heads,
+                        repairs,
+                        this::onShardsChanged);
+        this.host = new ShardHost(hostOptions, ports, newFetcher(hostOptions), time, random);
         resources.add(host);
         this.drain = new WorkerDrain(host, links::isAttached, time);
         this.metricsUrl = startMetrics(resources);
@@ -199,32 +225,38 @@ public final class WorkerNode implements AutoCloseable {
         certificate.startRenewal(links::known);
     }
 
-    private ControlLinks newControlLinks(RandomGenerator random) {
+    private ControlLinks newControlLinks(LlamaLibrary library, RandomGenerator random) {
         return new ControlLinks(
-                self.hello(),
+                self.hello(library.hasFlashAttention()).toBuilder()
+                        .setTailKey(ring.directory().tailKey().publicKey())
+                        .build(),
                 this::report,
                 new ControlHandler(),
                 ReconnectPolicy.DEFAULT,
                 random,
-                certificate.transport(),
+                transport,
                 time);
     }
 
-    private PeerLatencyMonitor newPeerMeter() {
-        return new PeerLatencyMonitor(
-                (coordinator, micros) ->
-                        links.reportLatencies(coordinator, MeasureAdapter.toWire(micros)),
-                certificate.transport(),
-                time);
+    private void enableDirectLinks(int port, List<AutoCloseable> resources)
+            throws UnknownHostException {
+        if (options.relayMode() != RelayMode.ALWAYS) {
+            PortMapping mapping = new PortMapping(time);
+            resources.add(mapping);
+            boolean onLoopback = InetAddress.getByName(options.bindHost()).isLoopbackAddress();
+            ring.enableDirectLinks(
+                    onLoopback ? OptionalInt.empty() : OptionalInt.of(port),
+                    relays,
+                    options.portMapping() ? mapping::map : _ -> OptionalInt.empty());
+        }
     }
 
     private ShardFetcher newFetcher(HostOptions hostOptions) {
-        Transport transport = certificate.transport();
         return new ShardFetcher(
                 hostOptions,
                 new SharedManifests(modelId ->
                         new ModelsClient(links.known(), transport, time).manifest(modelId)),
-                new ShardStore(store, FetchPolicy.DEFAULT, transport, time),
+                new ShardStore(store, FetchPolicy.DEFAULT, transport, traffic::add, time),
                 this::resolveSources);
     }
 
@@ -251,17 +283,10 @@ public final class WorkerNode implements AutoCloseable {
 
     private List<BindableService> services(String workerId, HostedHeads heads) {
         return List.of(
-                new TensorService(store),
+                new TensorService(store, traffic),
                 new HeadService(workerId, heads, ring.directory(), time),
                 new ReachService(workerId),
                 new PingService(workerId));
-    }
-
-    private static LlamaLibrary loadLibrary(WorkerOptions options) throws StageException {
-        Path directory = options.libraryDirectory();
-        return directory == null
-                ? LlamaLibrary.bundled(options.home(), options.data().resolve("llama"))
-                : LlamaLibrary.inDirectory(directory);
     }
 
     private TunneledSources resolveSources(List<String> sources) {
@@ -333,7 +358,8 @@ public final class WorkerNode implements AutoCloseable {
                 options.memoryBytes(),
                 gpus::lentBytes,
                 options.threads(),
-                Math.min(MAX_SEQUENCES, library.maxSequences()),
+                Math.min(ModelFootprint.MAX_SEQUENCES, library.maxSequences()),
+                library.hasFlashAttention(),
                 DRAIN_MILLIS,
                 RETRY);
     }
@@ -353,13 +379,29 @@ public final class WorkerNode implements AutoCloseable {
         return host.shards();
     }
 
+    /** True if a coordinator has admitted this worker. */
+    public boolean isAttached() {
+        return links.isAttached();
+    }
+
+    /** The bytes that this worker has sent and received. */
+    public long trafficBytes() {
+        return traffic.bytes();
+    }
+
+    /** Tells the coordinators, with the next report, when the donor's hours end; 0 for never. */
+    public void announceStop(long inSeconds) {
+        stopsInSeconds = inSeconds;
+    }
+
     private WorkerReport.Builder report() {
         WorkerReport.Builder report =
                 WorkerReport.newBuilder()
                         .setGeneration(host.generation())
                         .setDiskBytes(store.capacityBytes())
                         .setCardBytes(gpus.lentBytes())
-                        .setCardBytesPerSecond(gpuBytesPerSecond);
+                        .setCardBytesPerSecond(gpuBytesPerSecond)
+                        .setStopsInSeconds(Math.clamp(stopsInSeconds, 0, Integer.MAX_VALUE));
         host.shards().forEach(shard -> report.addShards(shard.toReport()));
         store.shards().stream()
                 .limit(Limits.MAX_HELD_SHARDS)
@@ -394,6 +436,7 @@ public final class WorkerNode implements AutoCloseable {
 
         @Override
         public void onWelcome(String coordinator, Welcome welcome) {
+            time.synchronize(coordinator, welcome.getUnixMillis());
             keys.replace(coordinator, welcome.getTicketKeysList());
             relays.setRelayAddress(coordinator, welcome.getRelayAddress());
             repairs.connect(coordinator);
@@ -417,9 +460,12 @@ public final class WorkerNode implements AutoCloseable {
 
         @Override
         public void onMeasurePeers(String coordinator, MeasurePeers measure) {
-            List<PingTarget> peers = MeasureAdapter.fromWire(measure);
-            meter.setPeers(coordinator, peers, measure.getIntervalMillis());
-            peers.forEach(peer -> ring.preconnect(peer.workerId(), peer.endpoint()));
+            neighbours.setNeighbours(coordinator, measure);
+        }
+
+        @Override
+        public void onRendezvous(String coordinator, RendezvousCall call) {
+            ring.onRendezvous(coordinator, call);
         }
 
         @Override
@@ -433,7 +479,16 @@ public final class WorkerNode implements AutoCloseable {
         }
 
         @Override
+        public void onClock(String coordinator, long unixMillis) {
+            time.synchronize(coordinator, unixMillis);
+        }
+
+        @Override
         public void onDetached(String coordinator, String reason, DetachCause cause) {
+            time.onDetached(coordinator);
+            if (cause == DetachCause.CERTIFICATE_DATES) {
+                time.reset();
+            }
             listener.onDetached(coordinator, reason, cause);
         }
     }

@@ -4,13 +4,15 @@ import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.LoadedStage;
+import coop.sahkar.worker.stage.Sampling;
+import coop.sahkar.worker.stage.SequencePool;
 import coop.sahkar.worker.stage.Stage;
 import coop.sahkar.worker.stage.StageException;
 import coop.sahkar.worker.stage.StageFactory;
-import coop.sahkar.worker.stage.TokenLogprob;
 import java.lang.foreign.Arena;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
@@ -25,8 +27,8 @@ import org.slf4j.LoggerFactory;
 /**
  * Runs a small, unsplit draft model for speculative decoding on the same worker as the target
  * model's head. While a token travels through the route, it catches up on the committed tokens and
- * drafts further ones. One platform thread loads, owns and closes the model, and sleeps when no
- * draft tokens are requested.
+ * grows each generation's {@link DraftTree}, one level of all trees per batch. One platform thread
+ * loads, owns and closes the model, and sleeps when no draft tokens are requested.
  */
 public final class DraftModel implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(DraftModel.class);
@@ -39,7 +41,10 @@ public final class DraftModel implements AutoCloseable {
     /** Maximum rows per batch, so that a long prompt does not starve other generations. */
     public static final int MAX_ROWS = 64;
 
-    /** A generation that commits nothing for this long is considered gone. */
+    /** The nodes of one tree that a batch expands. */
+    public static final int LEVEL_ROWS = 8;
+
+    /** A generation that wants no drafts for this long is considered gone. */
     private static final long IDLE_TIMEOUT_NANOS = TimeUnit.MINUTES.toNanos(5);
 
     private static final long POLL_NANOS = TimeUnit.SECONDS.toNanos(1);
@@ -64,21 +69,20 @@ public final class DraftModel implements AutoCloseable {
 
     /** One KV cache sequence and the session that uses it. Guarded by the lock. */
     private static final class Slot {
-        final int sequence;
+        /** Confined to the model's thread. */
+        final DraftCache cache;
+
         @Nullable SessionId session;
         @Nullable SlotSource source;
-        DraftSequence draft = new DraftSequence(new int[0]);
         long expiresAtNanos;
 
-        Slot(int sequence) {
-            this.sequence = sequence;
+        Slot(DraftCache cache) {
+            this.cache = cache;
         }
     }
 
-    /** A batch to compute; with no tokens, it clears the slot's KV cache. */
-    @SuppressWarnings("ArrayRecordComponent")
-    private record Work(
-            Slot slot, DraftSequence draft, int from, int[] tokens, boolean wantsLogits) {}
+    /** One generation's part of a batch. */
+    private record Work(Slot slot, SlotSource source, DraftTree.Request request) {}
 
     /**
      * Creates the model; call {@link #launch} to load it.
@@ -94,9 +98,6 @@ public final class DraftModel implements AutoCloseable {
         this.factory = factory;
         this.targetVocabularySize = targetVocabularySize;
         this.thread = Thread.ofPlatform().name("draft-" + name).daemon(true).unstarted(this::run);
-        for (int i = 0; i < SEQUENCES; i++) {
-            slots.add(new Slot(i));
-        }
     }
 
     /** Starts the thread. Call only once. */
@@ -122,36 +123,47 @@ public final class DraftModel implements AutoCloseable {
     }
 
     /**
-     * Starts drafting for a generation if a slot is free.
+     * Starts drafting for a generation if the model is loaded and a slot is free.
      *
      * @param session the generation's session; KV cached from its earlier turn is reused
      * @param text its tokens so far
+     * @param sampling how the tail selects its tokens
      * @param retainMillis how long the KV may stay cached after the generation ends
      * @param onDraftReady called when an awaited draft token is ready; must not block
      */
     public void attach(
             SessionId session,
             int[] text,
+            Sampling sampling,
             long retainMillis,
             Drafter drafter,
             Runnable onDraftReady) {
+        DraftTree tree = new DraftTree(text, this::wakeUp, onDraftReady);
         lock.lock();
         try {
             Optional<Slot> free =
                     closing || !drafter.candidates() ? Optional.empty() : findSlot(session);
             free.ifPresent(slot -> {
-                if (session.equals(slot.session)) {
-                    slot.draft.reset(text);
-                } else {
-                    slot.draft = new DraftSequence(text);
-                }
                 slot.session = session;
                 SlotSource source =
                         new SlotSource(
-                                slot, TimeUnit.MILLISECONDS.toNanos(retainMillis), onDraftReady);
+                                slot,
+                                tree,
+                                sampling,
+                                TimeUnit.MILLISECONDS.toNanos(retainMillis),
+                                text.length);
                 slot.source = source;
                 drafter.setDraftSource(source);
             });
+        } finally {
+            lock.unlock();
+        }
+    }
+
+    private void wakeUp() {
+        lock.lock();
+        try {
+            changed.signal();
         } finally {
             lock.unlock();
         }
@@ -170,16 +182,20 @@ public final class DraftModel implements AutoCloseable {
     }
 
     /** A generation's handle on its slot. */
-    private final class SlotSource implements DraftSource {
+    private final class SlotSource extends TreeDraftSource {
         private final Slot slot;
+        private final Sampling sampling;
         private final long retainNanos;
-        private final Runnable onDraftReady;
-        private boolean notifyOnDraft;
 
-        SlotSource(Slot slot, long retainNanos, Runnable onDraftReady) {
+        /** The committed tokens that the model has yet to compute, as of its last batch. */
+        private int backlog;
+
+        SlotSource(Slot slot, DraftTree tree, Sampling sampling, long retainNanos, int backlog) {
+            super(tree);
             this.slot = slot;
+            this.sampling = sampling;
             this.retainNanos = retainNanos;
-            this.onDraftReady = onDraftReady;
+            this.backlog = backlog;
             slot.expiresAtNanos = time.nanoTime() + IDLE_TIMEOUT_NANOS;
         }
 
@@ -188,41 +204,10 @@ public final class DraftModel implements AutoCloseable {
         }
 
         @Override
-        public DraftTokens draftsAfter(int[] tokens, int length) {
-            lock.lock();
-            try {
-                if (!ownsSlot()) {
-                    return DraftTokens.NONE;
-                }
-                slot.expiresAtNanos = time.nanoTime() + IDLE_TIMEOUT_NANOS;
-                slot.draft.commit(tokens, length);
-                return slot.draft.drafts();
-            } finally {
-                lock.unlock();
-            }
-        }
-
-        @Override
-        public void requestDrafts(int lookahead, boolean notifyOnNext) {
-            lock.lock();
-            try {
-                if (ownsSlot()) {
-                    notifyOnDraft = notifyOnNext;
-                    slot.draft.setLookahead(lookahead);
-                    if (slot.draft.hasWork()) {
-                        changed.signal();
-                    }
-                }
-            } finally {
-                lock.unlock();
-            }
-        }
-
-        @Override
         public long nanosPerDraft() {
             lock.lock();
             try {
-                boolean prefilling = slot.draft.end() - slot.draft.cached() > MAX_ROWS;
+                boolean prefilling = backlog > MAX_ROWS;
                 return ownsSlot() && !prefilling ? (long) nanosPerToken : 0;
             } finally {
                 lock.unlock();
@@ -235,7 +220,6 @@ public final class DraftModel implements AutoCloseable {
             try {
                 if (ownsSlot()) {
                     slot.source = null;
-                    slot.draft.setLookahead(0);
                     slot.expiresAtNanos = time.nanoTime() + retainNanos;
                     changed.signal();
                 }
@@ -250,17 +234,13 @@ public final class DraftModel implements AutoCloseable {
             LoadedStage loaded = factory.open();
             try (Stage stage = loaded.stage();
                     Arena arena = Arena.ofConfined()) {
-                if (stage.recurrent()) {
-                    throw new StageException(
-                            name
-                                    + " is a recurrent model and cannot roll back rejected draft tokens;"
-                                    + " use a draft model with attention in every layer");
-                }
+                SequencePool pool = createSlots(stage);
                 int maxRows = Math.min(MAX_ROWS, stage.shape().maxRows());
                 BatchInput rows = new BatchInput(arena, maxRows, stage.shape().width());
                 ready.complete(null);
-                for (Work next = awaitWork(maxRows); next != null; next = awaitWork(maxRows)) {
-                    compute(stage, rows, next);
+                for (List<Work> next = awaitWork(pool); !next.isEmpty(); next = awaitWork(pool)) {
+                    // A recurrent model computes several rows of only one sequence at a time.
+                    compute(stage, rows, stage.recurrent() ? next.subList(0, 1) : next);
                 }
             }
         } catch (StageException e) {
@@ -277,6 +257,26 @@ public final class DraftModel implements AutoCloseable {
         }
     }
 
+    /** Each generation needs one sequence for its committed tokens and at least one for drafts. */
+    private SequencePool createSlots(Stage stage) throws StageException {
+        int sequences = stage.shape().maxSequences();
+        if (sequences < 2) {
+            throw new StageException(
+                    name
+                            + " has no memory for the state of its drafts; raise the pool's KV cache size");
+        }
+        SequencePool pool = new SequencePool(sequences);
+        lock.lock();
+        try {
+            while (slots.size() < Math.min(SEQUENCES, sequences / 2)) {
+                slots.add(new Slot(new DraftCache(stage, pool)));
+            }
+        } finally {
+            lock.unlock();
+        }
+        return pool;
+    }
+
     /** Detaches all generations so that none waits for a draft token that will never come. */
     private void detachAll() {
         lock.lock();
@@ -288,134 +288,127 @@ public final class DraftModel implements AutoCloseable {
         }
     }
 
-    /** Blocks until there is a batch to compute or a slot to clear; null on shutdown. */
-    private @Nullable Work awaitWork(int maxRows) throws InterruptedException {
+    /**
+     * Blocks until a generation wants drafts, and frees what finished ones hold; empty on shutdown.
+     */
+    private List<Work> awaitWork(SequencePool pool) throws InterruptedException {
         lock.lock();
         try {
             while (!closing) {
+                slots.forEach(this::freeIfFinished);
+                pool.share(
+                        slots.size(),
+                        (int) slots.stream().filter(slot -> slot.source != null).count(),
+                        0);
+                List<Work> work = new ArrayList<>();
                 for (int i = 0; i < slots.size(); i++) {
                     Slot slot = slots.get((nextSlot + i) % slots.size());
-                    Work work = workFor(slot, maxRows);
-                    if (work != null) {
-                        nextSlot = slot.sequence + 1;
-                        return work;
+                    SlotSource source = slot.source;
+                    DraftTree.Request request =
+                            source == null ? null : source.tree().nextRequest(LEVEL_ROWS);
+                    if (source != null && request != null && !request.paths().isEmpty()) {
+                        slot.expiresAtNanos = time.nanoTime() + IDLE_TIMEOUT_NANOS;
+                        work.add(new Work(slot, source, request));
                     }
+                }
+                if (!work.isEmpty()) {
+                    nextSlot = slots.indexOf(work.getFirst().slot) + 1;
+                    return work;
                 }
                 var _ = changed.awaitNanos(POLL_NANOS);
             }
-            return null;
+            return List.of();
         } finally {
             lock.unlock();
         }
     }
 
-    private @Nullable Work workFor(Slot slot, int maxRows) {
+    private void freeIfFinished(Slot slot) {
         if (slot.session != null && time.nanoTime() - slot.expiresAtNanos >= 0) {
             slot.source = null;
             slot.session = null;
-            slot.draft = new DraftSequence(new int[0]);
-            return new Work(slot, slot.draft, 0, new int[0], false);
+            slot.cache.truncate(0);
+        } else if (slot.source == null) {
+            slot.cache.releaseDrafts();
         }
-        if (slot.source == null || !slot.draft.hasWork()) {
-            return null;
-        }
-        int[] tokens = slot.draft.nextBatch(maxRows);
-        int from = slot.draft.cached();
-        return new Work(slot, slot.draft, from, tokens, from + tokens.length == slot.draft.end());
     }
 
-    private void compute(Stage stage, BatchInput rows, Work work) {
-        int sequence = work.slot.sequence;
-        stage.truncate(sequence, work.from);
-        int count = work.tokens.length;
-        if (count == 0) {
-            return;
-        }
+    private void compute(Stage stage, BatchInput rows, List<Work> batch) {
         rows.clear();
-        for (int i = 0; i < count; i++) {
-            rows.add(work.tokens[i], work.from + i, sequence, work.wantsLogits && i == count - 1);
+        List<List<DraftCache.Output>> outputs =
+                batch.stream()
+                        .map(work -> work.slot.cache.fill(work.source.tree(), work.request, rows))
+                        .toList();
+        if (rows.count() == 0) {
+            return;
         }
         long startNanos = Time.system().nanoTime();
         try {
             stage.compute(rows);
         } catch (StageException e) {
             LOG.debug("{}: {}", name, e.getMessage());
-            stage.truncate(sequence, 0);
-            onKvCacheFull(work.slot);
+            onKvCacheFull(batch);
             return;
         }
-        TokenLogprob next =
-                work.wantsLogits
-                        ? TokenLogprob.of(
-                                        stage.logits(count - 1),
-                                        stage.shape().vocabularySize(),
-                                        0,
-                                        1)
-                                .getLast()
-                        : null;
-        onComputed(work, next, Time.system().nanoTime() - startNanos);
+        for (int i = 0; i < batch.size(); i++) {
+            SlotSource source = batch.get(i).source;
+            source.slot.cache.onComputed();
+            for (DraftCache.Output output : outputs.get(i)) {
+                int vocabulary = Math.min(targetVocabularySize, stage.shape().vocabularySize());
+                source.tree()
+                        .expand(
+                                output.node(),
+                                Candidate.of(
+                                        stage.logits(output.row()),
+                                        vocabulary,
+                                        source.sampling,
+                                        output.node().position() + 1));
+            }
+        }
+        onComputed(batch, rows.count(), Time.system().nanoTime() - startNanos);
     }
 
-    private void onComputed(Work work, @Nullable TokenLogprob next, long nanos) {
-        Runnable callback = null;
+    private void onComputed(List<Work> batch, int rows, long nanos) {
         lock.lock();
         try {
-            work.draft.onComputed(work.tokens.length);
-            if (next != null) {
-                if (next.token() < targetVocabularySize) {
-                    int confidence = (int) (100 * Math.exp(next.logprob()));
-                    work.draft.appendDraft(next.token(), confidence);
-                } else {
-                    work.draft.setLookahead(0); // until the next token is committed
-                }
+            batch.forEach(work ->
+                    work.source.backlog =
+                            work.request.root().position() - work.slot.cache.cached());
+            if (nanosPerToken == 0 || rows <= LEVEL_ROWS) {
                 nanosPerToken =
                         nanosPerToken == 0
-                                ? nanos
+                                ? (double) nanos / rows
                                 : nanosPerToken + (nanos - nanosPerToken) * EWMA_WEIGHT;
-                callback = takeCallback(work.slot);
             }
         } finally {
             lock.unlock();
         }
-        if (callback != null) {
-            callback.run();
-        }
+        batch.forEach(work -> work.source.tree().notifyHead());
     }
 
     /**
-     * Handles a full KV cache by evicting finished generations; if there are none, this generation
-     * continues without draft tokens.
+     * Handles a full KV cache by evicting finished generations; if there are none, the longest of
+     * the batch continues without draft tokens.
      */
-    private void onKvCacheFull(Slot slot) {
-        Runnable callback;
+    private void onKvCacheFull(List<Work> batch) {
         lock.lock();
         try {
-            callback = takeCallback(slot);
-            slot.draft.clearCache();
+            batch.forEach(work -> work.slot.cache.releaseDrafts());
             List<Slot> idle =
                     slots.stream()
                             .filter(other -> other.session != null && other.source == null)
                             .toList();
-            idle.forEach(other -> other.expiresAtNanos = time.nanoTime());
-            if (idle.isEmpty()) {
-                slot.source = null;
-                slot.expiresAtNanos = time.nanoTime();
-            }
+            Slot longest =
+                    Collections.max(
+                                    batch,
+                                    Comparator.comparingInt(work -> work.request.root().position()))
+                            .slot;
+            (idle.isEmpty() ? List.of(longest) : idle)
+                    .forEach(slot -> slot.expiresAtNanos = time.nanoTime());
         } finally {
             lock.unlock();
         }
-        if (callback != null) {
-            callback.run();
-        }
-    }
-
-    private static @Nullable Runnable takeCallback(Slot slot) {
-        SlotSource source = slot.source;
-        if (source == null || !source.notifyOnDraft) {
-            return null;
-        }
-        source.notifyOnDraft = false;
-        return source.onDraftReady;
+        batch.forEach(work -> work.source.tree().notifyHead());
     }
 
     /** Stops the thread and waits for it, up to a timeout. */

@@ -1,5 +1,7 @@
 package coop.sahkar.worker.draft;
 
+import org.jspecify.annotations.Nullable;
+
 /**
  * Supplies a draft model's tokens for one generation. Called on the engine's thread; never blocks.
  */
@@ -42,6 +44,11 @@ public interface DraftSource extends AutoCloseable {
 
     /** Returns the time per draft token; 0 if none will be available soon. */
     long nanosPerDraft();
+
+    /** Returns the tree that the draft model grows; null if it offers only single lines. */
+    default @Nullable DraftTree tree() {
+        return null;
+    }
 
     /** Releases the source when the generation ends. */
     @Override

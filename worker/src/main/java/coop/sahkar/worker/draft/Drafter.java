@@ -40,6 +40,7 @@ public final class Drafter {
     private final AcceptanceRates lookupRates = AcceptanceRates.forPromptLookup();
     private final AcceptanceRates modelRates = AcceptanceRates.forDraftModel();
     private final DraftCost cost = new DraftCost();
+    private final DraftPipeline pipeline = new DraftPipeline(this);
     private final boolean disabled;
     private DraftSource model = DraftSource.NONE;
     private long waitDeadlineNanos;
@@ -79,6 +80,15 @@ public final class Drafter {
         model.close();
         model = draftModel;
         model.requestDrafts(PROBE_DRAFTS, false);
+    }
+
+    /** The other way to send drafts, for rings on which this class's frames would mostly wait. */
+    public DraftPipeline pipeline() {
+        return pipeline;
+    }
+
+    DraftTokens lookUp(int[] tokens, int length) {
+        return lookup.draftsAfter(tokens, length);
     }
 
     DraftSource model() {
@@ -195,16 +205,17 @@ public final class Drafter {
 
     /** Returns the number of draft tokens sent. */
     public int sentTotal() {
-        return sentTotal;
+        return sentTotal + pipeline.sentTotal();
     }
 
     /** Returns the number of draft tokens accepted. */
     public int acceptedTotal() {
-        return acceptedTotal;
+        return acceptedTotal + pipeline.acceptedTotal();
     }
 
     /** Releases the draft source when the generation ends. */
     public void close() {
+        pipeline.endLine();
         model.close();
         model = DraftSource.NONE;
     }

@@ -41,12 +41,14 @@ final class BatchExecutor {
 
     /** Computes the next batch and delivers its outputs. The core must have work. */
     void step() {
-        step(0);
+        run(core.schedule(hardwareClock.getAsLong()), 0);
     }
 
-    /** Like {@link #step()}, as if the batch had started {@code elapsedNanos} ago. */
-    void step(long elapsedNanos) {
-        ScheduledBatch batch = core.schedule(hardwareClock.getAsLong() - elapsedNanos);
+    /** Computes a batch that was scheduled {@code elapsedNanos} ago, and delivers its outputs. */
+    void run(ScheduledBatch batch, long elapsedNanos) {
+        if (batch.rows().count() == 0) {
+            return;
+        }
         meter.markBusy(batch.rows().count(), nanoClock.getAsLong());
         try {
             BatchResult result = compute(batch, elapsedNanos);
@@ -54,7 +56,11 @@ final class BatchExecutor {
             output.toPeers().forEach(envelope -> links.send(envelope.to(), envelope.message()));
             if (result instanceof BatchResult.Computed(long nanos, long doneNanos)) {
                 meter.recordBatch(
-                        batch.slices(), doneNanos - nanos, doneNanos, nanoClock.getAsLong());
+                        batch.slices(),
+                        batch.rows().count(),
+                        doneNanos - nanos,
+                        doneNanos,
+                        nanoClock.getAsLong());
                 core.emitTokens();
                 output.toSelf().forEach(message -> core.accept(message, doneNanos));
             }

@@ -154,7 +154,10 @@ final class GenerationManager {
                             : new CachedPrefix(
                                     turn, retention.positions(), existing.turn(), common);
         }
-        return new Open(start.ticket(), 0, start.sampling(), retention);
+        int[] tokens =
+                IntStream.concat(Arrays.stream(start.prompt()), Arrays.stream(start.committed()))
+                        .toArray();
+        return Open.atHead(start.ticket(), start.sampling(), retention, null, tokens);
     }
 
     /**

@@ -132,6 +132,9 @@ final class Mailbox {
         if (event instanceof EngineEvent.FromPeer(StageMessage.Frames(var frames), long _)) {
             return frames.stream().mapToInt(frame -> frame.tokens().length).sum();
         }
+        if (event instanceof EngineEvent.FromPeer(StageMessage.DraftFrames(var frames), long _)) {
+            return frames.stream().mapToInt(frame -> frame.drafts().size()).sum();
+        }
         return 0;
     }
 }

@@ -91,7 +91,7 @@ final class ReplayHandler {
             if (sent < log.end()) {
                 session.downstreamState().startResend(sent);
             }
-            frames.forEach(frame -> outbox.add(next, frame));
+            frames.forEach(frame -> outbox.add(next, session.cipher().encrypt(frame)));
             meter.resentFrames.addAndGet(frames.size());
             outbox.send(outbox.drain());
             return true;

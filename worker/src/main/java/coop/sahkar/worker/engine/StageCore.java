@@ -16,6 +16,7 @@ import coop.sahkar.worker.engine.batch.BatchScheduler;
 import coop.sahkar.worker.engine.batch.ScheduledBatch;
 import coop.sahkar.worker.engine.session.Admission;
 import coop.sahkar.worker.engine.session.BatchSlice;
+import coop.sahkar.worker.engine.session.DraftSlice;
 import coop.sahkar.worker.engine.session.Envelope;
 import coop.sahkar.worker.engine.session.FrameRules;
 import coop.sahkar.worker.engine.session.FrameTensors;
@@ -40,6 +41,10 @@ import coop.sahkar.worker.stage.Stage;
 import coop.sahkar.worker.stage.StageException;
 import coop.sahkar.worker.stage.StageMessage;
 import coop.sahkar.worker.stage.StageMessage.Close;
+import coop.sahkar.worker.stage.StageMessage.CostSurvey;
+import coop.sahkar.worker.stage.StageMessage.DraftFrame;
+import coop.sahkar.worker.stage.StageMessage.DraftFrames;
+import coop.sahkar.worker.stage.StageMessage.DraftsLost;
 import coop.sahkar.worker.stage.StageMessage.Failed;
 import coop.sahkar.worker.stage.StageMessage.Frame;
 import coop.sahkar.worker.stage.StageMessage.Frames;
@@ -107,6 +112,7 @@ public final class StageCore {
     private final KvTransferSender kvSender;
     private final KvTransferReceiver kvReceiver;
     private final MigrationRequester migration;
+    private final Speculator speculator;
 
     /** True between {@link #schedule} and {@link #update}. */
     private boolean batchInProgress;
@@ -127,7 +133,7 @@ public final class StageCore {
             LongSupplier nanoClock,
             RouteRequester routes) {
         Stage stage = loaded.stage();
-        // A recurrent stage would have to recompute everything to roll back a rejected draft token.
+        // A recurrent stage cannot roll back to the middle of a frame; its drafts are pipelined.
         BatchPolicy policy = stage.recurrent() ? requested.withDrafts(0) : requested;
         this.shape = stage.shape();
         this.limits = limits;
@@ -143,10 +149,25 @@ public final class StageCore {
         this.kvSender = new KvTransferSender(table, scheduler, outbox, stage, limits);
         this.kvReceiver = new KvTransferReceiver(table, stage, outbox, replay, meter, limits);
         this.migration = new MigrationRequester(table, outbox, generations);
+        this.speculator =
+                new Speculator(stage, links, outbox, table, scheduler, requested.maxDrafts());
         this.routes = routes;
     }
 
     // Steps
+
+    /**
+     * Lets a head's generations queue pipelined drafts. Call this right before {@link #hasWork}.
+     */
+    void speculate() {
+        speculator.feedDrafts(nanoClock.getAsLong());
+    }
+
+    /** Returns how long a stage with sessions may sleep, given the interval of its ticks. */
+    long sleepNanos(long tickNanos) {
+        long paced = speculator.nanosToNextFrame(nanoClock.getAsLong());
+        return paced > 0 ? Math.min(paced, tickNanos) : tickNanos;
+    }
 
     /** True if a batch can be scheduled. */
     boolean hasWork() {
@@ -154,8 +175,8 @@ public final class StageCore {
     }
 
     /**
-     * Takes the next batch out of the sessions' queues. The caller computes it and then calls
-     * {@link #update}, with no other event in between.
+     * Takes the next batch out of the sessions' queues. Unless it is empty, the caller computes it
+     * and then calls {@link #update}, with no other event in between.
      *
      * @param hardwareNanos the current time on the clock that times batches
      */
@@ -163,8 +184,9 @@ public final class StageCore {
         if (batchInProgress) {
             throw new IllegalStateException("the previous batch has no result yet");
         }
-        batchInProgress = true;
-        return scheduler.pick(table.all(), hardwareNanos);
+        ScheduledBatch batch = scheduler.pick(table.all(), hardwareNanos);
+        batchInProgress = batch.rows().count() > 0;
+        return batch;
     }
 
     /**
@@ -178,8 +200,10 @@ public final class StageCore {
         BatchOutput output = new BatchOutput(new ArrayList<>(), new ArrayList<>());
         switch (result) {
             case BatchResult.Computed computed -> onComputed(batch, computed, output);
-            case BatchResult.Rejected(StageException cause) ->
-                    batch.slices().forEach(slice -> failSlice(slice, cause, output));
+            case BatchResult.Rejected(StageException cause) -> {
+                batch.slices().forEach(slice -> failSlice(slice, cause, output));
+                batch.drafts().forEach(slice -> failDrafts(slice, cause, output));
+            }
         }
         return output;
     }
@@ -205,7 +229,7 @@ public final class StageCore {
                 log.append(frame);
                 Frame toSend = session.downstreamState().toSend(frame);
                 if (toSend != null) {
-                    outbox.add(next, toSend);
+                    outbox.add(next, session.cipher().encrypt(toSend));
                 }
             } else {
                 try {
@@ -218,7 +242,32 @@ public final class StageCore {
             session.touch(result.doneNanos());
             generations.withGeneration(session, head -> head.onBatchComputed(nanos));
         }
+        batch.drafts().forEach(slice -> onDraftsComputed(slice, output));
+        speculator.onBatch(batch.rows().count(), nanos);
         output.toPeers().addAll(outbox.drain());
+    }
+
+    private void onDraftsComputed(DraftSlice slice, BatchOutput output) {
+        StageSession session = slice.session();
+        RouteStage next = session.downstream();
+        if (next != null) {
+            speculator.forward(slice, next);
+        } else if (session.state().isActive()) {
+            try {
+                sendTokens(session, outputs.sampleDrafts(session), output);
+                session.draftTree().advance();
+            } catch (StageException | IllegalStateException | IllegalArgumentException e) {
+                failDrafts(slice, e, output);
+            }
+        }
+    }
+
+    private void sendTokens(StageSession session, List<Token> tokens, BatchOutput output) {
+        if (session.index() > 0) {
+            tokens.forEach(token -> outbox.add(session.ticket().head(), token));
+        } else if (!tokens.isEmpty()) {
+            output.toSelf().add(new Tokens(tokens));
+        }
     }
 
     /** Adds the tail's reply to a slice: its sampled tokens, or an acknowledgement of prefill. */
@@ -228,11 +277,8 @@ public final class StageCore {
         RouteStage head = session.ticket().head();
         if (slice.wantToken()) {
             List<Token> tokens = outputs.sampleTokens(slice, computeMicros);
-            if (session.index() == 0) {
-                output.toSelf().add(new Tokens(tokens));
-            } else {
-                tokens.forEach(token -> outbox.add(head, token));
-            }
+            sendTokens(session, tokens, output);
+            session.draftTree().onSampled(tokens.getLast());
         } else {
             Progress progress = new Progress(session.id(), session.epoch(), slice.endPosition());
             if (session.index() == 0) {
@@ -245,8 +291,20 @@ public final class StageCore {
 
     private void failSlice(BatchSlice slice, Exception cause, BatchOutput output) {
         StageSession session = slice.session();
-        Problem problem = BatchOutputReader.toProblem(slice, cause);
+        Problem problem =
+                BatchOutputReader.toProblem(
+                        session, slice.firstPosition(), slice.endPosition(), cause);
         output.toPeers().addAll(fail(session, problem, session.self().workerId()));
+    }
+
+    private void failDrafts(DraftSlice slice, Exception cause, BatchOutput output) {
+        StageSession session = slice.session();
+        if (session.state().isActive()) {
+            Problem problem =
+                    BatchOutputReader.toProblem(
+                            session, session.end(), session.end() + slice.count(), cause);
+            output.toPeers().addAll(fail(session, problem, session.self().workerId()));
+        }
     }
 
     // Events
@@ -257,6 +315,16 @@ public final class StageCore {
             case Open open -> onOpen(open);
             case Frames(List<Frame> frames) ->
                     frames.forEach(frame -> onFrame(frame, arrivedNanos));
+            case DraftFrames(List<DraftFrame> frames) ->
+                    frames.forEach(frame -> onDraftFrame(frame, arrivedNanos));
+            case DraftsLost lost ->
+                    ifCurrent(lost, s -> onDraftsLost(s, lost.line(), arrivedNanos));
+            case CostSurvey survey ->
+                    ifCurrent(
+                            survey,
+                            s ->
+                                    speculator.onSurvey(
+                                            s, survey, arrivedNanos, nanoClock.getAsLong()));
             case Tokens(List<Token> tokens) -> onTokens(tokens, arrivedNanos);
             case Progress progress ->
                     ifCurrent(progress, s -> onProgress(s, progress, arrivedNanos));
@@ -394,6 +462,7 @@ public final class StageCore {
                 continue;
             }
             kvReceiver.tick(session, now);
+            speculator.reportLoss(session);
             if (replay.canContinue(session)) {
                 resend(session, session.downstreamState().resendFrom(), now);
             }
@@ -494,12 +563,13 @@ public final class StageCore {
         }
     }
 
-    private void onFrame(Frame frame, long arrivedNanos) {
-        StageSession session = findCurrent(frame.session(), frame.epoch());
+    private void onFrame(Frame received, long arrivedNanos) {
+        StageSession session = findCurrent(received.session(), received.epoch());
         if (session == null || session.upstream() == null) {
             return;
         }
         session.touch(arrivedNanos);
+        Frame frame = session.cipher().decrypt(received);
         Problem problem = FrameTensors.validate(frame, shape, session);
         if (problem != null) {
             RouteStage sender = session.ticket().stages().get(session.index() - 1);
@@ -526,6 +596,26 @@ public final class StageCore {
             case FrameRules.Wait _ -> meter.gapDroppedFrames.incrementAndGet();
             case FrameRules.Stale _ -> meter.droppedMessages.incrementAndGet();
         }
+    }
+
+    private void onDraftFrame(DraftFrame frame, long arrivedNanos) {
+        StageSession session = findCurrent(frame.session(), frame.epoch());
+        RouteStage sender = session == null ? null : session.upstream();
+        if (session == null || sender == null) {
+            return;
+        }
+        session.touch(arrivedNanos);
+        Problem problem = speculator.onFrame(session, frame);
+        if (problem == null) {
+            speculator.reportLoss(session);
+        } else {
+            outbox.send(fail(session, problem, sender.workerId()));
+        }
+    }
+
+    private void onDraftsLost(StageSession session, int line, long arrivedNanos) {
+        generations.withGeneration(session, head -> head.onDraftsLost(line));
+        feed(session, arrivedNanos);
     }
 
     private void onTokens(List<Token> tokens, long arrivedNanos) {
@@ -593,6 +683,10 @@ public final class StageCore {
         if (generation == null) {
             return;
         }
+        speculator.sync(session, generation, nanoClock.getAsLong());
+        if (speculator.reportLoss(session)) {
+            speculator.sync(session, generation, nanoClock.getAsLong());
+        }
         if (generation.isDone()) {
             meter.drafts.addAndGet(generation.drafts());
             meter.draftsAccepted.addAndGet(generation.draftsAccepted());
@@ -607,6 +701,7 @@ public final class StageCore {
                 scheduler.markReady(session);
             } else { // draft tokens did not fit in this stage, or it had to truncate further
                 generation.rewind(session.end());
+                speculator.sync(session, generation, nanoClock.getAsLong());
             }
         }
     }
@@ -839,8 +934,12 @@ public final class StageCore {
                         .map(RouteStage::workerId)
                         .anyMatch(step.leavingWorkers()::contains);
         Open open =
-                new Open(
-                        next, 0, session.sampling(), retention, hasLeavingWorker ? previous : null);
+                Open.atHead(
+                        next,
+                        session.sampling(),
+                        retention,
+                        hasLeavingWorker ? previous : null,
+                        generation.snapshotTokens().tokens());
         scheduler.remove(session);
         if (!table.reroute(session, open)) {
             throw new IllegalStateException(

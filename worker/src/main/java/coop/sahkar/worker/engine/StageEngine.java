@@ -209,7 +209,7 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
                             links,
                             limits,
                             logs,
-                            policy,
+                            policy.forStage(stageShape.maxRows()),
                             meter,
                             time::nanoTime,
                             this::requestRoute);
@@ -240,8 +240,9 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
 
     private void loop(StageCore core, BatchExecutor executor) throws InterruptedException {
         long lastTickNanos = HARDWARE.nanoTime();
+        boolean computed = false;
         while (true) {
-            if (!processMailbox(core)) {
+            if (!processMailbox(core, computed)) {
                 return;
             }
             long now = HARDWARE.nanoTime();
@@ -249,7 +250,9 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
                 lastTickNanos = now;
                 core.tick();
             }
-            if (core.hasWork()) {
+            core.speculate();
+            computed = core.hasWork();
+            if (computed) {
                 executor.step();
             } else {
                 core.emitTokens();
@@ -258,8 +261,12 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
     }
 
     /** Handles all queued events, blocking first if there is no work; false once stopped. */
-    private boolean processMailbox(StageCore core) throws InterruptedException {
-        long wait = core.hasWork() ? 0 : core.sessions().isEmpty() ? idleNanos(core) : TICK_NANOS;
+    private boolean processMailbox(StageCore core, boolean mayHaveWork)
+            throws InterruptedException {
+        long wait =
+                mayHaveWork
+                        ? 0
+                        : core.sessions().isEmpty() ? idleNanos(core) : core.sleepNanos(TICK_NANOS);
         pending.addAll(mailbox.take(core.waitingRows(), wait));
         while (!pending.isEmpty()) {
             if (!accept(core, pending.removeFirst())) {

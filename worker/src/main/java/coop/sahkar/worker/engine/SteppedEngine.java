@@ -5,6 +5,7 @@ import coop.sahkar.proto.SessionId;
 import coop.sahkar.worker.boundarylog.BoundaryLog;
 import coop.sahkar.worker.boundarylog.LogStorage;
 import coop.sahkar.worker.engine.batch.BatchPolicy;
+import coop.sahkar.worker.engine.batch.ScheduledBatch;
 import coop.sahkar.worker.engine.session.SessionKv;
 import coop.sahkar.worker.engine.session.StageMetrics;
 import coop.sahkar.worker.engine.session.StageSession;
@@ -18,8 +19,10 @@ import coop.sahkar.worker.stage.StageMessage;
 import coop.sahkar.worker.stage.StageShape;
 import java.lang.foreign.Arena;
 import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A {@link StageEngine} without a thread, for simulations: the same mailbox and core, stepped by
@@ -36,6 +39,7 @@ public final class SteppedEngine extends EngineInbox {
     private final Links links;
     private final BatchExecutor executor;
     private long lastTickNanos;
+    private @Nullable ScheduledBatch scheduled;
 
     /**
      * The state of one session in the stage.
@@ -43,6 +47,7 @@ public final class SteppedEngine extends EngineInbox {
      * @param session the session id
      * @param epoch the epoch of its route
      * @param sequence the KV sequence it owns
+     * @param draftLanes the KV sequences that its drafts have borrowed, one bit each
      * @param held positions in the KV cache
      * @param end held plus queued positions
      * @param maxPositions positions reserved for it
@@ -52,6 +57,7 @@ public final class SteppedEngine extends EngineInbox {
             SessionId session,
             int epoch,
             int sequence,
+            long draftLanes,
             int held,
             int end,
             int maxPositions,
@@ -127,6 +133,7 @@ public final class SteppedEngine extends EngineInbox {
             lastTickNanos = now;
             core.tick();
         }
+        core.speculate();
         if (!core.hasWork()) {
             core.emitTokens();
             return false;
@@ -135,9 +142,21 @@ public final class SteppedEngine extends EngineInbox {
         return true;
     }
 
-    /** Computes one batch as if it had started {@code nanos} ago, and sends its outputs. */
+    /** Takes the next batch out of the queues, after {@link #processMailbox}; returns its rows. */
+    public int schedule() {
+        scheduled = core.schedule(nanoClock.getAsLong());
+        return scheduled.rows().count();
+    }
+
+    /** Computes the scheduled batch, which has taken this long, and sends its outputs. */
     public void compute(long nanos) {
-        executor.step(nanos);
+        executor.run(Objects.requireNonNull(scheduled), nanos);
+        scheduled = null;
+    }
+
+    /** Returns how long the engine may wait for events while it has sessions and no work. */
+    public long sleepNanos() {
+        return core.sleepNanos(TimeUnit.MILLISECONDS.toNanos(TICK_MILLIS));
     }
 
     /** Fails all running sessions with the given problem. */
@@ -185,6 +204,7 @@ public final class SteppedEngine extends EngineInbox {
                 session.id(),
                 session.epoch(),
                 session.kv().sequence(),
+                session.draftTree().lanes(),
                 session.held(),
                 session.end(),
                 session.ticket().maxPositions(),

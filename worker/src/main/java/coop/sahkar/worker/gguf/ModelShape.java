@@ -6,6 +6,8 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.function.IntPredicate;
+import java.util.stream.IntStream;
 
 /**
  * A model's hyperparameters, parsed from its metadata.
@@ -19,7 +21,9 @@ import java.util.OptionalLong;
  * @param width floats per hidden state
  * @param contextLength training context length in tokens
  * @param kvBytesPerPosition for each layer, bytes per position in an F16 KV cache
- * @param stateBytes size of the recurrent state of each layer that has one; 0 if none has
+ * @param stateBytes for each layer, the size of its recurrent state; 0 if it has none
+ * @param quantizableKv whether all attention heads consist of whole Q8_0 blocks
+ * @param activationsPerRow the floats that are live at once while a row passes through a layer
  */
 record ModelShape(
         Architecture architecture,
@@ -30,9 +34,12 @@ record ModelShape(
         int width,
         int contextLength,
         List<Long> kvBytesPerPosition,
-        long stateBytes) {
+        List<Long> stateBytes,
+        boolean quantizableKv,
+        int activationsPerRow) {
     private static final int F16_BYTES = 2;
     private static final int MAX_HEADS = 65_536;
+    private static final int MAX_HIDDEN_LENGTH = 1 << 20;
 
     /** A Command R model with at least this many layers is Command R+. */
     private static final int COMMAND_R_PLUS_BLOCKS = 64;
@@ -44,6 +51,7 @@ record ModelShape(
 
     ModelShape {
         kvBytesPerPosition = List.copyOf(kvBytesPerPosition);
+        stateBytes = List.copyOf(stateBytes);
     }
 
     /**
@@ -73,6 +81,7 @@ record ModelShape(
         private final String displayName;
         private String prefix = "";
         private long stateBytes;
+        private boolean quantizableKv = true;
 
         Parser(Metadata metadata, String displayName) {
             this.metadata = metadata;
@@ -97,6 +106,7 @@ record ModelShape(
             }
             checkPoolingType();
             stateBytes = new RecurrentState(metadata, prefix).bytesPerBlock();
+            List<Long> kvBytes = kvBytes(totalBlocks, width).subList(0, blocks);
             return new ModelShape(
                     architecture,
                     id,
@@ -105,8 +115,12 @@ record ModelShape(
                     granularity(architecture, totalBlocks, blocks),
                     width,
                     context,
-                    kvBytes(totalBlocks, width).subList(0, blocks),
-                    stateBytes);
+                    kvBytes,
+                    new RecurrentState(metadata, prefix)
+                            .bytesByBlock(totalBlocks)
+                            .subList(0, blocks),
+                    quantizableKv,
+                    activationsPerRow(totalBlocks, width));
         }
 
         private int mtpBlocks(int totalBlocks) throws GgufException {
@@ -216,8 +230,44 @@ record ModelShape(
                                         ? slidingWindowBytes
                                         : fullAttentionBytes));
             }
-            // Layers without attention use their share of KV memory for their recurrent states.
-            return stateBytes > 0 ? Collections.nCopies(blocks, Collections.max(bytes)) : bytes;
+            if (stateBytes > 0) {
+                IntPredicate attention =
+                        new RecurrentState(metadata, prefix).attentionBlocks(blocks);
+                IntStream.range(0, blocks)
+                        .filter(attention.negate())
+                        .forEach(block -> bytes.set(block, 0L));
+            }
+            return bytes;
+        }
+
+        /**
+         * The largest of what attention, a feed-forward network and the active experts hold at
+         * once.
+         */
+        private int activationsPerRow(int blocks, int width) {
+            long attention =
+                    4
+                            * largest("attention.head_count", blocks)
+                            * largest("attention.key_length", blocks);
+            long dense = 3 * largest("feed_forward_length", blocks);
+            long expertLength =
+                    hasKey("expert_feed_forward_length")
+                            ? largest("expert_feed_forward_length", blocks)
+                            : largest("feed_forward_length", blocks);
+            long experts = largest("expert_used_count", blocks) * (3 * expertLength + 2L * width);
+            return Math.clamp(
+                    6L * width + Math.max(attention, Math.max(dense, experts)),
+                    0,
+                    Integer.MAX_VALUE);
+        }
+
+        /** The value of a key, or its largest one if it has one per layer; 0 if it is missing. */
+        private long largest(String key, int blocks) {
+            long value =
+                    metadata.integers(prefix + key, blocks)
+                            .map(Collections::max)
+                            .orElse(longOrZero(key));
+            return Math.clamp(value, 0, MAX_HIDDEN_LENGTH);
         }
 
         /** Key plus value bytes per head and position; with MLA, only the shared latent. */
@@ -230,6 +280,7 @@ record ModelShape(
             if (key < 0 || value < 0 || Math.max(key, value) > Limits.MAX_WIDTH) {
                 throw invalid("its attention key or value length is out of range");
             }
+            quantizableKv &= TensorType.Q8_0.fitsRows(key) && TensorType.Q8_0.fitsRows(value);
             return (hasKey("attention.key_length_mla") ? key : key + value) * F16_BYTES;
         }
 

@@ -50,7 +50,7 @@ final class RecurrentState {
      */
     int granularity(int totalBlocks, int blocks) {
         IntPredicate attention = attentionBlocks(totalBlocks);
-        IntPredicate state = attention.negate().and(feedForwardOnlyBlocks(totalBlocks).negate());
+        IntPredicate state = recurrentBlocks(totalBlocks);
         return IntStream.rangeClosed(1, blocks)
                 .filter(granularity -> everySpanHasBoth(attention, state, granularity, blocks))
                 .findFirst()
@@ -68,7 +68,19 @@ final class RecurrentState {
                 });
     }
 
-    private IntPredicate attentionBlocks(int totalBlocks) {
+    /** The state size of each layer; 0 for a layer without a recurrent state. */
+    List<Long> bytesByBlock(int totalBlocks) {
+        IntPredicate recurrent = recurrentBlocks(totalBlocks);
+        return IntStream.range(0, totalBlocks)
+                .mapToObj(block -> recurrent.test(block) ? Math.max(0, bytesPerBlock()) : 0)
+                .toList();
+    }
+
+    private IntPredicate recurrentBlocks(int totalBlocks) {
+        return attentionBlocks(totalBlocks).or(feedForwardOnlyBlocks(totalBlocks)).negate();
+    }
+
+    IntPredicate attentionBlocks(int totalBlocks) {
         String recurrentKey = prefix + "attention.recurrent_layers";
         if (metadata.arrayLength(recurrentKey) == totalBlocks) {
             List<MetadataValue> items = metadata.array(recurrentKey).orElseThrow().items();

@@ -104,6 +104,22 @@ public final class ShardPlan {
         return layout.fileBytes();
     }
 
+    /**
+     * The size of the zero-filled matrix in a head or a tail of this model; 0 if they need none.
+     */
+    static long placeholderBytes(ModelShape shape, Set<String> tensors, int vocabulary) {
+        boolean scaled = TensorNames.OUTPUT_SCALES.stream().anyMatch(tensors::contains);
+        if (!shape.architecture().outputRequired() && !scaled) {
+            return 0;
+        }
+        return placeholderType(shape.width())
+                .bytes(List.of((long) shape.width(), (long) vocabulary));
+    }
+
+    private static TensorType placeholderType(long width) {
+        return TensorType.Q4_0.fitsRows(width) ? TensorType.Q4_0 : TensorType.F32;
+    }
+
     /** Selects the tensors of one shard. */
     private static final class TensorSelector {
         private final ModelManifest manifest;
@@ -177,10 +193,7 @@ public final class ShardPlan {
             boolean needsTokenizer = span.isHead() || tail;
             long rows = needsTokenizer ? manifest.vocabulary() : ShardMetadata.MIDDLE_VOCAB_SIZE;
             long width = manifest.width();
-            TensorType type =
-                    TensorType.Q4_0.fitsRows(width) && needsTokenizer
-                            ? TensorType.Q4_0
-                            : TensorType.F32;
+            TensorType type = needsTokenizer ? placeholderType(width) : TensorType.F32;
             return new ShardTensor.Zero(name, type, List.of(width, rows));
         }
     }

@@ -4,9 +4,11 @@ import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Ticket;
+import coop.sahkar.worker.draft.DraftPipeline;
 import coop.sahkar.worker.draft.Drafter;
 import coop.sahkar.worker.prompt.TextAssembler;
 import coop.sahkar.worker.stage.StageMessage;
+import coop.sahkar.worker.stage.StageMessage.DraftFrame;
 import coop.sahkar.worker.stage.TokenLogprob;
 import coop.sahkar.worker.stage.Vocabulary;
 import java.util.ArrayDeque;
@@ -26,13 +28,14 @@ import org.jspecify.annotations.Nullable;
  * that the tail has acknowledged; none exceeds {@code known}. While {@code fed < known}, chunks are
  * fed up to a bounded window ahead of {@code acked}, so that they are pipelined through the stages.
  * Once everything is fed, the generation waits for the token at {@code known}; any other token is a
- * duplicate.
+ * duplicate. A token that was sent as a draft counts as fed when it is committed.
  */
 public final class HeadGeneration {
     /** The stall timeout is at least this many estimated round trips through the ring. */
     private static final int STALL_ROUND_TRIPS = 8;
 
     private final Drafter drafter;
+    private final DraftPipeline pipeline;
     private final RouteRepair repair;
     private final RouteMonitor routeMonitor;
     private final Vocabulary vocabulary;
@@ -71,6 +74,7 @@ public final class HeadGeneration {
     private int prefilled;
     private int reused;
     private long lastProgressNanos;
+    private long lastFedNanos;
     private long firstTokenNanos;
     private long lastTokenNanos;
     private boolean sawToken;
@@ -100,6 +104,7 @@ public final class HeadGeneration {
             long nowNanos) {
         this.ticket = start.ticket().ticket();
         this.drafter = start.drafter();
+        this.pipeline = drafter.pipeline();
         this.repair = new RouteRepair(start.ticket(), timeoutFactor);
         this.routeMonitor = new RouteMonitor(ticket.stages().size(), timeoutFactor, nowNanos);
         this.vocabulary = vocabulary;
@@ -152,12 +157,16 @@ public final class HeadGeneration {
      * @param maxDrafts maximum draft tokens to send with the last token
      */
     public @Nullable Chunk nextChunk(int maxDrafts, long nowNanos) {
-        if (done || fed >= known || fed - Math.max(acked, cachedAtStart) >= windowRows) {
+        int window = windowRows + chunkRows * pipeline.route().framesOnTheWire(chunkRows);
+        if (done || fed >= known || fed - Math.max(acked, cachedAtStart) >= window) {
             return null;
         }
         int first = fed;
         int[] drafts = new int[0];
-        if (known - first > 1) {
+        if (pipeline.isPreferred() && known - first <= chunkRows) {
+            drafter.discardDrafts();
+            pipeline.startLine(tokens, known, nowNanos);
+        } else if (known - first > 1) {
             drafter.discardDrafts();
         } else {
             int draftLimit = Math.min(maxDrafts, promptLength + maxTokens - known - 1);
@@ -171,9 +180,33 @@ public final class HeadGeneration {
         int[] acceptedDrafts = Arrays.copyOfRange(tokens, Math.min(fedWithoutDrafts, first), first);
         fed = Math.min(known, first + chunkRows);
         fedWithoutDrafts = fed;
+        lastFedNanos = nowNanos;
         int[] rows = Arrays.copyOfRange(tokens, first, fed + drafts.length);
         System.arraycopy(drafts, 0, rows, fed - first, drafts.length);
         return new Chunk(first, rows, fed == known, drafts.length, acceptedDrafts);
+    }
+
+    /** Pipelined speculation; the caller sends what it produces. */
+    public DraftPipeline pipeline() {
+        return pipeline;
+    }
+
+    /** False if the request has disabled drafts. */
+    public boolean allowsDrafts() {
+        return drafter.candidates();
+    }
+
+    /** Returns the next pipelined drafts; null if there are none to send now. */
+    public @Nullable DraftFrame nextDrafts(long nowNanos) {
+        return pipeline.nextFrame(
+                ticket, promptLength + maxTokens - 1, vocabulary::isEndOfGeneration, nowNanos);
+    }
+
+    /** Continues with an ordinary row, because a stage lacks an accepted draft of this line. */
+    public void onDraftsLost(int line) {
+        if (pipeline.onLost(line)) {
+            rewind(known - 1);
+        }
     }
 
     /** Number of draft tokens sent. */
@@ -193,10 +226,19 @@ public final class HeadGeneration {
     public void onToken(StageMessage.Token sampled, long nowNanos) {
         int position = sampled.position();
         int token = sampled.token();
-        if (done || position != known) {
+        if (done || position != known || !pipeline.follows(sampled.draft())) {
             return;
         }
-        recordProgress(nowNanos);
+        if (sawToken && routeMonitor.hasProgressed()) {
+            // Tokens of accepted drafts arrive in bursts, so their intervals say nothing about the
+            // ring.
+            routeMonitor.onRoundTrip(
+                    nowNanos - (pipeline.isActive() ? pipeline.lastSentNanos() : lastFedNanos),
+                    nowNanos);
+            resetStallTimer(nowNanos);
+        } else {
+            recordProgress(nowNanos);
+        }
         repair.onProgress();
         acked = Math.max(acked, Math.min(position, fed));
         reportPrefill(position);
@@ -232,8 +274,10 @@ public final class HeadGeneration {
      * Feeds the tokens again from this position, because no stage can replay their hidden states.
      */
     public void rewind(int position) {
+        boolean wasPipelined = pipeline.isActive();
+        pipeline.endLine();
         drafter.discardDrafts();
-        fed = Math.min(fed, position);
+        fed = Math.min(fed, wasPipelined ? Math.min(position, known - 1) : position);
         fedWithoutDrafts = fed;
         cachedAtStart = Math.min(cachedAtStart, position);
         reused = Math.min(reused, position);
@@ -274,6 +318,7 @@ public final class HeadGeneration {
 
     /** Skips the positions that the head's stage already holds. */
     public void skipHeldPositions(int held) {
+        pipeline.endLine();
         drafter.discardDrafts();
         fed = Math.min(held, known - 1);
         fedWithoutDrafts = fed;
@@ -286,6 +331,7 @@ public final class HeadGeneration {
      */
     public void onRerouted(SealedTicket next, int held, long repairNanos, long nowNanos) {
         ticket = next.ticket();
+        pipeline.onRerouted();
         skipHeldPositions(held);
         routeMonitor.onRerouted(ticket.stages().size(), nowNanos);
         resetStallTimer(nowNanos);
@@ -425,6 +471,9 @@ public final class HeadGeneration {
         if (drafter.onToken(position, token, sampled.computedMicros(), nowNanos)
                 && fed == position) {
             fed = known;
+        } else if (pipeline.isActive() && pipeline.onToken(tokens, known)) {
+            fed = known;
+            fedWithoutDrafts = known;
         }
         if (!sampled.embedding().isEmpty()) {
             sink.onEmbedding(sampled.embedding());

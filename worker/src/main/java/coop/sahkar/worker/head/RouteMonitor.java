@@ -117,10 +117,20 @@ public final class RouteMonitor {
         lastProgressNanos = 0;
     }
 
-    /** Records a completed round trip. */
+    /** True if anything has come through the current route. */
+    boolean hasProgressed() {
+        return lastProgressNanos != 0;
+    }
+
+    /** Records progress, and takes the time since the last one for a round trip. */
     public void onProgress(long nowNanos) {
-        if (lastProgressNanos != 0) {
-            roundTrips.addLast(nowNanos - lastProgressNanos);
+        onRoundTrip(nowNanos - lastProgressNanos, nowNanos);
+    }
+
+    /** Records a completed round trip, unless it is the route's first, which includes its setup. */
+    void onRoundTrip(long nanos, long nowNanos) {
+        if (hasProgressed()) {
+            roundTrips.addLast(nanos);
             if (roundTrips.size() > ROUND_TRIP_WINDOW) {
                 roundTrips.removeFirst();
             }

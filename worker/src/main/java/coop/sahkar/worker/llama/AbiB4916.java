@@ -7,6 +7,7 @@ import static java.lang.foreign.ValueLayout.JAVA_BOOLEAN;
 import static java.lang.foreign.ValueLayout.JAVA_FLOAT;
 import static java.lang.foreign.ValueLayout.JAVA_INT;
 
+import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.StructLayout;
 import java.lang.invoke.MethodHandle;
@@ -118,8 +119,8 @@ final class AbiB4916 extends LlamaAbi {
     }
 
     @Override
-    void setModelParams(Struct params, int gpuLayers) {
-        super.setModelParams(params, gpuLayers);
+    void setModelParams(Struct params, WeightPlacement placement, Arena arena) {
+        super.setModelParams(params, placement, arena);
         // b4916 repacks Q4_0 weights into a copy for the CPU, so mmap would count the memory twice.
         params.set("use_mmap", false);
     }
@@ -213,6 +214,11 @@ final class AbiB4916 extends LlamaAbi {
     @Override
     boolean isKvCacheFull(int code) {
         return code == 1 || code == -3;
+    }
+
+    @Override
+    boolean needsContiguousCells() {
+        return true;
     }
 
     @Override

@@ -20,6 +20,17 @@ final class AbiVersioned extends LlamaAbi {
     /** An empty, NULL-terminated device list. */
     private static final MemorySegment NO_DEVICES = Arena.global().allocate(ADDRESS);
 
+    // enum llama_flash_attn_type; with AUTO, it is off on a GPU that lacks the kernel.
+    private static final int FLASH_ATTENTION_AUTO = -1;
+    private static final int FLASH_ATTENTION_OFF = 0;
+    private static final int FLASH_ATTENTION_ON = 1;
+
+    // enum llama_pooling_type
+    private static final int POOLING_NONE = 0;
+    private static final int POOLING_LAST = 3;
+
+    private static final LlamaVersion POOLING_OMITS_OUTPUT_HEAD = new LlamaVersion(0, 9, 0);
+
     private static final int STATE_MAGIC = 0xaf143cd8;
 
     private static final int MAX_SEQUENCES = 256;
@@ -32,10 +43,12 @@ final class AbiVersioned extends LlamaAbi {
     private final MethodHandle copy;
     private final MethodHandle penalties;
     private final LlamaVersion version;
+    private final BufferOverrides overrides;
 
     AbiVersioned(Symbols symbols, LlamaVersion version, ParameterLayout layout) {
         super(symbols, layout.model(), layout.context());
         this.version = version;
+        overrides = new BufferOverrides(symbols);
         isRecurrent = symbols.of("llama_model_is_recurrent", JAVA_BOOLEAN, ADDRESS);
         isHybrid = symbols.of("llama_model_is_hybrid", JAVA_BOOLEAN, ADDRESS);
         window = symbols.of("llama_model_n_swa", JAVA_INT, ADDRESS);
@@ -81,10 +94,11 @@ final class AbiVersioned extends LlamaAbi {
      * GPU memory.
      */
     @Override
-    void setModelParams(Struct params, int gpuLayers) {
-        super.setModelParams(params, gpuLayers);
+    void setModelParams(Struct params, WeightPlacement placement, Arena arena) {
+        super.setModelParams(params, placement, arena);
+        params.set("tensor_buft_overrides", overrides.of(placement, arena));
         params.set("load_mode", LOAD_MODE_READ);
-        if (gpuLayers == 0) {
+        if (placement.gpuLayers() == 0) {
             params.set("devices", NO_DEVICES);
         }
     }
@@ -97,7 +111,13 @@ final class AbiVersioned extends LlamaAbi {
     void setContextParams(Struct params, ContextConfig config) {
         // llama.cpp reserves one output per sequence and aborts if the limit is lower.
         int outputs = Math.max(config.options().maxRows(), config.sequences());
-        params.set("flash_attn_type", flashAttention(config.options()) ? 1 : 0)
+        int flashAttention = config.gpu() ? FLASH_ATTENTION_AUTO : FLASH_ATTENTION_ON;
+        params.set(
+                        "flash_attn_type",
+                        flashAttention(config.options()) ? flashAttention : FLASH_ATTENTION_OFF)
+                .set(
+                        "pooling_type",
+                        config.hiddenStates() && omitsOutputHead() ? POOLING_LAST : POOLING_NONE)
                 .set("n_outputs_max", outputs)
                 .set("n_outputs_max_per_seq", outputs)
                 .set("op_offload", config.gpu())
@@ -106,12 +126,17 @@ final class AbiVersioned extends LlamaAbi {
     }
 
     /**
-     * {@inheritDoc} It reads only a row's own session in the unified cache. It requires an F16
+     * {@inheritDoc} It reads only a row's own session in the unified cache. It cannot read an F32
      * cache.
      */
     @Override
     boolean flashAttention(StageOptions options) {
-        return options.kvType() == StageOptions.KvType.F16;
+        return options.kvType() != StageOptions.KvType.F32;
+    }
+
+    @Override
+    boolean omitsOutputHead() {
+        return version.compareTo(POOLING_OMITS_OUTPUT_HEAD) >= 0;
     }
 
     @Override
@@ -206,6 +231,11 @@ final class AbiVersioned extends LlamaAbi {
     @Override
     boolean isKvCacheFull(int code) {
         return code == 1;
+    }
+
+    @Override
+    boolean needsContiguousCells() {
+        return false;
     }
 
     @Override

@@ -16,12 +16,17 @@ final class Batch {
             ContextBindings.BATCH.byteOffset(groupElement("n_tokens"));
     private static final long EMBD_OFFSET = ContextBindings.BATCH.byteOffset(groupElement("embd"));
 
+    /** A row's own sequence and those of {@link BatchInput#sharedWith}. */
+    private static final long MAX_SEQUENCES_PER_ROW = 1 + Long.SIZE;
+
     private final StageShape shape;
     private final boolean tokensOnly;
     private final MemorySegment struct;
     private final MemorySegment tokens;
     private final MemorySegment positions;
     private final MemorySegment sequences;
+    private final MemorySegment sequenceCounts;
+    private int sequencesInRow;
     private final MemorySegment outputFlags;
 
     /**
@@ -36,14 +41,13 @@ final class Batch {
         int rows = shape.maxRows();
         tokens = arena.allocate(JAVA_INT, rows);
         positions = arena.allocate(JAVA_INT, rows);
-        sequences = arena.allocate(JAVA_INT, rows);
+        sequences = arena.allocate(JAVA_INT, rows * MAX_SEQUENCES_PER_ROW);
         outputFlags = arena.allocate(rows);
-        MemorySegment sequenceCounts = arena.allocate(JAVA_INT, rows);
+        sequenceCounts = arena.allocate(JAVA_INT, rows);
         MemorySegment sequenceLists = arena.allocate(ADDRESS, rows);
         for (int row = 0; row < rows; row++) {
-            sequenceCounts.setAtIndex(JAVA_INT, row, 1);
             sequenceLists.setAtIndex(
-                    ADDRESS, row, sequences.asSlice((long) row * Integer.BYTES, Integer.BYTES));
+                    ADDRESS, row, sequences.asSlice(row * MAX_SEQUENCES_PER_ROW * Integer.BYTES));
         }
         struct = arena.allocate(ContextBindings.BATCH);
         setPointer("token", tokensOnly ? tokens : MemorySegment.NULL);
@@ -62,7 +66,13 @@ final class Batch {
         int count = rows.count();
         struct.set(JAVA_INT, N_TOKENS_OFFSET, count);
         MemorySegment.copy(rows.position, 0, positions, JAVA_INT, 0, count);
-        MemorySegment.copy(rows.sequence, 0, sequences, JAVA_INT, 0, count);
+        for (int row = 0; row < count; row++) {
+            long first = row * MAX_SEQUENCES_PER_ROW;
+            sequencesInRow = 0;
+            rows.forEachSequence(
+                    row, id -> sequences.setAtIndex(JAVA_INT, first + sequencesInRow++, id));
+            sequenceCounts.setAtIndex(JAVA_INT, row, sequencesInRow);
+        }
         if (shape.isHead()) {
             MemorySegment.copy(rows.token, 0, tokens, JAVA_INT, 0, count);
         } else if (!tokensOnly) {

@@ -121,13 +121,12 @@ abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
     /**
      * Loads a GGUF file.
      *
-     * @param gpuLayers layers to offload, if the library has a GPU backend
      * @return the model, or NULL on failure; llama.cpp's log then has the reason
      */
-    final MemorySegment loadModel(String path, int gpuLayers) {
+    final MemorySegment loadModel(String path, WeightPlacement placement) {
         try (Arena arena = Arena.ofConfined()) {
             Struct params = modelDefaults(arena.allocate(modelLayout));
-            setModelParams(params, gpuLayers);
+            setModelParams(params, placement, arena);
             return (MemorySegment) loadModel.invokeExact(arena.allocateFrom(path), params.memory());
         } catch (Throwable t) {
             throw Symbols.unchecked(t);
@@ -187,8 +186,13 @@ abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
                 && params.getBool("check_tensors") == 0;
     }
 
-    void setModelParams(Struct params, int gpuLayers) {
-        params.set("n_gpu_layers", gpuLayers);
+    void setModelParams(Struct params, WeightPlacement placement, Arena arena) {
+        params.set("n_gpu_layers", placement.gpuLayers());
+    }
+
+    /** True if a context that outputs hidden states neither computes nor stores logits. */
+    boolean omitsOutputHead() {
+        return false;
     }
 
     abstract void setContextParams(Struct params, ContextConfig config);
@@ -280,6 +284,9 @@ abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
     /** Creates a sampler that penalizes the last {@code window} tokens that it accepted. */
     abstract MemorySegment penalties(
             int vocabulary, int window, float repetition, float frequency, float presence);
+
+    /** True if the rows of a batch need consecutive cells of the KV cache. */
+    abstract boolean needsContiguousCells();
 
     /** Defragments the KV cache; false if this release does not need contiguous cells. */
     abstract boolean compact(MemorySegment context);

@@ -11,7 +11,9 @@ import java.lang.invoke.MethodHandle;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
@@ -48,6 +50,10 @@ public final class LlamaLibrary {
 
     /** Never closed, so that libraries stay loaded. */
     private static final Arena PROCESS_ARENA = Arena.ofShared();
+
+    private record Selection(@Nullable Path directory, @Nullable Path home, Path cache) {}
+
+    private static final Map<Selection, LlamaLibrary> SELECTED = new HashMap<>();
 
     private final Symbols symbols;
     private final LlamaAbi abi;
@@ -91,6 +97,21 @@ public final class LlamaLibrary {
             }
         }
         return legacy(cache);
+    }
+
+    /**
+     * Loads the release in {@code directory}, or the {@linkplain #bundled bundled} one if that is
+     * null. A worker that resumes gets the same instance, and so does not register its GPUs again.
+     */
+    public static synchronized LlamaLibrary select(
+            @Nullable Path directory, @Nullable Path home, Path cache) throws StageException {
+        Selection selection = new Selection(directory, home, cache);
+        LlamaLibrary library = SELECTED.get(selection);
+        if (library == null) {
+            library = directory == null ? bundled(home, cache) : inDirectory(directory);
+            SELECTED.put(selection, library);
+        }
+        return library;
     }
 
     /** Why workers of the distribution at {@code home} fall back to b4916; empty if they do not. */
@@ -235,6 +256,16 @@ public final class LlamaLibrary {
     /** The release, as {@code b4916} or {@code v0.5.0}. */
     public String release() {
         return abi.release();
+    }
+
+    /** True unless this is b4916, which stores attention scores and has no 8-bit KV cache. */
+    public boolean hasFlashAttention() {
+        return abi instanceof AbiVersioned;
+    }
+
+    /** True if only the tail of a model without recurrent layers uses its output matrix. */
+    public boolean omitsOutputHead() {
+        return abi.omitsOutputHead();
     }
 
     /** The maximum number of sequences per stage. */

@@ -53,19 +53,29 @@ public final class LlamaModel implements AutoCloseable {
      */
     public static LlamaModel load(LlamaLibrary library, Path file, int gpuLayers)
             throws StageException {
+        return load(library, file, new WeightPlacement(gpuLayers, 0, gpuLayers > 0));
+    }
+
+    /**
+     * Loads a shard with some of its weights on the GPU.
+     *
+     * @throws StageException if the file is missing, damaged or unsupported
+     */
+    public static LlamaModel load(LlamaLibrary library, Path file, WeightPlacement placement)
+            throws StageException {
         checkFile(file);
         MemorySegment raw;
         LOAD_LOCK.lock();
         try {
             library.log().clearErrors();
-            raw = library.abi().loadModel(file.toAbsolutePath().toString(), gpuLayers);
+            raw = library.abi().loadModel(file.toAbsolutePath().toString(), placement);
             if (raw.address() == 0) {
                 throw loadFailure(file, library.log().errors());
             }
         } finally {
             LOAD_LOCK.unlock();
         }
-        LlamaModel model = new LlamaModel(library, file, gpuLayers, raw);
+        LlamaModel model = new LlamaModel(library, file, placement.gpuLayers(), raw);
         model.checkSupported();
         return model;
     }

@@ -4,6 +4,7 @@ import static java.lang.foreign.ValueLayout.JAVA_FLOAT;
 import static java.lang.foreign.ValueLayout.JAVA_INT;
 
 import coop.sahkar.proto.LogitBias;
+import coop.sahkar.worker.stage.PositionRandom;
 import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.TokenSampler;
 import java.lang.foreign.Arena;

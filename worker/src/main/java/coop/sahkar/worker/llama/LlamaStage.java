@@ -180,7 +180,7 @@ public final class LlamaStage implements Stage {
             throw failure(code, rows.count());
         }
         for (int row = 0; row < rows.count(); row++) {
-            grow(rows.sequence[row], 1);
+            rows.forEachSequence(row, sequence -> grow(sequence, 1));
         }
     }
 
@@ -218,7 +218,7 @@ public final class LlamaStage implements Stage {
     /** Restores the sequences of a failed batch to their previous lengths. */
     private void rollBackBatch(BatchInput rows) {
         for (int row = 0; row < rows.count(); row++) {
-            truncateTo(rows.sequence[row], lengths[rows.sequence[row]]);
+            rows.forEachSequence(row, sequence -> truncateTo(sequence, lengths[sequence]));
         }
     }
 
@@ -330,11 +330,28 @@ public final class LlamaStage implements Stage {
         if (checkpoints != null && end < lengths[from]) {
             return false;
         }
-        if (end > 0) {
-            library.abi().copy(context, from, to, 0, end);
-            grow(to, end);
-        }
+        branch(from, to, 0, end);
         return true;
+    }
+
+    @Override
+    public void branch(int from, int to, int shared, int end) {
+        requireSequence(from);
+        boolean splitsState = checkpoints != null && (shared > 0 || end < lengths[from]);
+        if (shared > end || end > lengths[from] || splitsState || truncate(to, shared) != shared) {
+            throw new IllegalArgumentException(
+                    "sequence %d cannot get positions %d to %d of sequence %d"
+                            .formatted(to, shared, end, from));
+        }
+        if (end > shared) {
+            library.abi().copy(context, from, to, shared, end);
+            grow(to, end - shared);
+        }
+    }
+
+    @Override
+    public boolean supportsDraftTrees() {
+        return !library.abi().needsContiguousCells();
     }
 
     /** {@inheritDoc} Not supported for hybrid models, whose checkpoints would be lost. */

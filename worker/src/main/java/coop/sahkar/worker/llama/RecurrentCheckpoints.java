@@ -6,9 +6,9 @@ import java.lang.foreign.MemorySegment;
 /**
  * Provides limited rollback for the sequences of a hybrid model. llama.cpp cannot truncate a
  * recurrent state, but it copies a state shared by two sequences on write. So each sequence gets
- * two checkpoint sequences: one at the start of its last single-row batch, for route repair, and
- * one at the start of its last multi-row chunk. The latter is near the end of the prompt, where the
- * next chat turn resumes if the template drops reasoning.
+ * two checkpoint sequences: one at the start of its last decode step, for route repair, and one at
+ * the start of its last prompt chunk. The latter is near the end of the prompt, where the next chat
+ * turn resumes if the template drops reasoning.
  */
 final class RecurrentCheckpoints {
     private static final int ROW = 1;
@@ -35,8 +35,9 @@ final class RecurrentCheckpoints {
 
     /** Checkpoints the sequences of the batch that is about to be computed. */
     void save(BatchInput rows, int[] lengths) {
-        boolean chunk = rows.count() > 1 && rows.sequence[0] == rows.sequence[1];
-        for (int row = 0; row < (chunk ? 1 : rows.count()); row++) {
+        boolean oneSequence = rows.count() > 1 && rows.sequence[0] == rows.sequence[1];
+        boolean chunk = oneSequence && !rows.isDecodeStep();
+        for (int row = 0; row < (oneSequence ? 1 : rows.count()); row++) {
             int sequence = rows.sequence[row];
             int length = lengths[sequence];
             discard(sequence, ROW);

@@ -46,15 +46,17 @@ final class RowValidator {
         }
         System.arraycopy(lengths, 0, nextPositions, 0, nextPositions.length);
         for (int row = 0; row < count; row++) {
-            checkRow(rows, row);
+            checkRow(rows, row, rows.sequence[row]);
+            for (long rest = rows.sharedWith[row]; rest != 0; rest &= rest - 1) {
+                checkRow(rows, row, Long.numberOfTrailingZeros(rest));
+            }
         }
         if (!shape.isHead()) {
             checkHidden(rows);
         }
     }
 
-    private void checkRow(BatchInput rows, int row) throws StageException {
-        int sequence = rows.sequence[row];
+    private void checkRow(BatchInput rows, int row, int sequence) throws StageException {
         if (sequence < 0 || sequence >= nextPositions.length) {
             throw new StageException(
                     "row %d belongs to sequence %d; this stage has sequences 0 to %d"

@@ -1,6 +1,7 @@
 package coop.sahkar.worker.llama;
 
 import coop.sahkar.proto.SamplerType;
+import coop.sahkar.worker.stage.PositionRandom;
 import coop.sahkar.worker.stage.Sampling;
 import java.lang.foreign.MemorySegment;
 import java.util.ArrayList;

@@ -18,7 +18,9 @@ public record StageOptions(int threads, int kvCells, int maxSequences, int maxRo
         /** Four bytes per value; exact. */
         F32(0),
         /** Two bytes per value; llama.cpp's default. */
-        F16(1);
+        F16(1),
+        /** 34 bytes per 32 values; needs flash attention. */
+        Q8_0(8);
 
         /** The id in {@code enum ggml_type}. */
         final int ggmlType;
@@ -33,6 +35,11 @@ public record StageOptions(int threads, int kvCells, int maxSequences, int maxRo
         require(kvCells >= 1, "kvCells", kvCells);
         require(maxSequences >= 1, "maxSequences", maxSequences);
         require(maxRows >= 1 && maxRows <= kvCells, "maxRows (at most kvCells)", maxRows);
+    }
+
+    /** Returns a copy with batches of up to this many rows, but no more than the KV cache holds. */
+    public StageOptions withMaxRows(int rows) {
+        return new StageOptions(threads, kvCells, maxSequences, Math.min(rows, kvCells), kvType);
     }
 
     private static void require(boolean condition, String name, int value) {

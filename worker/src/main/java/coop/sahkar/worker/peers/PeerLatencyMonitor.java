@@ -1,14 +1,18 @@
 package coop.sahkar.worker.peers;
 
+import coop.sahkar.proto.RelayEndpoint;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import java.util.List;
+import java.util.Map;
 import java.util.SortedMap;
+import java.util.TreeMap;
 import java.util.concurrent.Future;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
-import java.util.function.BiConsumer;
+import java.util.function.Consumer;
+import java.util.function.ToLongFunction;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -26,7 +30,8 @@ public final class PeerLatencyMonitor implements AutoCloseable {
     private static final int INITIAL_DELAY_MILLIS = 200;
 
     private final Pinger pinger;
-    private final BiConsumer<String, SortedMap<String, Integer>> listener;
+    private final ToLongFunction<PingTarget> relayedRoundTrip;
+    private final Consumer<Map<String, SortedMap<String, Integer>>> listener;
     private final ScheduledExecutorService executor;
     private final PeerLatencyTable table = new PeerLatencyTable();
     private int roundIntervalMillis = MAX_INTERVAL_MILLIS;
@@ -39,17 +44,24 @@ public final class PeerLatencyMonitor implements AutoCloseable {
      *     microseconds by worker id, 0 if unreachable; called on the monitor's thread after each
      *     round
      * @param transport connects to peers
+     * @param relayedRoundTrip the round trip of the ring link to a peer that has no port to ping,
+     *     in nanoseconds; 0 if it is unknown
      */
     public PeerLatencyMonitor(
-            BiConsumer<String, SortedMap<String, Integer>> listener,
+            Consumer<Map<String, SortedMap<String, Integer>>> listener,
             Transport transport,
+            ToLongFunction<PingTarget> relayedRoundTrip,
             Time time) {
-        this(new GrpcPinger(transport, time), listener, time);
+        this(new GrpcPinger(transport, time), relayedRoundTrip, listener, time);
     }
 
     PeerLatencyMonitor(
-            Pinger pinger, BiConsumer<String, SortedMap<String, Integer>> listener, Time time) {
+            Pinger pinger,
+            ToLongFunction<PingTarget> relayedRoundTrip,
+            Consumer<Map<String, SortedMap<String, Integer>>> listener,
+            Time time) {
         this.pinger = pinger;
+        this.relayedRoundTrip = relayedRoundTrip;
         this.executor = time.newScheduler("peer-latency");
         this.listener = listener;
     }
@@ -85,14 +97,15 @@ public final class PeerLatencyMonitor implements AutoCloseable {
             if (executor.isShutdown()) {
                 return;
             }
-            table.record(peer, pinger.roundTripNanos(peer));
+            if (RelayEndpoint.relayed(peer.endpoint())) {
+                table.replace(peer, relayedRoundTrip.applyAsLong(peer));
+            } else {
+                table.record(peer, pinger.roundTripNanos(peer));
+            }
         }
-        table.latencies()
-                .forEach((coordinator, latencies) -> {
-                    if (!latencies.isEmpty()) {
-                        listener.accept(coordinator, latencies);
-                    }
-                });
+        Map<String, SortedMap<String, Integer>> latencies = new TreeMap<>(table.latencies());
+        latencies.values().removeIf(Map::isEmpty);
+        listener.accept(latencies);
         if (!executor.isShutdown()) {
             schedule(roundIntervalMillis);
         }

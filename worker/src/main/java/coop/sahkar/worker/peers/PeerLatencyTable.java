@@ -87,6 +87,18 @@ final class PeerLatencyTable {
     }
 
     /**
+     * Sets a peer's latency from a round trip that is smoothed already.
+     *
+     * @param roundTripNanos 0 if it is unknown
+     */
+    void replace(PingTarget peer, long roundTripNanos) {
+        measurements.remove(peer.workerId());
+        if (roundTripNanos > 0) {
+            record(peer, OptionalLong.of(roundTripNanos));
+        }
+    }
+
+    /**
      * One-way latency in microseconds, by worker id, for the peers that a coordinator requested.
      */
     SortedMap<String, Integer> latencies(String coordinator) {

@@ -12,6 +12,7 @@ import coop.sahkar.proto.v1.RelayCall;
 import coop.sahkar.proto.v1.RelayChunk;
 import coop.sahkar.proto.v1.RelayDial;
 import coop.sahkar.proto.v1.RelayGrpc;
+import coop.sahkar.worker.ring.DirectLinkPorts;
 import coop.sahkar.worker.ring.RelayConnector;
 import io.grpc.Channel;
 import io.grpc.stub.StreamObserver;
@@ -32,7 +33,7 @@ import org.slf4j.LoggerFactory;
  * A worker's client for its coordinators' relays, for both incoming and outgoing connections.
  * Thread-safe.
  */
-public final class RelayClient implements RelayConnector, AutoCloseable {
+public final class RelayClient implements RelayConnector, DirectLinkPorts, AutoCloseable {
 
     private static final int FETCH_BACKLOG = 16;
     private static final Logger LOG = LoggerFactory.getLogger(RelayClient.class);
@@ -131,8 +132,8 @@ public final class RelayClient implements RelayConnector, AutoCloseable {
         return new InetSocketAddress(tunnel.getInetAddress(), tunnel.getLocalPort());
     }
 
-    /** Returns the address at which this worker is attached to the target's coordinator. */
-    private String dialedAddress(RelayEndpoint target) throws IOException {
+    @Override
+    public String dialedAddress(RelayEndpoint target) throws IOException {
         String address = dialedAddresses.getOrDefault(target.coordinator(), target.coordinator());
         if (!tokens.containsKey(address)) {
             throw new IOException(
@@ -149,7 +150,8 @@ public final class RelayClient implements RelayConnector, AutoCloseable {
                 .setTargetId(target.workerId());
     }
 
-    private ByteString token(String coordinator) {
+    @Override
+    public ByteString token(String coordinator) {
         return tokens.getOrDefault(coordinator, ByteString.EMPTY);
     }
 

@@ -10,8 +10,10 @@ import coop.sahkar.proto.tls.NodeName;
 import coop.sahkar.proto.tls.Revocations;
 import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.v1.HiddenCodecMessage;
+import coop.sahkar.proto.v1.LinkAck;
 import coop.sahkar.proto.v1.LinkHello;
 import coop.sahkar.proto.v1.LinkReply;
+import coop.sahkar.proto.v1.LinkSignal;
 import coop.sahkar.proto.v1.LinkWelcome;
 import coop.sahkar.proto.v1.RingMessage;
 import java.util.ArrayDeque;
@@ -20,6 +22,7 @@ import java.util.Optional;
 import java.util.Queue;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -38,6 +41,14 @@ final class InboundLink implements SocketLink.Owner {
     private volatile @Nullable String sender;
     private boolean ended; // guarded by this
 
+    /** True from the hello of a standby connection until its sender activates it. */
+    private volatile boolean standby;
+
+    private volatile boolean activationReceived;
+
+    /** Runs when this link has ended; lets the connection to which it has moved be read. */
+    private @Nullable Runnable successor; // guarded by this
+
     InboundLink(InboundLinks service, SocketLink socket) {
         this.service = service;
         this.socket = socket;
@@ -47,21 +58,20 @@ final class InboundLink implements SocketLink.Owner {
     void start() {
         socket.setOwner(this);
         socket.request();
-        try {
-            var _ =
-                    service.scheduler()
-                            .schedule(
-                                    this::requireHello,
-                                    service.helloTimeoutMillis(),
-                                    TimeUnit.MILLISECONDS);
-        } catch (RejectedExecutionException e) {
-            socket.abort(); // this worker is closing
-        }
+        abortUnless(() -> sender != null, service.helloTimeoutMillis());
     }
 
-    private void requireHello() {
-        if (sender == null) {
-            socket.abort();
+    private void abortUnless(BooleanSupplier condition, long timeoutMillis) {
+        Runnable check =
+                () -> {
+                    if (!condition.getAsBoolean()) {
+                        socket.abort();
+                    }
+                };
+        try {
+            var _ = service.scheduler().schedule(check, timeoutMillis, TimeUnit.MILLISECONDS);
+        } catch (RejectedExecutionException e) {
+            socket.abort(); // this worker is closing
         }
     }
 
@@ -73,11 +83,21 @@ final class InboundLink implements SocketLink.Owner {
             String senderId = sender;
             if (linkCodec == null || senderId == null) {
                 onHello(message);
-                socket.request();
+                return;
+            }
+            if (message.getWantAck()) {
+                if (!socket.isWritable()) {
+                    throw new LinkViolation(
+                            "Worker %s does not read its acknowledgements.".formatted(senderId));
+                }
+                socket.send(LinkReply.newBuilder().setAck(LinkAck.getDefaultInstance()).build());
+            }
+            if (standby || message.getSignal() == LinkSignal.LINK_SIGNAL_MOVED) {
+                onMove(message.getSignal(), senderId);
                 return;
             }
             List<Delivery> deliveries = service.adapter().read(message, senderId, linkCodec);
-            service.counters().received.increment();
+            service.counters().received.add(message.hasSignal() ? 0 : 1);
             synchronized (this) {
                 undelivered.addAll(deliveries);
             }
@@ -85,6 +105,51 @@ final class InboundLink implements SocketLink.Owner {
         } catch (LinkViolation violation) {
             reject(violation.problem());
         }
+    }
+
+    private void onMove(LinkSignal signal, String senderId) throws LinkViolation {
+        if (!standby) {
+            socket.abort();
+            end(null);
+            return;
+        }
+        boolean afterMove = signal == LinkSignal.LINK_SIGNAL_ACTIVATE_AFTER_MOVE;
+        if (!afterMove && signal != LinkSignal.LINK_SIGNAL_ACTIVATE) {
+            throw new LinkViolation(
+                    "Worker %s used a standby connection without activating it."
+                            .formatted(senderId));
+        }
+        activationReceived = true;
+        InboundLink previous = afterMove ? service.find(senderId) : null;
+        if (previous == null || !previous.runAfterEnd(() -> activate(senderId))) {
+            activate(senderId);
+        }
+    }
+
+    private void activate(String senderId) {
+        standby = false;
+        if (!socket.isActive()) {
+            service.onLinkEnded(senderId, this, "its direct connection was closed");
+        } else if (service.register(senderId, this)) {
+            socket.request();
+        } else {
+            reject(linkLimitReached().problem());
+        }
+    }
+
+    /** Returns false if the link has already ended or has a successor. */
+    private synchronized boolean runAfterEnd(Runnable action) {
+        if (ended || successor != null) {
+            return false;
+        }
+        successor = action;
+        return true;
+    }
+
+    private LinkViolation linkLimitReached() {
+        return new LinkViolation(
+                Problem.Kind.OVERLOADED,
+                "Worker %s has reached its link limit.".formatted(service.workerId()));
     }
 
     /**
@@ -114,11 +179,18 @@ final class InboundLink implements SocketLink.Owner {
             throw new LinkViolation(versionProblem.get());
         }
         checkCertificateIdentity(id);
+        if (hello.getDialBack()) {
+            sender = id;
+            service.onDialBack(id, socket);
+            return;
+        }
         HiddenCodec chosen = chooseCodec(hello);
-        if (!service.register(id, this)) {
-            throw new LinkViolation(
-                    Problem.Kind.OVERLOADED,
-                    "Worker %s has reached its link limit.".formatted(service.workerId()));
+        standby = hello.getStandby();
+        if (standby) {
+            // The sender may first wait for its relayed connection to be welcomed.
+            abortUnless(() -> activationReceived, 2 * service.helloTimeoutMillis());
+        } else if (!service.register(id, this)) {
+            throw linkLimitReached();
         }
         codec = chosen;
         sender = id;
@@ -128,8 +200,10 @@ final class InboundLink implements SocketLink.Owner {
                                 LinkWelcome.newBuilder()
                                         .setProtocol(ProtocolVersions.ours())
                                         .setWorkerId(service.workerId())
-                                        .setCodec(Wire.toWire(chosen)))
+                                        .setCodec(Wire.toWire(chosen))
+                                        .setPipelining(true))
                         .build());
+        socket.request();
     }
 
     /** With TLS, the id in the hello must match the peer's certificate. */
@@ -216,11 +290,6 @@ final class InboundLink implements SocketLink.Owner {
     }
 
     @Override
-    public void onReady() {
-        // Replies are few and small.
-    }
-
-    @Override
     public void onViolation(LinkViolation violation) {
         reject(violation.problem());
     }
@@ -236,17 +305,27 @@ final class InboundLink implements SocketLink.Owner {
         end("this worker is closing");
     }
 
-    private void end(String reason) {
+    /**
+     * Ends the link.
+     *
+     * @param reason null if it has moved, so that nothing is lost
+     */
+    private void end(@Nullable String reason) {
+        Runnable next;
         synchronized (this) {
             if (ended) {
                 return;
             }
             ended = true;
             undelivered.clear();
+            next = successor;
         }
         String id = sender;
-        if (id != null) {
+        if (id != null && codec != null && !standby) {
             service.onLinkEnded(id, this, reason);
+        }
+        if (next != null) {
+            next.run();
         }
     }
 }

@@ -6,6 +6,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ScheduledExecutorService;
+import java.util.function.BiConsumer;
 import org.jspecify.annotations.Nullable;
 
 /** The links that other workers have opened to this worker. */
@@ -16,6 +17,7 @@ final class InboundLinks {
     private final RingMessageDecoder adapter;
     private final RingCounters counters;
     private final ScheduledExecutorService scheduler;
+    private volatile BiConsumer<String, SocketLink> dialBackHandler = (_, socket) -> socket.abort();
     private final Map<String, InboundLink> links = new HashMap<>(); // guarded by itself
 
     InboundLinks(
@@ -36,8 +38,28 @@ final class InboundLinks {
     /** Creates the local end of a newly accepted link. */
     SocketLink newSocketLink() {
         SocketLink socket = new SocketLink(options, time);
-        new InboundLink(this, socket).start();
+        accept(socket);
         return socket;
+    }
+
+    /** Waits for a peer's hello on a connection. */
+    void accept(SocketLink socket) {
+        new InboundLink(this, socket).start();
+    }
+
+    /** Sets the receiver of connections that a peer opens for this worker to send on. */
+    void setDialBackHandler(BiConsumer<String, SocketLink> handler) {
+        dialBackHandler = handler;
+    }
+
+    void onDialBack(String peerId, SocketLink socket) {
+        dialBackHandler.accept(peerId, socket);
+    }
+
+    @Nullable InboundLink find(String sender) {
+        synchronized (links) {
+            return links.get(sender);
+        }
     }
 
     long helloTimeoutMillis() {
@@ -99,12 +121,18 @@ final class InboundLinks {
         open.forEach(InboundLink::close);
     }
 
-    /** Unregisters an ended link and notifies the stages. */
-    void onLinkEnded(String sender, InboundLink link, String reason) {
+    /**
+     * Unregisters an ended link and notifies the stages.
+     *
+     * @param reason null if the link continues on another connection
+     */
+    void onLinkEnded(String sender, InboundLink link, @Nullable String reason) {
         synchronized (links) {
             links.remove(sender, link);
         }
-        counters.brokenLinks.increment();
-        directory.onPeerLost(sender, reason);
+        if (reason != null) {
+            counters.brokenLinks.increment();
+            directory.onPeerLost(sender, reason);
+        }
     }
 }

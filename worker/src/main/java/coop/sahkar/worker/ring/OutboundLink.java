@@ -1,16 +1,15 @@
 package coop.sahkar.worker.ring;
 
-import com.google.protobuf.InvalidProtocolBufferException;
 import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.NetworkErrors;
-import coop.sahkar.proto.Problem;
-import coop.sahkar.proto.ProtocolVersions;
+import coop.sahkar.proto.RelayEndpoint;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.NodeTls;
 import coop.sahkar.proto.tls.Revocations;
-import coop.sahkar.proto.v1.LinkHello;
+import coop.sahkar.proto.v1.LinkKind;
 import coop.sahkar.proto.v1.LinkReply;
+import coop.sahkar.proto.v1.LinkSignal;
 import coop.sahkar.proto.v1.LinkWelcome;
 import coop.sahkar.proto.v1.RingMessage;
 import coop.sahkar.worker.stage.StageMessage;
@@ -33,7 +32,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * An outbound link, from connect until it breaks; it is never reused. Messages wait in a bounded
- * queue until the peer has welcomed the link, and while the socket is not writable.
+ * queue until the peer has welcomed the link, and while the socket is not writable. A relayed link
+ * can {@linkplain #moveTo move} to a direct connection.
  */
 final class OutboundLink {
     private static final Logger log = LoggerFactory.getLogger(OutboundLink.class);
@@ -60,7 +60,14 @@ final class OutboundLink {
     private CompletableFuture<@Nullable Void> flushed = CompletableFuture.completedFuture(null);
     private State state = State.CONNECTING;
     private HiddenCodec codec = HiddenCodec.F32;
-    private boolean offersF16;
+    private List<HiddenCodec> codecs = List.of(HiddenCodec.F32);
+    private boolean pipelining;
+    private LinkKind kind;
+    private LinkEstimate estimate = new LinkEstimate();
+
+    /** Waits for the first connection to be welcomed, whose hello may already be on its way. */
+    private @Nullable Standby standby;
+
     private boolean welcomed;
     private boolean carriesKv;
     private @Nullable SocketLink socket;
@@ -78,6 +85,10 @@ final class OutboundLink {
             Time time) {
         this.time = time;
         this.peer = peer;
+        this.kind =
+                RelayEndpoint.relayed(peer.endpoint())
+                        ? LinkKind.LINK_KIND_RELAYED
+                        : LinkKind.LINK_KIND_UNSPECIFIED;
         this.options = options;
         this.counters = counters;
         this.onBroken = onBroken;
@@ -89,7 +100,92 @@ final class OutboundLink {
 
     /** The frame codec; F32 until the peer has chosen one. */
     synchronized HiddenCodec codec() {
-        return codec;
+        boolean wantsQ8 =
+                codecs.getFirst() == HiddenCodec.Q8
+                        || (codecs.contains(HiddenCodec.Q8) && estimate.isSlow());
+        return pipelining && wantsQ8 && codec == HiddenCodec.F16 ? HiddenCodec.Q8 : codec;
+    }
+
+    synchronized double nanosPerByte() {
+        return estimate.nanosPerByte();
+    }
+
+    /** Returns how the link reaches the peer, and its last known round trip. */
+    synchronized LinkStatus status() {
+        return new LinkStatus(kind, estimate.roundTripNanos());
+    }
+
+    /** Measures the round trip, if the link is open and idle and the peer supports that. */
+    synchronized void ping() {
+        if (state == State.OPEN
+                && pipelining
+                && socket != null
+                && estimate.onSend(0, true, time.nanoTime())) {
+            socket.send(signal(LinkSignal.LINK_SIGNAL_PING).setWantAck(true).build());
+        }
+    }
+
+    private static RingMessage.Builder signal(LinkSignal signal) {
+        return RingMessage.newBuilder().setSignal(signal);
+    }
+
+    /** Opens a new link on a direct connection, instead of {@link #connect}. */
+    void openOn(Standby direct) {
+        synchronized (this) {
+            activate(direct, LinkSignal.LINK_SIGNAL_ACTIVATE);
+        }
+        listenTo(direct.socket());
+    }
+
+    /**
+     * Continues a relayed link on a direct connection. The peer reads the old one to its end first
+     * and then closes it.
+     *
+     * @return false if the link is broken or direct already
+     */
+    boolean moveTo(Standby direct) {
+        synchronized (this) {
+            if (state == State.BROKEN
+                    || kind != LinkKind.LINK_KIND_RELAYED
+                    || standby != null
+                    || !direct.socket().isActive()) {
+                return false;
+            }
+            if (state == State.CONNECTING || socket == null) {
+                standby = direct;
+                return true;
+            }
+            socket.send(signal(LinkSignal.LINK_SIGNAL_MOVED).build());
+            activate(direct, LinkSignal.LINK_SIGNAL_ACTIVATE_AFTER_MOVE);
+        }
+        listenTo(direct.socket());
+        return true;
+    }
+
+    private void activate(Standby direct, LinkSignal signal) {
+        socket = direct.socket();
+        kind = direct.kind();
+        codecs = direct.offer().codecs();
+        estimate = new LinkEstimate();
+        direct.socket().setOwner(new Connection(direct.socket()));
+        direct.socket().send(signal(signal).build());
+        markOpen(direct.welcome());
+    }
+
+    private void listenTo(SocketLink direct) {
+        direct.request();
+        drain();
+        if (!direct.isActive()) {
+            fail("its direct connection was closed");
+        }
+    }
+
+    private void markOpen(LinkWelcome welcome) {
+        state = State.OPEN;
+        welcomed = true;
+        codec = Wire.fromWire(welcome.getCodec()).orElseThrow();
+        pipelining = welcome.getPipelining();
+        ping();
     }
 
     /** True if messages are queued. */
@@ -118,15 +214,17 @@ final class OutboundLink {
             if (state != State.CONNECTING) {
                 return;
             }
-            offersF16 = codecs.getFirst() == HiddenCodec.F16;
+            this.codecs = codecs;
         }
-        link.setOwner(new Connection());
+        link.setOwner(new Connection(link));
         loop.connect(
                 address,
+                0,
                 connectTimeoutMillis(),
                 time.stretch(NodeTls.HANDSHAKE_MILLIS),
                 tls,
                 link,
+                peer.workerId().equals(options.workerId()),
                 failure -> onConnected(link, failure));
     }
 
@@ -135,22 +233,20 @@ final class OutboundLink {
             fail(NetworkErrors.describe(failure));
             return;
         }
-        LinkHello.Builder hello =
-                LinkHello.newBuilder()
-                        .setProtocol(ProtocolVersions.ours())
-                        .setWorkerId(options.workerId());
         synchronized (this) {
             if (state != State.CONNECTING) {
                 link.abort();
                 return;
             }
             socket = link;
-            // An older receiver rejects fallback frames, so F32 is all that it is offered.
-            hello.addCodecs(Wire.toWire(HiddenCodec.F32)).setF16WithF32Fallback(offersF16);
         }
         link.sendPreface();
-        link.send(RingMessage.newBuilder().setHello(hello).build());
+        link.send(RingMessage.newBuilder().setHello(offer().hello()).build());
         link.request();
+    }
+
+    private synchronized LinkOffer offer() {
+        return new LinkOffer(options.workerId(), peer, codecs);
     }
 
     /**
@@ -195,9 +291,19 @@ final class OutboundLink {
     }
 
     private void write(AddressedMessage message) {
-        if (socket != null) {
-            socket.send(RingMessageEncoder.toWire(message, codec));
-            counters.sent.increment();
+        // An older peer gets no cost survey, so no route through it is pipelined.
+        if (socket == null || (!pipelining && DraftAdapter.needsPipelining(message.message()))) {
+            return;
+        }
+        RingMessage wire = RingMessageEncoder.toWire(message, codec());
+        boolean probe = wire.hasOpen() || wire.hasCostSurvey();
+        boolean wantsAck =
+                pipelining && estimate.onSend(wire.getSerializedSize(), probe, time.nanoTime());
+        socket.send(wantsAck ? wire.toBuilder().setWantAck(true).build() : wire);
+        counters.sent.increment();
+
+        if (estimate.isDistant() && kind != LinkKind.LINK_KIND_RELAYED) {
+            socket.sendTrailingPackets();
         }
     }
 
@@ -287,6 +393,9 @@ final class OutboundLink {
             return false;
         }
         state = State.BROKEN;
+        if (standby != null) {
+            standby.socket().abort();
+        }
         queue.clear();
         queuedBytes = 0;
         flushed.complete(null);
@@ -301,51 +410,51 @@ final class OutboundLink {
     }
 
     private void onWelcome(LinkWelcome welcome) {
-        Optional<Problem> versionProblem =
-                ProtocolVersions.check(welcome.getProtocol(), peer.toString());
-        Optional<HiddenCodec> chosen = Wire.fromWire(welcome.getCodec());
-        if (versionProblem.isPresent()) {
-            fail(versionProblem.get().message());
-        } else if (!welcome.getWorkerId().equals(peer.workerId())) {
-            fail("a different worker is at that address: " + truncate(welcome.getWorkerId()));
-        } else if (chosen.isEmpty() || (chosen.get() == HiddenCodec.F16 && !offersF16)) {
-            fail("it chose a codec that was not offered");
-        } else {
-            synchronized (this) {
-                if (state != State.CONNECTING) {
-                    return;
-                }
-                state = State.OPEN;
-                welcomed = true;
-                codec = chosen.get();
-            }
-            drain();
+        Optional<String> error = offer().check(welcome);
+        if (error.isPresent()) {
+            fail(error.get());
+            return;
         }
+        Standby direct;
+        synchronized (this) {
+            if (state != State.CONNECTING) {
+                return;
+            }
+            markOpen(welcome);
+            direct = standby;
+            standby = null;
+        }
+        if (direct != null && !moveTo(direct)) {
+            direct.socket().abort();
+        }
+        drain();
     }
 
-    private static String truncate(String text) {
-        return text.substring(0, Math.min(text.length(), 64));
-    }
-
-    /** Handles the socket's events. */
+    /** Handles the events of one socket, until the link moves to another. */
     private final class Connection implements SocketLink.Owner {
+        private final SocketLink source;
+
+        Connection(SocketLink source) {
+            this.source = source;
+        }
+
+        private boolean isCurrent() {
+            SocketLink current = socket();
+            return current == null || current == source;
+        }
+
         @Override
         public void onMessage(byte[] bytes) {
-            LinkReply reply;
-            try {
-                reply = LinkReply.parseFrom(bytes);
-            } catch (InvalidProtocolBufferException e) {
-                reply = LinkReply.getDefaultInstance();
+            LinkReply reply = LinkOffer.parseReply(bytes);
+            if (isCurrent()) {
+                switch (reply.getMessageCase()) {
+                    case WELCOME -> onWelcome(reply.getWelcome());
+                    case ACK -> onAck();
+                    case REFUSED -> fail("it refused the link: " + reply.getRefused().getMessage());
+                    case MESSAGE_NOT_SET -> fail("it sent an unrecognized reply");
+                }
             }
-            switch (reply.getMessageCase()) {
-                case WELCOME -> onWelcome(reply.getWelcome());
-                case REFUSED -> fail("it refused the link: " + reply.getRefused().getMessage());
-                case MESSAGE_NOT_SET -> fail("it sent an unrecognized reply");
-            }
-            SocketLink link = socket();
-            if (link != null) {
-                link.request();
-            }
+            source.request();
         }
 
         @Override
@@ -355,13 +464,20 @@ final class OutboundLink {
 
         @Override
         public void onViolation(LinkViolation violation) {
-            fail("it sent an invalid reply: " + violation.getMessage());
+            onEnd("it sent an invalid reply: " + violation.getMessage());
+            source.abort();
         }
 
         @Override
         public void onEnd(String reason) {
-            fail(reason);
+            if (isCurrent()) {
+                fail(reason);
+            }
         }
+    }
+
+    private synchronized void onAck() {
+        estimate.onAck(time.nanoTime());
     }
 
     private synchronized @Nullable SocketLink socket() {

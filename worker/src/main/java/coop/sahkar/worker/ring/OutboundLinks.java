@@ -24,6 +24,7 @@ import java.util.Map;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -49,6 +50,7 @@ final class OutboundLinks implements Links {
     private final Transport transport;
     private final Map<PeerAddress, Peer> peers = new HashMap<>(); // guarded by itself
     private volatile @Nullable InetSocketAddress localAddress;
+    private volatile Consumer<PeerAddress> onRelayed = _ -> {};
     private boolean closed; // guarded by peers
 
     /** The link to one peer and its reconnect state. */
@@ -152,21 +154,50 @@ final class OutboundLinks implements Links {
 
     @Override
     public HiddenCodec codec(RouteStage to) {
-        OutboundLink link = existingLink(to);
+        OutboundLink link = existingLink(PeerAddress.of(to));
         return link == null ? HiddenCodec.F32 : link.codec();
     }
 
     @Override
+    public double nanosPerByte(RouteStage to) {
+        OutboundLink link = existingLink(PeerAddress.of(to));
+        return link == null ? 0 : link.nanosPerByte();
+    }
+
+    @Override
     public boolean isCongested(RouteStage to) {
-        OutboundLink link = existingLink(to);
+        OutboundLink link = existingLink(PeerAddress.of(to));
         return link != null && link.hasBacklog();
     }
 
-    private @Nullable OutboundLink existingLink(RouteStage to) {
+    @Nullable OutboundLink existingLink(PeerAddress address) {
         synchronized (peers) {
-            Peer peer = peers.get(PeerAddress.of(to));
+            Peer peer = peers.get(address.key());
             return peer == null ? null : peer.link;
         }
+    }
+
+    /** Sets the listener for links that are being opened through a relay. */
+    void onRelayed(Consumer<PeerAddress> listener) {
+        onRelayed = listener;
+    }
+
+    /** Makes a direct connection the link to a relayed peer; false if it is not needed. */
+    boolean moveTo(Standby direct) {
+        PeerAddress address = direct.offer().peer();
+        OutboundLink existing;
+        synchronized (peers) {
+            Peer peer = closed ? null : getOrCreatePeer(address);
+            if (peer == null) {
+                return false;
+            }
+            existing = peer.link;
+            if (existing == null) {
+                createLink(address, peer).openOn(direct);
+                return true;
+            }
+        }
+        return existing.moveTo(direct);
     }
 
     /** Connects in advance to a peer that may soon be needed, unless that requires a relay. */
@@ -194,7 +225,7 @@ final class OutboundLinks implements Links {
     private void reconnectToResendCloses(PeerAddress address) {
         OutboundLink link;
         synchronized (peers) {
-            Peer peer = closed ? null : peers.get(address);
+            Peer peer = closed ? null : peers.get(address.key());
             if (peer == null) {
                 return;
             }
@@ -217,7 +248,7 @@ final class OutboundLinks implements Links {
     }
 
     private @Nullable Peer getOrCreatePeer(PeerAddress address) {
-        Peer existing = peers.get(address);
+        Peer existing = peers.get(address.key());
         if (existing != null) {
             return existing;
         }
@@ -229,7 +260,7 @@ final class OutboundLinks implements Links {
         }
         Peer created = new Peer();
         created.retryAtNanos = time.nanoTime();
-        peers.put(address, created);
+        peers.put(address.key(), created);
         return created;
     }
 
@@ -256,6 +287,7 @@ final class OutboundLinks implements Links {
         }
         if (RelayEndpoint.relayed(link.peer().endpoint())) {
             connectThroughRelay(link);
+            onRelayed.accept(link.peer());
             return;
         }
         InetSocketAddress address = link.peer().socketAddress().orElse(null);
@@ -320,7 +352,7 @@ final class OutboundLinks implements Links {
         log.info("Lost {}: {}", link.peer(), reason);
         boolean unused = false;
         synchronized (peers) {
-            Peer peer = peers.get(link.peer());
+            Peer peer = peers.get(link.peer().key());
             if (peer != null && peer.link == link) {
                 unused = peer.preconnected && !link.wasOpen();
                 peer.link = null;

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.ring;
 
+import coop.sahkar.proto.RelayEndpoint;
 import coop.sahkar.proto.RouteStage;
 import java.net.InetSocketAddress;
 import java.net.URI;
@@ -14,6 +15,14 @@ import java.util.Optional;
 record PeerAddress(String workerId, String endpoint) {
     static PeerAddress of(RouteStage stage) {
         return new PeerAddress(stage.workerId(), stage.endpoint());
+    }
+
+    /**
+     * Equal for addresses that share one link. Each coordinator names its own relay, but a worker
+     * keeps only one inbound link per peer.
+     */
+    PeerAddress key() {
+        return RelayEndpoint.relayed(endpoint) ? new PeerAddress(workerId, "relay") : this;
     }
 
     /** The unresolved socket address, or empty when the endpoint is not {@code host:port}. */

@@ -4,16 +4,21 @@ import coop.sahkar.proto.PoolClock;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Revocations;
 import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.proto.v1.RendezvousCall;
 import coop.sahkar.worker.stage.Links;
+import coop.sahkar.worker.traffic.Traffic;
 import io.grpc.BindableService;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.security.PublicKey;
 import java.util.List;
+import java.util.Optional;
+import java.util.OptionalInt;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
+import java.util.function.IntFunction;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -25,11 +30,12 @@ public final class Ring implements AutoCloseable {
     private final Transport transport;
     private final RingCounters counters = new RingCounters();
     private final SessionDirectory directory;
-    private final RingEventLoop loop = new RingEventLoop();
+    private final RingEventLoop loop;
     private final OutboundLinks links;
     private final ScheduledExecutorService scheduler;
     private final InboundLinks service;
     private @Nullable RingServer server;
+    private volatile @Nullable DirectLinks direct;
 
     /**
      * Creates the ring without listening yet.
@@ -37,6 +43,7 @@ public final class Ring implements AutoCloseable {
      * @param keys maps a ticket's key id to its public key, or to null if it is unknown
      * @param relay connects to workers that cannot accept inbound connections
      * @param transport TLS or plaintext for links
+     * @param traffic counts all connections, and limits the upload rate
      * @param time the clock of all link timeouts, and of the expiry of tickets and idle sessions
      */
     public Ring(
@@ -44,8 +51,10 @@ public final class Ring implements AutoCloseable {
             Function<String, @Nullable PublicKey> keys,
             RelayConnector relay,
             Transport transport,
+            Traffic traffic,
             Time time) {
         this.time = time;
+        this.loop = new RingEventLoop(traffic);
         this.options = options;
         this.transport = transport;
         this.directory = new SessionDirectory(options, keys, PoolClock.from(time));
@@ -119,6 +128,53 @@ public final class Ring implements AutoCloseable {
         links.preconnect(new PeerAddress(workerId, endpoint));
     }
 
+    /**
+     * Lets relayed links, in both directions, move to direct connections, which shows this worker's
+     * address to its peers.
+     *
+     * @param port the port that {@link #listen} has bound; empty if that is on loopback only
+     * @param mappedPort has the router forward a port to a local one; may block
+     */
+    public void enableDirectLinks(
+            OptionalInt port, DirectLinkPorts coordinators, IntFunction<OptionalInt> mappedPort) {
+        DirectLinks upgrades =
+                new DirectLinks(
+                        options,
+                        links,
+                        service,
+                        loop,
+                        transport,
+                        time,
+                        new DirectLinks.Local(port, coordinators, mappedPort));
+        links.onRelayed(upgrades::upgrade);
+        service.setDialBackHandler(upgrades::onDialBack);
+        direct = upgrades;
+    }
+
+    /** Handles a coordinator's notice that a peer wants a direct link to this worker. */
+    public void onRendezvous(String coordinator, RendezvousCall call) {
+        DirectLinks upgrades = direct;
+        if (upgrades != null) {
+            upgrades.onCall(coordinator, call);
+        }
+    }
+
+    /**
+     * Looks for a direct path to a relayed neighbour if that is due, and measures the link to it.
+     *
+     * @return the result of the previous measurement; empty if there is no link
+     */
+    public Optional<LinkStatus> maintainLink(String workerId, String relayEndpoint) {
+        PeerAddress peer = new PeerAddress(workerId, relayEndpoint);
+        DirectLinks upgrades = direct;
+        if (upgrades != null) {
+            upgrades.upgrade(peer);
+        }
+        Optional<OutboundLink> link = Optional.ofNullable(links.existingLink(peer));
+        link.ifPresent(OutboundLink::ping);
+        return link.map(OutboundLink::status);
+    }
+
     public RingCounters counters() {
         return counters;
     }
@@ -126,6 +182,10 @@ public final class Ring implements AutoCloseable {
     /** Closes all links, the outbound ones gracefully, and stops listening. */
     @Override
     public void close() {
+        DirectLinks upgrades = direct;
+        if (upgrades != null) {
+            upgrades.close();
+        }
         links.close();
         service.close();
         if (server != null) {

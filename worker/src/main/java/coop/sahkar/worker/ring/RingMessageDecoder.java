@@ -10,6 +10,10 @@ import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Tickets;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.CloseSession;
+import coop.sahkar.proto.v1.CostSurvey;
+import coop.sahkar.proto.v1.DraftFrame;
+import coop.sahkar.proto.v1.DraftFrames;
+import coop.sahkar.proto.v1.DraftsLost;
 import coop.sahkar.proto.v1.Frame;
 import coop.sahkar.proto.v1.Frames;
 import coop.sahkar.proto.v1.KvPart;
@@ -20,15 +24,18 @@ import coop.sahkar.proto.v1.Probe;
 import coop.sahkar.proto.v1.ProbeAnswer;
 import coop.sahkar.proto.v1.Progress;
 import coop.sahkar.proto.v1.RingMessage;
+import coop.sahkar.proto.v1.SamplingMessage;
 import coop.sahkar.proto.v1.SessionFailed;
 import coop.sahkar.proto.v1.StageLeaving;
+import coop.sahkar.proto.v1.TailSecrets;
 import coop.sahkar.proto.v1.Token;
 import coop.sahkar.proto.v1.Tokens;
 import coop.sahkar.worker.ring.SessionRouter.Action;
 import coop.sahkar.worker.stage.Links;
-import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.StageInbox;
 import coop.sahkar.worker.stage.StageMessage;
+import coop.sahkar.worker.stage.TailSecrets.Encrypted;
+import coop.sahkar.worker.stage.TailSecrets.TokenKey;
 import coop.sahkar.worker.stage.TokenLogprob;
 import java.util.ArrayList;
 import java.util.List;
@@ -58,7 +65,7 @@ public final class RingMessageDecoder {
      * Decodes one message.
      *
      * @param sender the worker at the other end of the link
-     * @param codec the link's negotiated codec; F32 frames are valid on any link
+     * @param codec the link's negotiated codec; F32 and Q8 frames are valid on any link
      */
     public List<Delivery> read(RingMessage wire, String sender, HiddenCodec codec)
             throws LinkViolation {
@@ -77,6 +84,12 @@ public final class RingMessageDecoder {
             case KV_PART -> route(kvPart(wire.getKvPart(), block, sender), block, sender);
             case PROBE_ANSWER ->
                     route(probeAnswer(wire.getProbeAnswer(), block, sender), block, sender);
+            case DRAFT_FRAMES ->
+                    route(draftFrames(wire.getDraftFrames(), block, sender), block, sender);
+            case COST_SURVEY -> route(survey(wire.getCostSurvey(), block, sender), block, sender);
+            case DRAFTS_LOST ->
+                    route(draftsLost(wire.getDraftsLost(), block, sender), block, sender);
+            case SIGNAL -> List.of();
             case HELLO -> throw new LinkViolation("Worker " + sender + " sent a second hello.");
             case MESSAGE_NOT_SET ->
                     throw new LinkViolation("Worker " + sender + " sent an unrecognized message.");
@@ -109,7 +122,7 @@ public final class RingMessageDecoder {
     }
 
     private List<Delivery> open(OpenSession wire, String sender) throws LinkViolation {
-        Sampling sampling = SamplingAdapter.fromWire(wire.getSampling());
+
         int stage = wire.getStage();
         Optional<Problem> invalidStage = SessionRouter.checkDownstream(stage);
         if (invalidStage.isPresent()) {
@@ -119,10 +132,8 @@ public final class RingMessageDecoder {
                 switch (directory.verify(wire.getTicket())) {
                     case Tickets.Refused refused -> throw new LinkViolation(refused.problem());
                     case Tickets.Expired(SealedTicket sealed, Problem expiry) ->
-                            directory.onExpiredTicket(sealed.ticket(), stage, sender, expiry);
-                    case Tickets.Valid(SealedTicket sealed) ->
-                            directory.onMessage(
-                                    openMessage(wire, sealed, sampling), SessionStages.ANY, sender);
+                            directory.refuseOpen(sealed.ticket(), stage, sender, expiry);
+                    case Tickets.Valid(SealedTicket sealed) -> admit(wire, sealed, sender);
                 };
         if (actions.stream().anyMatch(SessionRouter.Refuse.class::isInstance)) {
             counters.refusedSessions.increment();
@@ -130,13 +141,37 @@ public final class RingMessageDecoder {
         return perform(actions);
     }
 
-    private StageMessage openMessage(OpenSession wire, SealedTicket sealed, Sampling sampling) {
-        return new StageMessage.Open(
-                sealed,
-                wire.getStage(),
-                sampling,
-                CachedPrefixAdapter.read(wire, sealed.ticket()),
-                wire.hasBefore() ? directory.verifyIgnoringExpiry(wire.getBefore()) : null);
+    /** Admits a session with a valid ticket. Only the tail decrypts its secrets. */
+    private List<Action> admit(OpenSession wire, SealedTicket sealed, String sender) {
+        SamplingMessage sampling = wire.getSampling();
+        boolean encrypted = !wire.getTailSecrets().isEmpty();
+        TokenKey key = null;
+        if (encrypted && wire.getStage() == sealed.ticket().stages().size() - 1) {
+            TailSecrets secrets =
+                    directory.tailKey().decrypt(wire.getTailSecrets(), sealed).orElse(null);
+            if (secrets == null || secrets.getTokenKey().size() != TokenKey.KEY_BYTES) {
+                Problem problem =
+                        Problem.of(
+                                Problem.Kind.WORKER_LOST,
+                                "Worker %s cannot decrypt the session's parameters; it may have restarted. Request a new route."
+                                        .formatted(workerId));
+                return directory.refuseOpen(sealed.ticket(), wire.getStage(), sender, problem);
+            }
+            sampling = secrets.getSampling();
+            key =
+                    new TokenKey(
+                            secrets.getTokenKey(),
+                            secrets.getPrefixList().stream().mapToInt(Integer::intValue).toArray());
+        }
+        StageMessage.Open open =
+                new StageMessage.Open(
+                        sealed,
+                        wire.getStage(),
+                        SamplingAdapter.fromWire(sampling),
+                        CachedPrefixAdapter.read(wire, sealed.ticket()),
+                        wire.hasBefore() ? directory.verifyIgnoringExpiry(wire.getBefore()) : null,
+                        encrypted && key == null ? new Encrypted(wire.getTailSecrets()) : key);
+        return directory.onMessage(open, SessionStages.ANY, sender);
     }
 
     private StageMessage probe(Probe wire) throws LinkViolation {
@@ -245,7 +280,7 @@ public final class RingMessageDecoder {
             Frame wire, RingSession session, String sender, HiddenCodec linkCodec)
             throws LinkViolation {
         HiddenCodec codec = Wire.fromWire(wire.getCodec()).orElse(null);
-        if (codec == null || (codec != linkCodec && codec != HiddenCodec.F32)) {
+        if (codec == null || (codec == HiddenCodec.F16 && linkCodec != HiddenCodec.F16)) {
             throw new LinkViolation(
                     "Worker %s sent a frame in codec %s on a link that agreed on %s."
                             .formatted(sender, wire.getCodec(), linkCodec));
@@ -285,6 +320,34 @@ public final class RingMessageDecoder {
                 wire.getCameTrueList().stream().mapToInt(Integer::intValue).toArray());
     }
 
+    private @Nullable StageMessage draftFrames(DraftFrames wire, int block, String sender)
+            throws LinkViolation {
+        requireBatch(wire.getFramesCount(), sender);
+        List<StageMessage.DraftFrame> batch = new ArrayList<>(wire.getFramesCount());
+        for (DraftFrame frame : wire.getFramesList()) {
+            RingSession session =
+                    find(frame.getSessionHigh(), frame.getSessionLow(), frame.getEpoch(), block);
+            if (session != null) {
+                batch.add(DraftAdapter.fromWire(frame, session, sender));
+            }
+        }
+        return batch.isEmpty() ? null : new StageMessage.DraftFrames(batch);
+    }
+
+    private @Nullable StageMessage survey(CostSurvey wire, int block, String sender)
+            throws LinkViolation {
+        RingSession session =
+                find(wire.getSessionHigh(), wire.getSessionLow(), wire.getEpoch(), block);
+        return session == null ? null : DraftAdapter.fromWire(wire, session, sender);
+    }
+
+    private @Nullable StageMessage draftsLost(DraftsLost wire, int block, String sender)
+            throws LinkViolation {
+        RingSession session =
+                find(wire.getSessionHigh(), wire.getSessionLow(), wire.getEpoch(), block);
+        return session == null ? null : DraftAdapter.fromWire(wire, session, sender);
+    }
+
     private static int drafts(Frame wire, String sender) throws LinkViolation {
         long count = Math.max(Integer.toUnsignedLong(wire.getDrafts()), wire.getCameTrueCount());
         if (count > Limits.MAX_DRAFTS) {
@@ -315,7 +378,8 @@ public final class RingMessageDecoder {
                             token(token.getToken(), session, sender),
                             logprobs(token, session, sender),
                             embedding(token, sender),
-                            Math.max(0, token.getComputedMicros())));
+                            Math.max(0, token.getComputedMicros()),
+                            token.getDraft()));
         }
         return batch.isEmpty() ? null : new StageMessage.Tokens(batch);
     }

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.ring;
 
+import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
 import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.SessionId;
@@ -18,10 +19,14 @@ import coop.sahkar.proto.v1.Progress;
 import coop.sahkar.proto.v1.RingMessage;
 import coop.sahkar.proto.v1.SessionFailed;
 import coop.sahkar.proto.v1.StageLeaving;
+import coop.sahkar.proto.v1.TailSecrets;
 import coop.sahkar.proto.v1.Token;
 import coop.sahkar.proto.v1.TokenChance;
 import coop.sahkar.proto.v1.Tokens;
 import coop.sahkar.worker.stage.StageMessage;
+import coop.sahkar.worker.stage.TailSecrets.Encrypted;
+import coop.sahkar.worker.stage.TailSecrets.TokenKey;
+import java.util.Arrays;
 
 /** Encodes stage messages as protobuf. Hidden states are wrapped, not copied. */
 public final class RingMessageEncoder {
@@ -40,6 +45,10 @@ public final class RingMessageEncoder {
         switch (message) {
             case StageMessage.Open open -> wire.setOpen(open(open));
             case StageMessage.Frames frames -> wire.setFrames(frames(frames, codec));
+            case StageMessage.DraftFrames frames ->
+                    wire.setDraftFrames(DraftAdapter.toWire(frames));
+            case StageMessage.CostSurvey survey -> wire.setCostSurvey(DraftAdapter.toWire(survey));
+            case StageMessage.DraftsLost lost -> wire.setDraftsLost(DraftAdapter.toWire(lost));
             case StageMessage.Tokens tokens -> wire.setTokens(tokens(tokens));
             case StageMessage.Progress p ->
                     wire.setProgress(
@@ -91,9 +100,14 @@ public final class RingMessageEncoder {
                 }
                 yield bytes;
             }
+            case StageMessage.DraftFrames drafts ->
+                    drafts.frames().stream()
+                            .mapToLong(frame -> frame.hidden().remaining() + ENVELOPE_BYTES)
+                            .sum();
             case StageMessage.Open open ->
                     open.ticket().bytes().length
                             + open.sampling().grammar().length()
+                            + secretBytes(open)
                             + (long) ENVELOPE_BYTES;
             case StageMessage.KvRequest request ->
                     request.ticket().bytes().length + (long) ENVELOPE_BYTES;
@@ -111,6 +125,8 @@ public final class RingMessageEncoder {
                 yield bytes;
             }
             case StageMessage.Progress _,
+                    StageMessage.CostSurvey _,
+                    StageMessage.DraftsLost _,
                     StageMessage.ResendRequest _,
                     StageMessage.Close _,
                     StageMessage.Failed _,
@@ -126,10 +142,27 @@ public final class RingMessageEncoder {
             wire.setBefore(Tickets.toWire(open.previousTicket()));
         }
         CachedPrefixAdapter.write(open.cachedPrefix(), wire);
-        return wire.setTicket(Tickets.toWire(open.ticket()))
-                .setStage(open.stage())
-                .setSampling(SamplingAdapter.toWire(open.sampling()))
-                .build();
+        switch (open.secrets()) {
+            case null -> wire.setSampling(SamplingAdapter.toWire(open.sampling()));
+            case Encrypted(ByteString bytes) -> wire.setTailSecrets(bytes);
+            case TokenKey(ByteString key, int[] prefix) -> {
+                TailSecrets.Builder secrets =
+                        TailSecrets.newBuilder()
+                                .setSampling(SamplingAdapter.toWire(open.sampling()))
+                                .setTokenKey(key);
+                Arrays.stream(prefix).forEach(secrets::addPrefix);
+                wire.setTailSecrets(TailKey.encrypt(secrets.build(), open.ticket()));
+            }
+        }
+        return wire.setTicket(Tickets.toWire(open.ticket())).setStage(open.stage()).build();
+    }
+
+    private static long secretBytes(StageMessage.Open open) {
+        return switch (open.secrets()) {
+            case null -> 0;
+            case Encrypted(ByteString bytes) -> bytes.size();
+            case TokenKey key -> (long) key.prefix().length * Integer.BYTES;
+        };
     }
 
     private static KvWanted kvWanted(StageMessage.KvRequest request) {
@@ -188,7 +221,12 @@ public final class RingMessageEncoder {
     private static Frames frames(StageMessage.Frames frames, HiddenCodec codec) {
         Frames.Builder wire = Frames.newBuilder();
         for (StageMessage.Frame frame : frames.frames()) {
-            wire.addFrames(frame(frame.encodedFor(codec)));
+            // Replayed rows keep their bits. A Q8 link accepts every codec, and an F16 link no Q8.
+            wire.addFrames(
+                    frame(
+                            codec == HiddenCodec.Q8 && frame.codec() != HiddenCodec.F32
+                                    ? frame
+                                    : frame.encodedFor(codec)));
         }
         return wire.build();
     }
@@ -233,6 +271,7 @@ public final class RingMessageEncoder {
                             .setPosition(token.position())
                             .setToken(token.token())
                             .setComputedMicros(token.computedMicros())
+                            .setDraft(token.draft())
                             .addAllEmbedding(token.embedding())
                             .addAllChances(
                                     token.logprobs().stream()

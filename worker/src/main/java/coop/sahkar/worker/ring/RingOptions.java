@@ -36,7 +36,14 @@ public record RingOptions(
         long sessionIdleMillis) {
 
     /** The codecs offered to another machine by default, in order of preference. */
-    public static final List<HiddenCodec> REMOTE_CODECS = List.of(HiddenCodec.F16, HiddenCodec.F32);
+    public static final List<HiddenCodec> REMOTE_CODECS =
+            List.of(HiddenCodec.F16, HiddenCodec.Q8, HiddenCodec.F32);
+
+    /**
+     * The codecs of a fast link between machines. With these, rounding is independent of timing.
+     */
+    public static final List<HiddenCodec> FAST_LINK_CODECS =
+            List.of(HiddenCodec.F16, HiddenCodec.F32);
 
     /** Initial delay before reconnecting to a lost peer; doubles with each failure. */
     static final long FIRST_BACKOFF_MILLIS = 100;
@@ -91,7 +98,10 @@ public record RingOptions(
         require(sessionIdleMillis > 0, "the idle time of sessions must be positive");
     }
 
-    /** Returns the defaults: F32 on loopback, where bandwidth is cheap, and F16 over a network. */
+    /**
+     * Returns the defaults: F32 on loopback, where bandwidth is cheap, and over a network F16, or
+     * Q8 where that is slow.
+     */
     public static RingOptions defaults(String workerId) {
         return builder(workerId).build();
     }

@@ -26,6 +26,7 @@ public final class SessionDirectory {
     private final String workerId;
     private final Function<String, @Nullable PublicKey> keys;
     private final PoolClock clock;
+    private final TailKey tailKey = new TailKey();
     private final SessionRouter router; // guarded by this
 
     /** The result of admitting a session. */
@@ -56,6 +57,11 @@ public final class SessionDirectory {
         this.router = new SessionRouter(options);
     }
 
+    /** The key with which this worker's tail stages receive their sessions. */
+    public TailKey tailKey() {
+        return tailKey;
+    }
+
     /** Routes sessions for this model and span to {@code inbox}. */
     public synchronized void register(String modelId, StageShape shape, StageInbox inbox) {
         router.register(modelId, shape, inbox);
@@ -74,7 +80,7 @@ public final class SessionDirectory {
         return switch (verify(wire)) {
             case Tickets.Refused refused -> new Invalid(refused.problem());
             case Tickets.Expired(SealedTicket sealed, Problem problem) ->
-                    admission(sealed, onExpiredTicket(sealed.ticket(), 0, workerId, problem));
+                    admission(sealed, refuseOpen(sealed.ticket(), 0, workerId, problem));
             case Tickets.Valid(SealedTicket sealed) -> admission(sealed, admitVerified(sealed));
         };
     }
@@ -136,9 +142,8 @@ public final class SessionDirectory {
         return router.onMessage(message, firstBlock, sender, clock.monotonicMillis());
     }
 
-    synchronized List<Action> onExpiredTicket(
-            Ticket ticket, int stage, String sender, Problem expiry) {
-        return List.of(router.onExpiredTicket(ticket, stage, sender, expiry));
+    synchronized List<Action> refuseOpen(Ticket ticket, int stage, String sender, Problem problem) {
+        return List.of(router.refuseOpen(ticket, stage, sender, problem));
     }
 
     synchronized void onCloseSent(SessionId id, int epoch, int firstBlock) {

@@ -10,6 +10,10 @@ import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.StageInbox;
 import coop.sahkar.worker.stage.StageMessage;
 import coop.sahkar.worker.stage.StageMessage.Close;
+import coop.sahkar.worker.stage.StageMessage.CostSurvey;
+import coop.sahkar.worker.stage.StageMessage.DraftFrame;
+import coop.sahkar.worker.stage.StageMessage.DraftFrames;
+import coop.sahkar.worker.stage.StageMessage.DraftsLost;
 import coop.sahkar.worker.stage.StageMessage.Failed;
 import coop.sahkar.worker.stage.StageMessage.Frame;
 import coop.sahkar.worker.stage.StageMessage.Frames;
@@ -138,6 +142,13 @@ public final class SessionRouter {
                     split(frames, f -> find(f.session(), f.epoch(), block, nowMillis), Frames::new);
             case Tokens(List<Token> tokens) ->
                     split(tokens, t -> find(t.session(), t.epoch(), block, nowMillis), Tokens::new);
+            case DraftFrames(List<DraftFrame> frames) ->
+                    split(
+                            frames,
+                            f -> find(f.session(), f.epoch(), block, nowMillis),
+                            DraftFrames::new);
+            case DraftsLost m -> deliver(m, find(m.session(), m.epoch(), block, nowMillis));
+            case CostSurvey m -> deliver(m, find(m.session(), m.epoch(), block, nowMillis));
             case Progress m -> deliver(m, find(m.session(), m.epoch(), block, nowMillis));
             case ResendRequest m -> deliver(m, find(m.session(), m.epoch(), block, nowMillis));
             case Failed m -> deliver(m, find(m.session(), m.epoch(), block, nowMillis));
@@ -154,11 +165,11 @@ public final class SessionRouter {
         };
     }
 
-    /** Handles an attempt to open a session with an authentic but expired ticket. */
-    Action onExpiredTicket(Ticket ticket, int stage, String sender, Problem expiry) {
+    /** Refuses to open a session whose ticket is authentic, for example because it has expired. */
+    Action refuseOpen(Ticket ticket, int stage, String sender, Problem problem) {
         return checkRoute(ticket, stage, sender)
                 .<Action>map(Reject::new)
-                .orElseGet(() -> refuse(ticket, expiry));
+                .orElseGet(() -> refuse(ticket, problem));
     }
 
     /**

@@ -11,15 +11,18 @@ import io.grpc.netty.shaded.io.netty.channel.ChannelDuplexHandler;
 import io.grpc.netty.shaded.io.netty.channel.ChannelFuture;
 import io.grpc.netty.shaded.io.netty.channel.ChannelFutureListener;
 import io.grpc.netty.shaded.io.netty.channel.ChannelHandlerContext;
+import io.grpc.netty.shaded.io.netty.channel.ChannelPipeline;
 import io.grpc.netty.shaded.io.netty.channel.ChannelPromise;
 import io.grpc.netty.shaded.io.netty.channel.socket.SocketChannel;
 import io.grpc.netty.shaded.io.netty.handler.ssl.SslHandler;
 import io.grpc.netty.shaded.io.netty.util.ReferenceCountUtil;
 import java.nio.ByteBuffer;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.Future;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -33,19 +36,30 @@ final class SocketLink extends ChannelDuplexHandler {
 
     private static final long MAX_PENDING_BYTES = 1024 * 1024;
 
+    /** Three packets after a lost one make TCP resend it at once, instead of after a timeout. */
+    private static final int TRAILING_PACKETS = 3;
+
+    private static final long TRAILING_INTERVAL_MILLIS = 5;
+
+    /** After a silence of 200 ms plus a round trip, TCP starts slowly again. */
+    private static final long WARM_INTERVAL_MILLIS = 150;
+
+    /** Covers the pause between two frames on the slowest rings. */
+    private static final int WARM_PACKETS = 20;
+
     /** Receives the events of a link. */
     interface Owner {
         /** Delivers a requested message. Called on any thread, but never concurrently. */
         void onMessage(byte[] message);
 
         /** Called when pending bytes have been written and more may be sent. */
-        void onReady();
+        default void onReady() {}
 
         /** Called on a framing error. The owner must close the link. */
         void onViolation(LinkViolation violation);
 
         /** Called once when the connection has ended. */
-        void onEnd(String reason);
+        default void onEnd(String reason) {}
     }
 
     private final Time time;
@@ -54,6 +68,7 @@ final class SocketLink extends ChannelDuplexHandler {
     private long pendingBytes; // guarded by writeLock
     private boolean closing; // guarded by writeLock
     private volatile long lastWriteNanos;
+    private final AtomicLong lastFollowedMessage = new AtomicLong();
 
     private final MessageFramer decoder =
             new MessageFramer(); // guarded by this, like the fields below
@@ -61,6 +76,7 @@ final class SocketLink extends ChannelDuplexHandler {
     private boolean delivering;
     private boolean ended;
     private boolean readRequested;
+    private int unreadPrefaceBytes;
     private long lastReadNanos;
 
     private volatile @Nullable Owner owner;
@@ -168,7 +184,9 @@ final class SocketLink extends ChannelDuplexHandler {
         ByteBuf bytes = (ByteBuf) message;
         try {
             synchronized (this) {
-                int count = bytes.readableBytes();
+                int skipped = Math.min(unreadPrefaceBytes, bytes.readableBytes());
+                unreadPrefaceBytes -= skipped;
+                int count = bytes.skipBytes(skipped).readableBytes();
                 bytes.readBytes(decoder.reserve(count));
                 decoder.commit(count);
                 lastReadNanos = time.nanoTime();
@@ -202,6 +220,46 @@ final class SocketLink extends ChannelDuplexHandler {
         ByteBuffer bytes = ByteBuffer.allocate(size + MessageFramer.HEADER_BYTES);
         MessageFramer.write(message, size, bytes);
         write(bytes.flip());
+    }
+
+    /** Follows the last message with a few keepalives, unless another message does that first. */
+    void sendTrailingPackets() {
+        scheduleTrailingPacket(lastFollowedMessage.incrementAndGet(), 0);
+    }
+
+    private void scheduleTrailingPacket(long message, int sent) {
+        if (sent < TRAILING_PACKETS + WARM_PACKETS) {
+            Runnable send =
+                    () -> {
+                        if (lastFollowedMessage.get() == message) {
+                            write(ByteBuffer.allocate(MessageFramer.HEADER_BYTES));
+                            scheduleTrailingPacket(message, sent + 1);
+                        }
+                    };
+            var _ =
+                    time.timer()
+                            .schedule(
+                                    send,
+                                    sent < TRAILING_PACKETS
+                                            ? TRAILING_INTERVAL_MILLIS
+                                            : WARM_INTERVAL_MILLIS,
+                                    TimeUnit.MILLISECONDS);
+        }
+    }
+
+    /** True if the connection has been established and has not ended. */
+    boolean isActive() {
+        ChannelHandlerContext ctx = context;
+        return ctx != null && ctx.channel().isActive();
+    }
+
+    ChannelPipeline pipeline() {
+        return Objects.requireNonNull(context).pipeline();
+    }
+
+    /** For an accepted connection on a port that serves nothing but links. */
+    synchronized void skipPreface() {
+        unreadPrefaceBytes = PREFACE.length;
     }
 
     void sendPreface() {

@@ -2,6 +2,7 @@ package coop.sahkar.worker.stage;
 
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
+import java.util.function.IntConsumer;
 
 /**
  * The input of one {@link Stage#compute}: up to {@code capacity} rows, each being one token of one
@@ -15,6 +16,12 @@ public final class BatchInput {
     public final int[] position;
     public final int[] sequence;
 
+    /**
+     * For each row, a bit mask of further sequences that get its KV cell: the branches of a draft
+     * tree that start after it in the same batch.
+     */
+    public final long[] sharedWith;
+
     /** Whether to output logits for each row. Read only at the tail. */
     public final boolean[] wantLogits;
 
@@ -24,11 +31,13 @@ public final class BatchInput {
     private final int width;
     private int count;
     private boolean embeddingsRequested;
+    private boolean decodeStep;
 
     public BatchInput(Arena arena, int capacity, int width) {
         this.token = new int[capacity];
         this.position = new int[capacity];
         this.sequence = new int[capacity];
+        this.sharedWith = new long[capacity];
         this.wantLogits = new boolean[capacity];
         this.hidden = arena.allocate((long) capacity * width * Float.BYTES, 64);
         this.width = width;
@@ -45,6 +54,24 @@ public final class BatchInput {
     public void clear() {
         count = 0;
         embeddingsRequested = false;
+        decodeStep = false;
+    }
+
+    /** Notes that the rows are generated tokens and no part of a prompt, however many they are. */
+    public void markDecodeStep() {
+        decodeStep = true;
+    }
+
+    public boolean isDecodeStep() {
+        return decodeStep;
+    }
+
+    /** Calls the action with every sequence that gets the row, its own first. */
+    public void forEachSequence(int row, IntConsumer action) {
+        action.accept(sequence[row]);
+        for (long rest = sharedWith[row]; rest != 0; rest &= rest - 1) {
+            action.accept(Long.numberOfTrailingZeros(rest));
+        }
     }
 
     /** Asks the tail to output the hidden states after the output norm in addition to logits. */
@@ -62,6 +89,7 @@ public final class BatchInput {
         this.token[row] = token;
         this.position[row] = position;
         this.sequence[row] = sequence;
+        this.sharedWith[row] = 0;
         this.wantLogits[row] = wantLogits;
         return row;
     }

@@ -24,6 +24,11 @@ public interface Links {
         return HiddenCodec.F32;
     }
 
+    /** Returns the measured time to transmit one byte to a peer; 0 if it is unknown. */
+    default double nanosPerByte(RouteStage to) {
+        return 0;
+    }
+
     /** Returns true if messages to a peer are queued because of network backpressure. */
     default boolean isCongested(RouteStage to) {
         return false;

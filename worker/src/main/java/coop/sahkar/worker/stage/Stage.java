@@ -72,6 +72,19 @@ public interface Stage extends AutoCloseable {
     boolean copyPrefix(int from, int to, int end);
 
     /**
+     * Makes {@code to} hold the first {@code end} positions of {@code from}, in the same cells.
+     *
+     * @param shared how many of them it has already; it loses its later positions. A {@link
+     *     #recurrent} stage can only copy a whole sequence, with 0 here
+     */
+    void branch(int from, int to, int shared, int end);
+
+    /** False if the cells that rejected branches leave between others could make a batch fail. */
+    default boolean supportsDraftTrees() {
+        return true;
+    }
+
+    /**
      * Moves the KV state of {@code sequence} out of the cache, where it slows down other sequences,
      * and leaves the sequence empty.
      *

@@ -7,6 +7,7 @@ import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Ticket;
 import java.nio.ByteBuffer;
+import java.nio.ByteOrder;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -31,14 +32,44 @@ public sealed interface StageMessage {
      *     rest
      * @param previousTicket the previous route, already verified, if a worker that is leaving it
      *     can supply its KV cache; otherwise null
+     * @param secrets null if token ids and sampling parameters travel unencrypted
      */
     record Open(
             SealedTicket ticket,
             int stage,
             Sampling sampling,
             CachedPrefix cachedPrefix,
-            @Nullable SealedTicket previousTicket)
+            @Nullable SealedTicket previousTicket,
+            @Nullable TailSecrets secrets)
             implements StageMessage {
+
+        /**
+         * Creates the message for a head's own stage, with a new token key if the ticket has a tail
+         * key.
+         */
+        public static Open atHead(
+                SealedTicket ticket,
+                Sampling sampling,
+                CachedPrefix cachedPrefix,
+                @Nullable SealedTicket previousTicket,
+                int[] tokens) {
+            TailSecrets secrets =
+                    ticket.ticket().tailKey().isEmpty()
+                            ? null
+                            : TailSecrets.TokenKey.generate(tokens, cachedPrefix.maxPositions());
+            return new Open(ticket, 0, sampling, cachedPrefix, previousTicket, secrets);
+        }
+
+        /** Opens a session whose token ids and sampling parameters are not encrypted. */
+        public Open(
+                SealedTicket ticket,
+                int stage,
+                Sampling sampling,
+                CachedPrefix cachedPrefix,
+                @Nullable SealedTicket previousTicket) {
+            this(ticket, stage, sampling, cachedPrefix, previousTicket, null);
+        }
+
         /** Opens a session without KV migration from a leaving worker. */
         public Open(SealedTicket ticket, int stage, Sampling sampling, CachedPrefix cachedPrefix) {
             this(ticket, stage, sampling, cachedPrefix, null);
@@ -51,7 +82,7 @@ public sealed interface StageMessage {
 
         /** Returns this message addressed to the next stage. */
         public Open forNextStage() {
-            return new Open(ticket, stage + 1, sampling, cachedPrefix, previousTicket);
+            return new Open(ticket, stage + 1, sampling, cachedPrefix, previousTicket, secrets);
         }
     }
 
@@ -122,38 +153,117 @@ public sealed interface StageMessage {
         }
 
         /**
-         * This frame as a link with the given codec carries it. Values that F16 cannot represent
-         * keep the whole frame in F32.
+         * This frame as a link with the given codec carries it. If that codec cannot represent the
+         * values, the whole frame uses a wider one.
          */
         public Frame encodedFor(HiddenCodec linkCodec) {
-            if (linkCodec == codec
-                    || (linkCodec == HiddenCodec.F16
-                            && !HiddenStates.fitF16(hidden, tokens.length))) {
+            if (linkCodec == codec) {
                 return this;
             }
+            ByteBuffer f32 = HiddenStates.toF32(hidden, codec);
+            HiddenCodec chosen = HiddenStates.codecFor(f32, tokens.length, linkCodec);
+            return chosen == codec
+                    ? this
+                    : new Frame(
+                            session,
+                            epoch,
+                            firstPosition,
+                            tokens,
+                            wantToken,
+                            chosen,
+                            HiddenStates.encode(f32, chosen),
+                            computedMicros,
+                            drafts,
+                            acceptedDrafts);
+        }
+    }
+
+    /**
+     * The draft frames that one batch produced for one receiver.
+     *
+     * @param frames at least one
+     */
+    record DraftFrames(List<DraftFrame> frames) implements StageMessage {
+        public DraftFrames {
+            frames = List.copyOf(frames);
+        }
+    }
+
+    /**
+     * Rows of a session's draft tree, and the head's verdict on earlier rows.
+     *
+     * @param line increases with each miss, which ends all earlier drafts
+     * @param base the position of the line's first drafts
+     * @param accepted the id of the newest accepted draft, or {@link Draft#NONE}
+     * @param drafts parents before their children; empty for a mere verdict
+     * @param hidden one hidden state per draft; immutable
+     */
+    record DraftFrame(
+            SessionId session,
+            int epoch,
+            int line,
+            int base,
+            int accepted,
+            List<Draft> drafts,
+            HiddenCodec codec,
+            ByteBuffer hidden) {
+        private static final ByteBuffer NO_HIDDEN = ByteBuffer.allocate(0).asReadOnlyBuffer();
+
+        public DraftFrame {
+            drafts = List.copyOf(drafts);
+        }
+
+        /**
+         * Creates a frame without hidden states: a verdict, or the input of the head's own stage.
+         */
+        public DraftFrame(
+                SessionId session,
+                int epoch,
+                int line,
+                int base,
+                int accepted,
+                List<Draft> drafts) {
+            this(session, epoch, line, base, accepted, drafts, HiddenCodec.F32, NO_HIDDEN);
+        }
+
+        /** Returns one draft as the frame that would carry it once it is committed. */
+        public Frame row(int index, int position) {
+            int bytes = hidden.remaining() / drafts.size();
             return new Frame(
                     session,
                     epoch,
-                    firstPosition,
-                    tokens,
-                    wantToken,
-                    linkCodec,
-                    HiddenStates.encode(hiddenAsF32(), linkCodec),
-                    computedMicros,
-                    drafts,
-                    acceptedDrafts);
-        }
-
-        private ByteBuffer hiddenAsF32() {
-            if (codec == HiddenCodec.F32) {
-                return hidden;
-            }
-            int values = hidden.remaining() / codec.bytesPerValue();
-            ByteBuffer f32 = ByteBuffer.allocate(values * Float.BYTES);
-            HiddenStates.decode(hidden, codec, f32);
-            return f32;
+                    position,
+                    new int[] {drafts.get(index).token()},
+                    true,
+                    codec,
+                    hidden.slice(hidden.position() + index * bytes, bytes)
+                            .order(ByteOrder.LITTLE_ENDIAN));
         }
     }
+
+    /**
+     * One node of a draft tree.
+     *
+     * @param id increases with each draft of a generation, from 1
+     * @param parent the id of the draft before it; {@link #NONE} at the base of a line
+     */
+    record Draft(int id, int parent, int token) {
+        public static final int NONE = 0;
+    }
+
+    /** Tells the head that a stage cannot follow this line, because it lacks an accepted draft. */
+    record DraftsLost(SessionId session, int epoch, int line)
+            implements StageMessage, SessionMessage {}
+
+    /**
+     * Travels around the ring and collects what drafts cost.
+     *
+     * @param round identifies the head's request
+     * @param cost of the stages and links so far
+     * @param waitedMicros how long the message has waited in those stages
+     */
+    record CostSurvey(SessionId session, int epoch, int round, RouteCost cost, int waitedMicros)
+            implements StageMessage, SessionMessage {}
 
     /**
      * The tokens that one batch of the tail sampled for one head.
@@ -176,6 +286,7 @@ public sealed interface StageMessage {
      *     empty
      * @param computedMicros the compute time of the previous position, summed over all stages; 0 if
      *     unknown
+     * @param draft the id of the draft after which it was sampled, or {@link Draft#NONE}
      */
     record Token(
             SessionId session,
@@ -184,10 +295,23 @@ public sealed interface StageMessage {
             int token,
             List<TokenLogprob> logprobs,
             List<Float> embedding,
-            int computedMicros) {
+            int computedMicros,
+            int draft) {
         public Token {
             logprobs = List.copyOf(logprobs);
             embedding = List.copyOf(embedding);
+        }
+
+        /** Creates a token that follows a row of a {@link Frame}. */
+        public Token(
+                SessionId session,
+                int epoch,
+                int position,
+                int token,
+                List<TokenLogprob> logprobs,
+                List<Float> embedding,
+                int computedMicros) {
+            this(session, epoch, position, token, logprobs, embedding, computedMicros, Draft.NONE);
         }
 
         /** Creates a token without logprobs, embedding or compute time. */

@@ -18,16 +18,19 @@ import coop.sahkar.worker.store.disk.TensorStore;
 import coop.sahkar.worker.store.fetch.LocalSource;
 import coop.sahkar.worker.store.fetch.PieceFetcher;
 import coop.sahkar.worker.store.fetch.Sources;
+import coop.sahkar.worker.store.fetch.WorkerSource;
 import coop.sahkar.worker.store.piece.Cancellation;
 import coop.sahkar.worker.store.piece.FetchPolicy;
 import coop.sahkar.worker.store.piece.FetchProgress;
 import coop.sahkar.worker.store.piece.Piece;
 import coop.sahkar.worker.store.piece.Source;
+import coop.sahkar.worker.store.piece.SourceException;
 import coop.sahkar.worker.store.piece.StoreException;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.function.LongConsumer;
 
 /** Downloads shards of published models to local disk. Thread-safe. */
 public final class ShardStore {
@@ -35,8 +38,24 @@ public final class ShardStore {
     private final TensorStore store;
     private final FetchPolicy policy;
     private final Transport transport;
+    private final LongConsumer onWebBytes;
 
     public ShardStore(TensorStore store, FetchPolicy policy, Transport transport, Time time) {
+        this(store, policy, transport, _ -> {}, time);
+    }
+
+    /**
+     * Creates a store that reports its downloads from web servers.
+     *
+     * @param onWebBytes receives the size of each chunk from a web server
+     */
+    public ShardStore(
+            TensorStore store,
+            FetchPolicy policy,
+            Transport transport,
+            LongConsumer onWebBytes,
+            Time time) {
+        this.onWebBytes = onWebBytes;
         this.time = time;
         this.store = store;
         this.policy = policy;
@@ -60,7 +79,12 @@ public final class ShardStore {
             throws StoreException, InterruptedException {
         List<Source> allSources = new ArrayList<>();
         allSources.add(new LocalSource(store));
-        allSources.addAll(Sources.open(sources, manifest.partBytes(), policy, transport, time));
+        for (Source source : Sources.open(sources, manifest.partBytes(), policy, transport, time)) {
+            allSources.add(
+                    source instanceof WorkerSource
+                            ? source
+                            : new CountedSource(source, onWebBytes));
+        }
         try (PieceFetcher fetcher = new PieceFetcher(manifest.id(), allSources, policy, time)) {
             ShardPlan plan =
                     manifest.needsTokenizer(span)
@@ -117,5 +141,32 @@ public final class ShardStore {
             position += part.remaining();
         }
         return new ShardLayout(plan.fileBytes(), header, placed);
+    }
+
+    private record CountedSource(Source source, LongConsumer onBytes) implements Source {
+        @Override
+        public String address() {
+            return source.address();
+        }
+
+        @Override
+        public void read(
+                String modelId, Piece piece, long from, Sink sink, Cancellation cancellation)
+                throws SourceException, IOException, InterruptedException {
+            source.read(
+                    modelId,
+                    piece,
+                    from,
+                    bytes -> {
+                        onBytes.accept(bytes.remaining());
+                        return sink.accept(bytes);
+                    },
+                    cancellation);
+        }
+
+        @Override
+        public void close() {
+            source.close();
+        }
     }
 }

@@ -7,6 +7,7 @@ import coop.sahkar.proto.v1.FetchRequest;
 import coop.sahkar.proto.v1.TensorsGrpc;
 import coop.sahkar.worker.store.piece.RunOnce;
 import coop.sahkar.worker.store.piece.TensorCatalog;
+import coop.sahkar.worker.traffic.Traffic;
 import io.grpc.Status;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.StreamObserver;
@@ -14,6 +15,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.Optional;
 import java.util.concurrent.Semaphore;
+import org.jspecify.annotations.Nullable;
 
 /** Serves model pieces to workers. Respects gRPC flow control, so each fetch buffers one chunk. */
 public final class TensorService extends TensorsGrpc.TensorsImplBase {
@@ -21,10 +23,18 @@ public final class TensorService extends TensorsGrpc.TensorsImplBase {
     static final int MAX_FETCHES = 64;
 
     private final TensorCatalog catalog;
+    private final @Nullable Traffic traffic;
     private final Semaphore permits = new Semaphore(MAX_FETCHES);
 
+    /** Creates the service of a publisher, which has no upload limit. */
     public TensorService(TensorCatalog catalog) {
+        this(catalog, null);
+    }
+
+    /** Creates the service of a worker, whose {@code traffic} limits its upload rate. */
+    public TensorService(TensorCatalog catalog, @Nullable Traffic traffic) {
         this.catalog = catalog;
+        this.traffic = traffic;
     }
 
     @Override
@@ -87,7 +97,7 @@ public final class TensorService extends TensorsGrpc.TensorsImplBase {
     }
 
     /** The state of one fetch. gRPC never calls it concurrently. */
-    private static final class Transfer {
+    private final class Transfer {
         private final TensorCatalog.Handle piece;
         private final ServerCallStreamObserver<FetchChunk> responses;
         private final Runnable onDone;
@@ -136,7 +146,12 @@ public final class TensorService extends TensorsGrpc.TensorsImplBase {
         }
 
         private FetchChunk nextChunk() throws IOException {
-            int count = (int) Math.min(Limits.MAX_TENSOR_CHUNK_BYTES, end - nextOffset);
+            int maxBytes =
+                    traffic == null ? Limits.MAX_TENSOR_CHUNK_BYTES : traffic.maxChunkBytes();
+            int count = (int) Math.min(maxBytes, end - nextOffset);
+            if (traffic != null) {
+                traffic.awaitUpload(count);
+            }
             ByteBuffer bytes = ByteBuffer.allocate(count);
             piece.read(nextOffset, bytes);
             nextOffset += count;

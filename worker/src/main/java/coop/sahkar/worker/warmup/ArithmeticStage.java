@@ -14,7 +14,10 @@ import java.lang.foreign.ValueLayout;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Collections;
+import java.util.IdentityHashMap;
 import java.util.List;
+import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -162,6 +165,7 @@ public class ArithmeticStage implements Stage {
         for (int row = 0; row < rows.count(); row++) {
             long input = shape.isHead() ? rows.token[row] : read(rows.hiddenOf(row));
             long output = step(rows.sequence[row], input, rows.position[row]);
+            shareCell(rows, row);
             if (!shape.isTail()) {
                 write(row, output);
             } else if (rows.wantLogits[row]) {
@@ -169,9 +173,45 @@ public class ArithmeticStage implements Stage {
             }
         }
         computedRows += rows.count();
-        if (usedCells() > shape.kvCells()) {
+        if (usedCells() > shape.kvCells() && distinctCells() > shape.kvCells()) {
             throw new IllegalStateException("the KV cache capacity is exceeded");
         }
+    }
+
+    /** Gives a row's cell to the other sequences that share it, which must have the same prefix. */
+    private void shareCell(BatchInput rows, int row) {
+        List<long[]> own = kv.get(rows.sequence[row]);
+        List<long[]> prefix = own.subList(0, own.size() - 1);
+        rows.forEachSequence(
+                row,
+                sequence -> {
+                    if (sequence != rows.sequence[row]) {
+                        if (!kv.get(sequence).equals(prefix)) {
+                            throw new IllegalStateException(
+                                    "sequences that share a row have diverged");
+                        }
+                        kv.get(sequence).add(own.getLast());
+                    }
+                });
+    }
+
+    /** Returns the number of cells in use, counting those of several sequences once. */
+    public int distinctCells() {
+        Set<long[]> cells = Collections.newSetFromMap(new IdentityHashMap<>());
+        kv.forEach(cells::addAll);
+        return cells.size();
+    }
+
+    @Override
+    public void branch(int from, int to, int shared, int end) {
+        boolean splitsState = recurrent && (shared > 0 || end < cells(from));
+        if (splitsState
+                || truncate(to, shared) != shared
+                || !kv.get(to).equals(kv.get(from).subList(0, shared))) {
+            throw new IllegalStateException(
+                    "sequence %d cannot branch from %d".formatted(to, from));
+        }
+        kv.get(to).addAll(kv.get(from).subList(shared, end));
     }
 
     @Override
@@ -230,7 +270,7 @@ public class ArithmeticStage implements Stage {
         if (!cells.isEmpty()) {
             throw new IllegalStateException("cannot restore KV state into a non-empty sequence");
         }
-        if (usedCells() + offloaded.positions() > shape.kvCells()) {
+        if (distinctCells() + offloaded.positions() > shape.kvCells()) {
             return false;
         }
         cells.addAll(((Offloaded) offloaded).cells);

@@ -143,7 +143,11 @@ public final class RingWarmup {
                         PROMPT_ROWS + GENERATION_TOKENS,
                         Long.MAX_VALUE,
                         0);
-        SealedTicket sealed = Tickets.seal(ticket, MODEL, key.getPrivate());
+        SealedTicket sealed =
+                Tickets.seal(
+                        ticket.withTailKey(tail.directory.tailKey().publicKey()),
+                        MODEL,
+                        key.getPrivate());
         if (!(head.directory.admitHead(Tickets.toWire(sealed))
                 instanceof SessionDirectory.Admitted admitted)) {
             throw new IllegalStateException("the warm-up ticket was rejected");
@@ -207,6 +211,7 @@ public final class RingWarmup {
 
         void step() {
             if (engine.processMailbox()) {
+                engine.schedule();
                 engine.compute(0);
             }
         }

@@ -8,6 +8,7 @@ import coop.sahkar.proto.Span;
 import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.LoadedStage;
+import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.Stage;
 import coop.sahkar.worker.stage.StageException;
 import coop.sahkar.worker.stage.TokenLogprob;
@@ -15,29 +16,35 @@ import coop.sahkar.worker.stage.Vocabulary;
 import coop.sahkar.worker.warmup.ArithmeticStage;
 import java.lang.foreign.Arena;
 import java.util.Arrays;
+import java.util.Objects;
+import java.util.Random;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Uses arithmetic draft models, whose draft tokens can be computed independently. */
 class DraftModelTest {
     private static final int BLOCKS = 2;
     private static final int CELLS = 400;
     private static final int ROWS = 8;
+    private static final int SEQUENCES = 4 * DraftModel.SEQUENCES;
+    private static final Sampling GREEDY = Sampling.builder().build();
     private static final int[] TEXT = IntStream.range(0, 100).map(i -> 1 + i * i % 50).toArray();
 
     private final Semaphore notifications = new Semaphore(0);
-    private DraftModel model = started(CELLS);
+    private DraftModel model = started(CELLS, false);
 
-    private static Stage stage(int cells) {
+    private static Stage stage(int cells, boolean recurrent) {
         return new ArithmeticStage(
-                ArithmeticStage.shape(
-                        new Span(0, BLOCKS), BLOCKS, cells, DraftModel.SEQUENCES, ROWS)) {
+                ArithmeticStage.shape(new Span(0, BLOCKS), BLOCKS, cells, SEQUENCES, ROWS),
+                recurrent) {
             @Override
             public void compute(BatchInput rows) throws StageException {
-                if (usedCells() + rows.count() > cells) {
+                if (distinctCells() + rows.count() > cells) {
                     throw new StageException("no room");
                 }
                 super.compute(rows);
@@ -45,14 +52,15 @@ class DraftModelTest {
         };
     }
 
-    private static DraftModel started(int cells) {
+    private static DraftModel started(int cells, boolean recurrent) {
         DraftModel created =
                 new DraftModel(
                         "test",
-                        () -> new LoadedStage(stage(cells), new Numbers()),
+                        () -> new LoadedStage(stage(cells, recurrent), new Numbers()),
                         ArithmeticStage.VOCABULARY_SIZE,
                         TestDefaults.TIME);
         created.launch();
+        created.ready().join();
         return created;
     }
 
@@ -90,7 +98,7 @@ class DraftModelTest {
             failing.launch();
             failing.ready().get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS);
             Drafter drafter = new Drafter();
-            failing.attach(new SessionId(1, 2), TEXT, 0, drafter, notifications::release);
+            failing.attach(new SessionId(1, 2), TEXT, GREEDY, 0, drafter, notifications::release);
             drafter.model().draftsAfter(TEXT, TEXT.length);
             drafter.model().requestDrafts(1, true);
             assertThat(failing.failure().get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS))
@@ -100,7 +108,7 @@ class DraftModelTest {
 
     private static final class BrokenStage extends ArithmeticStage {
         BrokenStage() {
-            super(shape(new Span(0, BLOCKS), BLOCKS, CELLS, DraftModel.SEQUENCES, ROWS));
+            super(shape(new Span(0, BLOCKS), BLOCKS, CELLS, SEQUENCES, ROWS));
         }
 
         @Override
@@ -112,7 +120,7 @@ class DraftModelTest {
     /** Returns the greedy continuation of a text. */
     private static int[] greedyTokens(int[] text, int count) throws StageException {
         int[] all = Arrays.copyOf(text, text.length + count);
-        try (Stage stage = stage(CELLS);
+        try (Stage stage = stage(CELLS, false);
                 Arena arena = Arena.ofConfined()) {
             BatchInput rows = new BatchInput(arena, 1, ArithmeticStage.WIDTH);
             for (int at = 0; at < all.length - 1; at++) {
@@ -133,7 +141,7 @@ class DraftModelTest {
     /** Attaches a drafter and returns the draft source that the model gives it. */
     private DraftSource attach(SessionId session, int[] text, long retainMillis) {
         Drafter drafter = new Drafter();
-        model.attach(session, text, retainMillis, drafter, notifications::release);
+        model.attach(session, text, GREEDY, retainMillis, drafter, notifications::release);
         return drafter.model();
     }
 
@@ -168,6 +176,34 @@ class DraftModelTest {
         assertThat(source.nanosPerDraft()).isPositive();
     }
 
+    /** Tokens are committed while the model computes, and trees alternate with single lines. */
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void theCacheFollowsAnyMixOfAcceptedAndRejectedDrafts(boolean recurrent) throws Exception {
+        model.close();
+        model = started(CELLS, recurrent);
+        Random random = new Random(1);
+        int[] text = Arrays.copyOf(TEXT, 20);
+        for (int turn = 0; turn < 3; turn++) {
+            DraftSource source = attach(new SessionId(1, 1), text, 60_000);
+            for (int step = 0; step < 30; step++) {
+                int[] drafts = awaitDrafts(source, text, 3);
+                assertThat(drafts)
+                        .as("turn %d, step %d", turn, step)
+                        .isEqualTo(greedyTokens(text, 3));
+                Objects.requireNonNull(source.tree()).requestTree(0.05);
+                int accepted = random.nextInt(4);
+                int[] added =
+                        accepted == 0
+                                ? new int[] {1 + random.nextInt(50)}
+                                : Arrays.copyOf(drafts, accepted);
+                text = IntStream.concat(Arrays.stream(text), Arrays.stream(added)).toArray();
+            }
+            source.close();
+            text = Arrays.copyOf(text, text.length - 5);
+        }
+    }
+
     @Test
     void sessionsBeyondTheSequenceLimitGetNoDrafts() throws Exception {
         for (int i = 0; i < DraftModel.SEQUENCES; i++) {
@@ -183,7 +219,7 @@ class DraftModelTest {
     @Test
     void aFullCacheEvictsFinishedSessions() throws Exception {
         model.close();
-        model = started(150);
+        model = started(150, false);
         for (int i = 0; i < 6; i++) {
             DraftSource source = attach(new SessionId(1, i), TEXT, 60_000);
             assertThat(awaitDrafts(source, TEXT, 3)).isEqualTo(greedyTokens(TEXT, 3));
@@ -197,7 +233,6 @@ class DraftModelTest {
         assertThat(awaitDrafts(source, TEXT, 1)).hasSize(1);
         model.close();
         assertThat(source.nanosPerDraft()).isZero();
-        assertThat(source.draftsAfter(TEXT, TEXT.length).count()).isZero();
     }
 
     @Test

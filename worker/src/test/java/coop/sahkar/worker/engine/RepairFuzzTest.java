@@ -91,10 +91,12 @@ class RepairFuzzTest {
         ring = new RingSimulation(seed, limits, policy);
         ring.drafting = true;
         ring.recurrent = seed % 4 == 3;
+        ring.distant = seed % 3 == 1;
         long logBytes = RingFuzzTest.oneOf(random, 0, 100, 400, 100_000);
         ring.logs(logBytes, (int) RingFuzzTest.oneOf(random, 0, 0, 2, 1000), 160);
         ring.with(route, 2000, 10).with(SpareRouting.spares(route, SPARES), 2000, 10);
         routing = new SpareRouting(ring, random);
+        routing.older = worker -> seed % 5 < 2 && worker.endsWith("a");
         ring.routing = routing;
         faultedWorkers.clear();
         generations.clear();

@@ -12,11 +12,15 @@ import coop.sahkar.worker.engine.session.StageStats;
 import coop.sahkar.worker.head.GenerationStart;
 import coop.sahkar.worker.head.RouteProvider;
 import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.CachedPrefix;
 import coop.sahkar.worker.stage.EngineLimits;
 import coop.sahkar.worker.stage.FakeStage;
 import coop.sahkar.worker.stage.Links;
 import coop.sahkar.worker.stage.LoadedStage;
+import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.StageMessage;
+import coop.sahkar.worker.stage.StageMessage.Open;
+import coop.sahkar.worker.stage.TailSecrets;
 import coop.sahkar.worker.warmup.LetterVocabulary;
 import java.lang.foreign.Arena;
 import java.util.ArrayDeque;
@@ -28,6 +32,7 @@ import java.util.Map;
 import java.util.Random;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Predicate;
 import java.util.function.UnaryOperator;
 
 /**
@@ -36,6 +41,8 @@ import java.util.function.UnaryOperator;
  */
 public final class RingSimulation {
     private static final long STEP_NANOS = TimeUnit.MICROSECONDS.toNanos(100);
+    private static final long DISTANT_STEP_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
+    private static final int DISTANT_MICROS = 200_000;
     private static final long TICK_NANOS = TimeUnit.MILLISECONDS.toNanos(250);
     private static final int MAX_STEPS = 2_000_000;
 
@@ -65,6 +72,12 @@ public final class RingSimulation {
 
     /** Whether half of the generations have a draft model. */
     boolean drafting;
+
+    /** Whether heads measure such a long round trip that they pipeline their drafts. */
+    public boolean distant;
+
+    /** Selects the messages that are lost, duplicated or delayed. */
+    Predicate<StageMessage> unreliable = _ -> false;
 
     /** The number of times that a head waited for a draft model. */
     int draftWaits;
@@ -207,7 +220,11 @@ public final class RingSimulation {
 
     public void start(GenerationStart start) {
         StageCore head = worker(start.ticket().ticket().head().workerId()).core;
-        if (drafting && random.nextBoolean()) {
+        if (distant && (drafting || random.nextBoolean())) {
+            start.drafter()
+                    .setDraftSource(
+                            new RandomizedTreeSource(start, random, callbacks::add).source());
+        } else if (drafting && random.nextBoolean()) {
             Runnable onDraftWait =
                     () -> {
                         draftWaits++;
@@ -218,6 +235,19 @@ public final class RingSimulation {
                             new RandomizedDraftSource(start, random, () -> nowNanos, onDraftWait));
         }
         head.start(start);
+    }
+
+    /** Opens a session again at a restarted stage, with the secrets that its head has sent. */
+    public void reopen(SealedTicket ticket, int stage, Sampling sampling) {
+        TailSecrets secrets = null;
+        for (StageMessage message : sent) {
+            if (message instanceof Open open && open.ticket().equals(ticket)) {
+                secrets = open.secrets();
+            }
+        }
+        worker(ticket.ticket().stages().get(stage).workerId())
+                .core
+                .accept(new Open(ticket, stage, sampling, CachedPrefix.NONE, null, secrets), 1);
     }
 
     /** Drops all messages in flight to and from a worker, and notifies its peers. */
@@ -257,7 +287,8 @@ public final class RingSimulation {
 
     /** Runs one random step; returns false if the ring is idle. */
     public boolean step() {
-        nowNanos += STEP_NANOS;
+        nowNanos += distant ? DISTANT_STEP_NANOS : STEP_NANOS;
+
         List<Runnable> choices = new ArrayList<>();
         if (!callbacks.isEmpty()) {
             choices.add(() -> callbacks.removeFirst().run());
@@ -268,6 +299,9 @@ public final class RingSimulation {
             }
         });
         for (Worker worker : workers.values()) {
+            if (isRunning(worker.routeStage.workerId())) {
+                worker.core.speculate();
+            }
             if (isRunning(worker.routeStage.workerId()) && worker.core.hasWork()) {
                 choices.add(worker::compute);
             }
@@ -304,6 +338,7 @@ public final class RingSimulation {
     /** Advances the clock and ticks once; messages and batches stay where they are. */
     public void tick(long millis) {
         nowNanos += TimeUnit.MILLISECONDS.toNanos(millis);
+
         for (Worker worker : workers.values()) {
             if (isRunning(worker.routeStage.workerId())) {
                 worker.core.tick();
@@ -320,8 +355,17 @@ public final class RingSimulation {
             callbacks.add(() -> worker(from).core.onPeerLost(to, "the link failed recently"));
         } else if (!cut.contains(from + ">" + to)) {
             sent.add(message);
-            links.computeIfAbsent(from + ">" + to, _ -> new ArrayDeque<>())
-                    .add(tamper.apply(message));
+            Runnable transmit =
+                    () ->
+                            links.computeIfAbsent(from + ">" + to, _ -> new ArrayDeque<>())
+                                    .add(tamper.apply(message));
+            int fate = unreliable.test(message) ? random.nextInt(3) : -1; // lost, late, duplicated
+            if (fate > 0) {
+                callbacks.add(transmit);
+            }
+            if (fate != 0 && fate != 1) {
+                transmit.run();
+            }
         }
     }
 
@@ -329,6 +373,16 @@ public final class RingSimulation {
         StageMessage message = queue.removeFirst();
         if (queue.isEmpty()) {
             links.remove(link);
+        }
+        // All stages share one clock, so real delays would add up and run into timeouts.
+        if (distant && message instanceof StageMessage.CostSurvey survey) {
+            message =
+                    new StageMessage.CostSurvey(
+                            survey.session(),
+                            survey.epoch(),
+                            survey.round(),
+                            survey.cost(),
+                            -DISTANT_MICROS);
         }
         worker(receiver(link)).core.accept(message, nowNanos);
     }

@@ -14,6 +14,7 @@ import java.util.Optional;
 import java.util.Random;
 import java.util.Set;
 import java.util.function.Consumer;
+import java.util.function.Predicate;
 
 /**
  * A fake coordinator for simulated rings. It keeps healthy stages and replaces the others with any
@@ -27,6 +28,9 @@ public final class SpareRouting implements RouteProvider {
 
     /** Workers that accept no new sessions. */
     final Set<String> leaving = new LinkedHashSet<>();
+
+    /** Selects the workers of an older release, whose routes get no tail key. */
+    Predicate<String> older = _ -> false;
 
     public SpareRouting(RingSimulation ring, Random random) {
         this.ring = ring;
@@ -70,13 +74,15 @@ public final class SpareRouting implements RouteProvider {
             }
             stages.add(choice.get(random.nextInt(choice.size())));
         }
-        return Optional.of(
+        SealedTicket next =
                 Routes.ticket(
                         current.session().low(),
                         epoch,
                         stages,
                         current.maxPositions(),
-                        current.account()));
+                        current.account());
+        boolean mixed = stages.stream().map(RouteStage::workerId).anyMatch(older);
+        return Optional.of(mixed ? Routes.withoutTailKey(next) : next);
     }
 
     private List<RouteStage> candidates(RouteStage lostStage, Set<String> lost) {

@@ -22,7 +22,8 @@ import org.junit.jupiter.api.Test;
 /** Steps a middle stage by hand through schedule, compute and update. */
 class StageCoreTest {
     private static final List<RouteStage> ROUTE = Routes.even(3);
-    private static final SealedTicket TICKET = Routes.ticket(1, 1, ROUTE, 120);
+    private static final SealedTicket TICKET =
+            Routes.withoutTailKey(Routes.ticket(1, 1, ROUTE, 120));
     private static final SessionId SESSION = TICKET.ticket().session();
     private static final int[] PROMPT = Routes.prompt(2, 3);
 

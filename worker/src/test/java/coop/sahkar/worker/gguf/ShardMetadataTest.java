@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.MemoryProfile;
 import coop.sahkar.worker.gguf.synthetic.RandomModel;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -75,12 +76,12 @@ class ShardMetadataTest {
         assertThat(shard.array("llama.attention.head_count_kv").orElseThrow().items())
                 .isEqualTo(u32Values(4, 2, 8));
         assertThat(shard.arrayLength("llama.rope.dimension_sections")).isEqualTo(6);
-        ModelSizes sizes = ModelSizes.of(manifest);
+        MemoryProfile sizes = ModelSizes.of(manifest).footprint().profile();
         long perHead = 4L * model.headLength();
-        assertThat(sizes.kvBytesPerPosition())
+        assertThat(sizes.kvBytesPerPosition().toList())
                 .containsExactly(
                         2 * perHead, 4 * perHead, 2 * perHead, 8 * perHead, 2 * perHead, perHead);
-        assertThat(sizes.kvBytesPerPosition(new Span(1, 4))).isEqualTo(14 * perHead);
+        assertThat(sizes.kvBytesPerPosition().sum(new Span(1, 4))).isEqualTo(14 * perHead);
     }
 
     @Test
@@ -119,7 +120,8 @@ class ShardMetadataTest {
         ModelManifest manifest = publish(model, keys -> keys, Map.of());
         assertThat(published.integer("glm4moe.block_count")).hasValue(model.blocks() + 1L);
         assertThat(manifest.blockCount()).isEqualTo(model.blocks());
-        assertThat(ModelSizes.of(manifest).blockBytes()).hasSize(model.blocks());
+        assertThat(ModelSizes.of(manifest).footprint().blockBytes().toList())
+                .hasSize(model.blocks());
         ShardPlan tail = ShardPlan.of(manifest, new Span(1, model.blocks()), published);
         assertThat(tail.metadata().keys()).doesNotContain("glm4moe.nextn_predict_layers");
         assertThat(tail.metadata().integer("glm4moe.leading_dense_block_count")).hasValue(1);

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.worker.gguf.synthetic.RandomModel;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -166,7 +167,17 @@ class ShardTest {
             for (Span span : spans) {
                 ShardPlan plan = ShardPlan.of(manifest, span, file.metadata());
                 assertThat(plan.sourceTensors().stream().mapToLong(TensorEntry::bytes).sum())
-                        .isEqualTo(sizes.shardBytes(span));
+                        .isEqualTo(sizes.footprint().weightBytes(span));
+                long zeros =
+                        plan.tensors().stream()
+                                .filter(ShardTensor.Zero.class::isInstance)
+                                .mapToLong(zero -> zero.type().bytes(zero.shape()))
+                                .sum();
+                assertThat(zeros)
+                        .isEqualTo(
+                                span.equals(whole)
+                                        ? 0
+                                        : sizes.footprint().profile().placeholderBytes());
                 try (GgufFile shard = shard(file, manifest, span)) {
                     assertThat(shard.tensors()).hasSameSizeAs(plan.tensors());
                 }
@@ -181,12 +192,13 @@ class ShardTest {
             int cells = 4096;
             long keysAndValues = cells * 2L * (32 + 32) * 2;
             long state = (3 * (128 + 2 * 2 * 32) + 32 * 128) * 4L;
-            assertThat(ModelSizes.maxSequences(manifest, cells))
+            assertThat(ModelSizes.of(manifest).footprint().maxSequences(cells))
                     .isEqualTo((int) (keysAndValues / (3 * state)));
-            assertThat(ModelSizes.maxSequences(manifest, 100)).isEqualTo(1);
+            assertThat(ModelSizes.of(manifest).footprint().maxSequences(100)).isEqualTo(1);
         }
         try (GgufFile file = model(RandomModel.small(Architecture.LLAMA, TensorType.Q8_0, 8))) {
-            assertThat(ModelSizes.maxSequences(manifest(file), 100)).isEqualTo(Integer.MAX_VALUE);
+            assertThat(ModelSizes.of(file).footprint().maxSequences(100))
+                    .isEqualTo(ModelFootprint.MAX_SEQUENCES);
         }
     }
 

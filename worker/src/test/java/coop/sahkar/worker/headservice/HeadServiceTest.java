@@ -34,6 +34,7 @@ import coop.sahkar.worker.stage.StageInbox;
 import coop.sahkar.worker.stage.StageMessage;
 import coop.sahkar.worker.stage.StageShape;
 import coop.sahkar.worker.stage.Vocabulary;
+import coop.sahkar.worker.traffic.Traffic;
 import io.grpc.Context;
 import io.grpc.ManagedChannel;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
@@ -142,6 +143,7 @@ final class HeadServiceTest {
                             throw new IOException("there is no relay");
                         },
                         Transport.OPEN,
+                        new Traffic(0, time),
                         time);
         HeadHost host =
                 (id, span) ->

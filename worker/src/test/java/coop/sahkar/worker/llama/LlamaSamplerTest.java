@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.within;
 
 import coop.sahkar.proto.v1.SamplingMessage;
 import coop.sahkar.worker.ring.SamplingAdapter;
+import coop.sahkar.worker.stage.PositionRandom;
 import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.TokenSampler;
 import java.lang.foreign.Arena;

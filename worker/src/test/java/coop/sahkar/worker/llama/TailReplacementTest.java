@@ -170,15 +170,20 @@ class TailReplacementTest {
                     head.onPeerLost(TAIL.workerId(), "killed by the test");
                 }
                 nowNanos += STEP_NANOS;
-                engines.values().stream()
-                        .filter(SteppedEngine::processMailbox)
-                        .forEach(engine -> engine.compute(0));
+                engines.values().forEach(TailReplacementTest::step);
             }
         } finally {
             stages.forEach(LlamaStage::close);
         }
         assertThat(sink.problem).isNull();
         return sink;
+    }
+
+    private static void step(SteppedEngine engine) {
+        if (engine.processMailbox()) {
+            engine.schedule();
+            engine.compute(0);
+        }
     }
 
     private SteppedEngine engine(LoadedStage stage, Map<RouteStage, SteppedEngine> peers) {

@@ -13,6 +13,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Assumptions;
 
 /** The libraries and the model that the tests run with. */
 final class TestModels {
@@ -91,6 +92,13 @@ final class TestModels {
         } catch (URISyntaxException e) {
             throw new IllegalStateException(e);
         }
+    }
+
+    /** A model that people use; skips the test if none is given. */
+    static Path real() {
+        String named = System.getProperty("sahkar.test.model", System.getenv("sahkar_test_model"));
+        Assumptions.assumeTrue(named != null, "needs a real model: -Dsahkar.test.model=FILE.gguf");
+        return Path.of(named);
     }
 
     /** Sahkar Tiny, F16: 6 layers, width 256, 1536 tokens. */

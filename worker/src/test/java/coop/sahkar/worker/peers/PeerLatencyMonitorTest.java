@@ -32,7 +32,7 @@ class PeerLatencyMonitorTest {
         PingTarget wrong = new PingTarget("wrong", "no endpoint");
         try (ManualTime time = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR);
                 PeerLatencyMonitor monitor =
-                        new PeerLatencyMonitor(reported::put, Transport.OPEN, time)) {
+                        new PeerLatencyMonitor(reported::putAll, Transport.OPEN, _ -> 0, time)) {
             monitor.setPeers("c", List.of(there, other, wrong), INTERVAL_MILLIS);
             time.awaitScheduled(1);
             // A peer is unreachable after three failed rounds.

@@ -14,6 +14,7 @@ import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.StageMessage;
 import coop.sahkar.worker.stage.StageShape;
+import coop.sahkar.worker.traffic.Traffic;
 import io.grpc.BindableService;
 import java.io.IOException;
 import java.net.InetAddress;
@@ -26,6 +27,7 @@ import java.security.NoSuchAlgorithmException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /** Workers on loopback that share one ticket key and each hold two layers of one model. */
 final class Pool implements AutoCloseable {
@@ -40,6 +42,10 @@ final class Pool implements AutoCloseable {
     private final Time time;
     private final List<ReservedPort> ports = new ArrayList<>();
     final List<Worker> workers = new ArrayList<>();
+
+    /** Counts and limits the workers that are started later; null for no limit. */
+    @Nullable Traffic traffic;
+
     RelayConnector relay =
             (to, _) -> {
                 throw new IOException("there is no relay");
@@ -100,7 +106,7 @@ final class Pool implements AutoCloseable {
 
     /** The defaults, with the codecs that separate machines negotiate. */
     static RingOptions options(String id) {
-        return RingOptions.builder(id).codecs(RingOptions.REMOTE_CODECS).build();
+        return RingOptions.builder(id).codecs(RingOptions.FAST_LINK_CODECS).build();
     }
 
     Worker start(RingOptions options, int index, int count, int port, List<BindableService> more)
@@ -111,6 +117,7 @@ final class Pool implements AutoCloseable {
                         id -> id.equals("k") ? keys.getPublic() : null,
                         relay,
                         transports.apply(options.workerId()),
+                        traffic == null ? new Traffic(0, time) : traffic,
                         time);
         InetSocketAddress bind = new InetSocketAddress(InetAddress.getLoopbackAddress(), port);
         int bound = ring.listen(bind, more).port();

@@ -18,6 +18,7 @@ import coop.sahkar.worker.stage.Links;
 import coop.sahkar.worker.stage.SharedPrefix;
 import coop.sahkar.worker.stage.StageMessage;
 import coop.sahkar.worker.stage.StageShape;
+import coop.sahkar.worker.traffic.Traffic;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.nio.ByteBuffer;
@@ -137,6 +138,35 @@ final class RingTest {
                     tail.inbox.of(StageMessage.Frames.class).getFirst().frames().getFirst();
             assertThat(frame.codec()).isEqualTo(HiddenCodec.F32);
             assertThat(frame.hidden()).isEqualTo(Pool.frame(ticket, 0, 3).hidden());
+        }
+    }
+
+    @Test
+    void linksAreCountedAndDeliverEverythingUnderAnUploadLimit() throws Exception {
+        try (Pool pool = new Pool(0)) {
+            Traffic sender = new Traffic(20_000, TestDefaults.TIME);
+            Traffic receiver = new Traffic(0, TestDefaults.TIME);
+            for (Traffic traffic : List.of(sender, receiver)) {
+                int index = pool.workers.size();
+                pool.traffic = traffic;
+                pool.workers.add(
+                        pool.start(RingOptions.defaults("w" + index), index, 2, 0, List.of()));
+            }
+            SealedTicket ticket = pool.ticket(1, 1);
+            pool.worker(0).send(pool.worker(1), new StageMessage.Open(ticket, 1, Pool.GREEDY));
+            for (int first = 0; first < 256; first += 32) {
+                pool.worker(0).send(pool.worker(1), Pool.frames(Pool.frame(ticket, first, 32)));
+            }
+
+            await().until(() ->
+                    pool.worker(1).inbox.of(StageMessage.Frames.class).stream()
+                                    .mapToInt(frames -> frames.frames().size())
+                                    .sum()
+                            == 8);
+
+            long hiddenBytes = 8L * Pool.frame(ticket, 0, 32).hidden().remaining();
+            assertThat(List.of(sender.bytes(), receiver.bytes()))
+                    .allMatch(bytes -> bytes > hiddenBytes);
         }
     }
 

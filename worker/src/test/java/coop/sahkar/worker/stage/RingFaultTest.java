@@ -55,7 +55,7 @@ class RingFaultTest {
         ring.start(Routes.start(TICKET, SEED, PROMPT, MAX_TOKENS, sink));
         runUntil(ring, () -> sink.tokens.size() == 8);
         ring.worker("w" + index).restart();
-        ring.worker("w" + index).core.accept(new Open(TICKET, index, Routes.sampling(SEED)), 1);
+        ring.reopen(TICKET, index, Routes.sampling(SEED));
         ring.settle();
         assertThat(sink.tokens).isEqualTo(Routes.expected(PROMPT, SEED, MAX_TOKENS));
         assertThat(ring.worker("w" + index).stats().resendRequests()).isEqualTo(1);
@@ -256,7 +256,7 @@ class RingFaultTest {
     }
 
     @ParameterizedTest
-    @EnumSource(HiddenCodec.class)
+    @EnumSource(names = {"F32", "F16"}) // the fake model is narrower than a block of Q8
     void nanHiddenStatesFailOnlyTheirSession(HiddenCodec codec) {
         RingSimulation ring = ring(LogStorage.MEMORY_BYTES);
         ring.start(Routes.start(TICKET, SEED, PROMPT, MAX_TOKENS, sink));

@@ -8,7 +8,6 @@ import coop.sahkar.worker.engine.RecordingSink;
 import coop.sahkar.worker.engine.RingSimulation;
 import coop.sahkar.worker.engine.batch.BatchPolicy;
 import coop.sahkar.worker.engine.session.GenerationRingTest;
-import coop.sahkar.worker.stage.StageMessage.Open;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;
@@ -63,6 +62,7 @@ public class RingFuzzTest {
         List<RouteStage> route = Routes.even(1 + random.nextInt(6));
         RingSimulation ring = ring(seed, random);
         ring.recurrent = seed % 4 == 3;
+        ring.distant = seed % 3 == 1;
         ring.logs(oneOf(random, 0, 100, 400, 100_000), (int) oneOf(random, 0, 0, 2, 1000), 160);
         ring.with(route, 2000, 10);
         List<Generation> generations = new ArrayList<>();
@@ -159,7 +159,7 @@ public class RingFuzzTest {
             for (Generation generation : generations) {
                 if (generation.isRunning()) {
                     Sampling sampling = Routes.sampling(generation.session);
-                    worker.core.accept(new Open(generation.ticket, index, sampling), 1);
+                    ring.reopen(generation.ticket, index, sampling);
                 }
             }
         }

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.stage;
 
+import com.google.protobuf.ByteString;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
@@ -45,7 +46,15 @@ public final class Routes {
                         maxPositions,
                         Long.MAX_VALUE,
                         1);
-        return new SealedTicket(ticket, new byte[0], new byte[0], "key");
+        // Simulated links pass messages by reference, so any key turns token encryption on.
+        ByteString tailKey = route.size() > 2 ? ByteString.copyFromUtf8("key") : ByteString.EMPTY;
+        return new SealedTicket(ticket.withTailKey(tailKey), new byte[0], new byte[0], "key");
+    }
+
+    /** Returns the ticket as it is issued for a route with an older worker. */
+    public static SealedTicket withoutTailKey(SealedTicket sealed) {
+        return new SealedTicket(
+                sealed.ticket().withTailKey(ByteString.EMPTY), new byte[0], new byte[0], "key");
     }
 
     public static Sampling sampling(long seed) {

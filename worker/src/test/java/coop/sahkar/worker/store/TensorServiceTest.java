@@ -23,6 +23,7 @@ import coop.sahkar.worker.store.piece.FetchProgress;
 import coop.sahkar.worker.store.piece.StoreException;
 import coop.sahkar.worker.store.piece.TensorCatalog;
 import coop.sahkar.worker.store.publish.PublishedFile;
+import coop.sahkar.worker.traffic.Traffic;
 import io.grpc.Context;
 import io.grpc.ManagedChannel;
 import io.grpc.Server;
@@ -54,6 +55,7 @@ class TensorServiceTest {
 
     private final Pieces.File file = Pieces.file(5, 3_000_000, 10);
     private final Time time = new SleepSkippingTime();
+    private Traffic traffic = new Traffic(0, time);
     private Path path;
     private PublishedFile published;
     private final ReservedPort refusing = new ReservedPort();
@@ -69,8 +71,12 @@ class TensorServiceTest {
                 NettyServerBuilder.forAddress(
                                 new InetSocketAddress(InetAddress.getLoopbackAddress(), 0))
                         .addService(
-                                new TensorService((model, piece) ->
-                                        published.find(model, piece).or(() -> endless(piece))))
+                                new TensorService(
+                                        (model, piece) ->
+                                                published
+                                                        .find(model, piece)
+                                                        .or(() -> endless(piece)),
+                                        traffic))
                         .build()
                         .start();
         channel =
@@ -139,6 +145,20 @@ class TensorServiceTest {
         assertThat(fetch("t0", 2_999_000, 0)).isEqualTo(expected(0, 2_999_000, 3_000_000));
         assertThat(fetch("t1", 3, 4)).isEqualTo(expected(1, 3, 7));
         assertThat(fetch("t1", 10, 0)).isEmpty();
+    }
+
+    @Test
+    void anUploadLimitPacesTheTransfer() throws Exception {
+        channel.shutdownNow();
+        server.shutdownNow().awaitTermination();
+        published.close();
+        traffic = new Traffic(100_000, time);
+        start();
+        long startMillis = time.monotonicMillis();
+
+        assertThat(fetch("t0", 0, 0)).isEqualTo(expected(0, 0, 3_000_000));
+
+        assertThat(time.monotonicMillis() - startMillis).isBetween(29_800L, 30_000L);
     }
 
     @Test

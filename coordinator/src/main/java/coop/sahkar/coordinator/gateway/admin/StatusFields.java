@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.gateway.admin;
 
 import coop.sahkar.coordinator.page.WorkerListing;
+import coop.sahkar.proto.LinkKinds;
 import coop.sahkar.proto.v1.AssignedShard;
 import coop.sahkar.proto.v1.AuditsStatus;
 import coop.sahkar.proto.v1.ModelCoverage;
@@ -68,6 +69,10 @@ public final class StatusFields {
                     latency.getWorkerId(), latency.getMicros() == 0 ? null : latency.getMicros());
         }
         fields.put("one_way_micros", latencies);
+        Map<String, Object> links = new LinkedHashMap<>();
+        worker.getLatenciesList()
+                .forEach(link -> links.put(link.getWorkerId(), LinkKinds.name(link.getKind())));
+        fields.put("links", links);
         return fields;
     }
 

@@ -18,6 +18,8 @@ import coop.sahkar.proto.v1.ChatMessage;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.SamplingMessage;
+import coop.sahkar.proto.v1.TokenChance;
+import coop.sahkar.proto.v1.TokenChances;
 import io.grpc.Deadline;
 import io.grpc.Status;
 import java.util.ArrayList;
@@ -32,11 +34,17 @@ import java.util.random.RandomGenerator;
 
 /**
  * Sends audit requests to heads with the same calls, tickets and parameters as user requests, so
- * that workers cannot tell them apart. The commons account pays. A generation whose route needs
- * repair is discarded, and user requests take priority.
+ * that workers cannot tell them apart. They earn no credits, or an idle pool would. A generation
+ * whose route needs repair is discarded, and user requests take priority.
  */
 public final class AuditClient implements ProbeRunner {
     private static final int TIMEOUT_SECONDS = 60;
+
+    /** The generated token and its closest alternatives. */
+    private static final int TIE_LOGPROBS = 5;
+
+    /** Rounding reorders tokens whose logits are closer than this. */
+    private static final double TIE_MARGIN = 0.5;
 
     private final GenerationRunner runner;
     private final RandomGenerator random;
@@ -50,13 +58,51 @@ public final class AuditClient implements ProbeRunner {
     public ProbeResult run(
             ProbeRequest question, Collection<String> avoid, Collection<String> prefer)
             throws InterruptedException {
+        return run(request(question, 0), avoid, prefer, new ArrayList<>());
+    }
+
+    @Override
+    public boolean isNearTie(
+            ProbeRequest question,
+            Collection<String> avoid,
+            Collection<String> prefer,
+            List<Integer> tokens)
+            throws InterruptedException {
+        List<List<TokenChance>> logprobs = new ArrayList<>();
+        return run(request(question, TIE_LOGPROBS), avoid, prefer, logprobs)
+                        instanceof ProbeResult.Completed
+                && isNearTie(logprobs, tokens);
+    }
+
+    /** Each element of {@code logprobs} is a generated token, followed by the top tokens. */
+    static boolean isNearTie(List<List<TokenChance>> logprobs, List<Integer> tokens) {
+        for (int i = 0; i < Math.min(logprobs.size(), tokens.size()); i++) {
+            TokenChance best = logprobs.get(i).getFirst();
+            int token = tokens.get(i);
+            if (best.getToken() != token) {
+                return logprobs.get(i).stream()
+                        .anyMatch(other ->
+                                other.getToken() == token
+                                        && best.getLogProbability() - other.getLogProbability()
+                                                < TIE_MARGIN);
+            }
+        }
+        return false;
+    }
+
+    private ProbeResult run(
+            GenerateRequest request,
+            Collection<String> avoid,
+            Collection<String> prefer,
+            List<List<TokenChance>> logprobs)
+            throws InterruptedException {
         if (runner.admission().queuedCount() > 0) {
             return new ProbeResult.Failed("user requests are queued");
         }
-        GenerateRequest request = request(question);
+
         RouteQuery routeRequest =
                 new RouteQuery(
-                        question.modelId(),
+                        request.getModel(),
                         RequestRules.positionsToReserve(request),
                         Set.copyOf(avoid),
                         prefer.stream().map(worker -> new PreferredStage(worker, null)).toList(),
@@ -64,7 +110,7 @@ public final class AuditClient implements ProbeRunner {
                         0,
                         "");
         return switch (AdmissionController.selectRoute(runner.pool().routes(), routeRequest)) {
-            case RouteResult.Found(var route) -> ask(route.ticket(), request);
+            case RouteResult.Found(var route) -> ask(route.ticket(), request, logprobs);
             case RouteResult.NoRoute(var problem, var _)
                     when problem.kind() == Problem.Kind.MODEL_INCOMPLETE ->
                     new ProbeResult.NoRoute();
@@ -73,7 +119,7 @@ public final class AuditClient implements ProbeRunner {
         };
     }
 
-    private GenerateRequest request(ProbeRequest question) {
+    private GenerateRequest request(ProbeRequest question, int logprobs) {
         GenerateRequest.Builder request =
                 GenerateRequest.newBuilder()
                         .setModel(question.modelId())
@@ -82,6 +128,7 @@ public final class AuditClient implements ProbeRunner {
                         .setSampling(
                                 SamplingMessage.newBuilder()
                                         .setTemperature(question.seed() == 0 ? 0 : 1)
+                                        .setChances(logprobs)
                                         .setSeed(question.seed()));
         if (question.chat()) {
             request.setChat(
@@ -96,10 +143,11 @@ public final class AuditClient implements ProbeRunner {
         return RequestRules.withSamplingDefaults(request.build(), random.nextLong());
     }
 
-    private ProbeResult ask(SealedTicket ticket, GenerateRequest request)
+    private ProbeResult ask(
+            SealedTicket ticket, GenerateRequest request, List<List<TokenChance>> logprobs)
             throws InterruptedException {
         RouteStage head = ticket.ticket().head();
-        Collector collector = new Collector(ticket, request);
+        Collector collector = new Collector(ticket, request, logprobs);
         HeadCall call =
                 new HeadCall(head.workerId(), runner.address(head), collector, runner.time());
         long timeoutSeconds = runner.time().stretch(TIMEOUT_SECONDS);
@@ -128,19 +176,21 @@ public final class AuditClient implements ProbeRunner {
     }
 
     /** Collects one completion. The callbacks of one stream are serialized. */
-    private final class Collector implements HeadCall.Receiver {
+    private static final class Collector implements HeadCall.Receiver {
         private final CompletableFuture<ProbeResult> reply = new CompletableFuture<>();
         private final List<Integer> tokens = new ArrayList<>();
         private final StringBuilder text = new StringBuilder();
         private final List<String> workers;
         private final int maxTokens;
-        private final GenerationMeter meter;
+        private final int promptTokens;
 
-        Collector(SealedTicket ticket, GenerateRequest request) {
+        private final List<List<TokenChance>> logprobs;
+
+        Collector(SealedTicket ticket, GenerateRequest request, List<List<TokenChance>> logprobs) {
+            this.logprobs = logprobs;
             workers = ticket.ticket().stages().stream().map(RouteStage::workerId).toList();
             maxTokens = request.getMaxTokens();
-            meter = new GenerationMeter(runner.pool().usage(), "", request);
-            meter.onRoute(ticket.ticket());
+            promptTokens = RequestRules.estimatePromptTokens(request);
         }
 
         @Override
@@ -150,13 +200,18 @@ public final class AuditClient implements ProbeRunner {
             } else if (event.hasFailed()) {
                 abort(call, event.getFailed().getProblem().getMessage());
             } else if (event.hasFinished()) {
-                meter.onFinished(nowMillis());
-                meter.settle();
-                reply.complete(new ProbeResult.Completed(workers, tokens, text.toString()));
+
+                reply.complete(
+                        new ProbeResult.Completed(workers, promptTokens, tokens, text.toString()));
             } else {
-                meter.onEvent(event, null, nowMillis());
+
                 tokens.addAll(event.getDelta().getTokensList());
                 text.append(event.getDelta().getText());
+                event.getDelta().getChancesList().stream()
+                        .map(TokenChances::getChancesList)
+                        .filter(top -> !top.isEmpty())
+                        .limit(maxTokens)
+                        .forEach(logprobs::add);
                 if (tokens.size() > maxTokens) {
                     abort(call, call.workerId() + " sent more tokens than requested");
                 } else {
@@ -166,22 +221,15 @@ public final class AuditClient implements ProbeRunner {
         }
 
         private void abort(HeadCall call, String reason) {
-            meter.settle();
             reply.complete(new ProbeResult.Failed(reason));
             call.cancel(reason);
         }
 
         @Override
         public void onClose(HeadCall call, Status status) {
-            if (reply.complete(
+            reply.complete(
                     new ProbeResult.Failed(
-                            call.workerId() + " aborted the call: " + SpokenStatus.of(status)))) {
-                meter.settle();
-            }
-        }
-
-        private long nowMillis() {
-            return runner.time().monotonicMillis();
+                            call.workerId() + " aborted the call: " + SpokenStatus.of(status)));
         }
     }
 }

@@ -5,6 +5,7 @@ import coop.sahkar.coordinator.state.Footprints;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.TensorSize;
 import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.memory.ModelFootprint;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.LinkedHashSet;
@@ -50,7 +51,7 @@ public final class ManifestRules {
             require(names.contains(Footprints.OUTPUT_NORM), "no %s", Footprints.OUTPUT_NORM);
             for (String name : names) {
                 require(
-                        Footprints.blockIndex(name).orElse(0) < manifest.blockCount(),
+                        ModelFootprint.blockIndex(name).orElse(0) < manifest.blockCount(),
                         "blocks beyond the last, which only predict");
             }
             return Optional.empty();
@@ -148,7 +149,7 @@ public final class ManifestRules {
     private static void checkBlocks(ModelManifest manifest, Set<String> names) {
         boolean[] present = new boolean[manifest.blockCount()];
         for (String name : names) {
-            OptionalInt block = Footprints.blockIndex(name);
+            OptionalInt block = ModelFootprint.blockIndex(name);
             if (block.isPresent() && block.getAsInt() < present.length) {
                 present[block.getAsInt()] = true;
             }

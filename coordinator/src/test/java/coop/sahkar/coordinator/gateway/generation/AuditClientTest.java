@@ -63,7 +63,8 @@ class AuditClientTest {
         fixture.head("w2", ScriptedHead.replying("A", " computer."));
         assertThat(audits.run(PROBE, List.of("w1"), List.of()))
                 .isEqualTo(
-                        new ProbeResult.Completed(List.of("w2"), List.of(100, 101), "A computer."));
+                        new ProbeResult.Completed(
+                                List.of("w2"), 13, List.of(100, 101), "A computer."));
         assertThat(fixture.pool.released).hasSize(1);
         assertThat(audits.run(PROBE, List.of("w1", "w2"), List.of()))
                 .isEqualTo(new ProbeResult.NoRoute());

@@ -63,7 +63,9 @@ class TransitionTest {
     void publishingComputesLayerSizes() {
         accept(new PublishModel(TINY, SOURCES, 3, 11));
         ModelRecord model = Objects.requireNonNull(state.models().get(TINY.id()));
-        assertThat(model.footprint().blockBytes()).hasSize(6).containsOnly(Fixtures.BLOCK_BYTES);
+        assertThat(model.footprint().blockBytes().toList())
+                .hasSize(6)
+                .containsOnly(Fixtures.BLOCK_BYTES);
         assertThat(model.footprint().tied()).isTrue();
         assertThat(model.footprint().decodeBytes(new Span(0, 6)))
                 .isEqualTo(6 * Fixtures.BLOCK_BYTES + 64 * 32 * 4);

@@ -25,6 +25,9 @@ import coop.sahkar.deploy.cli.prompt.ProvidersCommand;
 import coop.sahkar.deploy.cli.support.CommandProvider;
 import coop.sahkar.deploy.cli.support.VersionCommand;
 import coop.sahkar.deploy.cli.worker.DrainCommand;
+import coop.sahkar.deploy.cli.worker.LimitsCommand;
+import coop.sahkar.deploy.cli.worker.PauseCommand;
+import coop.sahkar.deploy.cli.worker.ResumeCommand;
 import coop.sahkar.deploy.cli.worker.WorkerCommand;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
@@ -55,6 +58,9 @@ final class CommandGroups {
                             "Lend a machine",
                             List.of(
                                     entry("worker", WorkerCommand.class),
+                                    entry("pause", PauseCommand.class),
+                                    entry("resume", ResumeCommand.class),
+                                    entry("limits", LimitsCommand.class),
                                     entry("drain", DrainCommand.class),
                                     entry("service", ServiceCommand.class),
                                     entry("upgrade", UpgradeCommand.class),

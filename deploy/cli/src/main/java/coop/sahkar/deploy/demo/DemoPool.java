@@ -12,7 +12,10 @@ import coop.sahkar.deploy.network.LatencyProxy;
 import coop.sahkar.deploy.network.NamespaceNetwork;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.proto.ByteSizes;
+import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.KvMode;
+import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.RepairStatus;
 import coop.sahkar.proto.v1.ShardReport;
@@ -57,7 +60,7 @@ public final class DemoPool implements AutoCloseable {
     private static final int PORT_STEP = 10;
 
     /** A second loopback address, on which the delay proxies listen. */
-    private static final String DELAYED_HOST = "127.0.0.2";
+    public static final String DELAYED_HOST = "127.0.0.2";
 
     private final DemoFolder folder;
     private final Coordinator coordinator;
@@ -234,7 +237,7 @@ public final class DemoPool implements AutoCloseable {
             throws InterruptedException {
         try {
             long bytes = model.model().fileBytes();
-            long memory = bytes + headroomBytes(ModelSizes.of(model.model()), stages);
+            long memory = bytes + headroomBytes(ModelSizes.of(model.model()).footprint(), stages);
             monitor.setModelBytes(bytes);
             step.accept("starting %d workers".formatted(config.workers()));
             for (int i = 1; i <= config.workers(); i++) {
@@ -284,11 +287,14 @@ public final class DemoPool implements AutoCloseable {
     }
 
     /** The memory that a worker lends for KV caches and buffers. */
-    private long headroomBytes(ModelSizes sizes, int stages) {
-        int blocks = sizes.blockBytes().size();
-        long kvBytes = sizes.kvBytesPerPosition(new Span(0, blocks)) * kvPositions;
+    private long headroomBytes(ModelFootprint model, int stages) {
+        Span all = new Span(0, model.blockCount());
+        long kvBytes = model.cacheBytes(all, kvPositions, KvMode.LEGACY);
         int shards = Math.min(SHARDS_PER_WORKER, stages);
-        long buffers = sizes.buffers().bytes(true, kvPositions);
+        long buffers =
+                model.buffers().bytes(true, kvPositions)
+                        + model.hostOnlyBytes(all, kvPositions, ShardBuffers.MAX_ROWS)
+                        + model.profile().placeholderBytes();
         return Math.max(MIN_HEADROOM_BYTES, shards * (kvBytes / stages + buffers));
     }
 
@@ -299,7 +305,9 @@ public final class DemoPool implements AutoCloseable {
         }
         List<String> options =
                 new ArrayList<>(config.delayable() ? delayProxyOptions() : List.of());
-        if (config.delayable() || remoteCodecs) {
+        if (remoteCodecs) {
+            options.addAll(NodeProcess.FAST_LINK_CODECS);
+        } else if (config.delayable()) {
             options.addAll(NodeProcess.REMOTE_CODECS);
         }
         options.add("--timeout-factor=" + coordinator.time().timeoutFactor());
@@ -321,6 +329,11 @@ public final class DemoPool implements AutoCloseable {
      */
     public void setDelay(long millis) {
         delayProxies.forEach(proxy -> proxy.setDelayMillis(millis));
+    }
+
+    /** The bytes that have passed the delay proxies. */
+    public long delayedBytes() {
+        return delayProxies.stream().mapToLong(LatencyProxy::bytes).sum();
     }
 
     private synchronized void start(NodeProcess worker) throws IOException {

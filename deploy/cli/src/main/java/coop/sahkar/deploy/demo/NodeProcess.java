@@ -25,6 +25,10 @@ public final class NodeProcess implements AutoCloseable {
     public static final List<String> REMOTE_CODECS =
             RingOptions.REMOTE_CODECS.stream().map(codec -> "--codec=" + codec).toList();
 
+    /** Like {@link #REMOTE_CODECS}, without 8-bit rows: for runs that compare two outputs. */
+    public static final List<String> FAST_LINK_CODECS =
+            RingOptions.FAST_LINK_CODECS.stream().map(codec -> "--codec=" + codec).toList();
+
     private static final int STOP_SECONDS = 5;
     private static final int SHOWN_LOG_LINES = 10;
     private static final String DECLARED_SPEED = "1000000000";

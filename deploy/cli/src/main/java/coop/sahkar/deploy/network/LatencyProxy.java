@@ -12,6 +12,7 @@ import java.util.concurrent.DelayQueue;
 import java.util.concurrent.Delayed;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.LongAdder;
 
 /** A TCP proxy that can add latency in both directions. */
 public final class LatencyProxy implements AutoCloseable {
@@ -21,6 +22,7 @@ public final class LatencyProxy implements AutoCloseable {
     private final ServerSocket server;
     private final InetSocketAddress target;
     private final Set<Socket> sockets = ConcurrentHashMap.newKeySet();
+    private final LongAdder forwarded = new LongAdder();
     private volatile long delayNanos;
 
     private LatencyProxy(ServerSocket server, InetSocketAddress target) {
@@ -40,6 +42,11 @@ public final class LatencyProxy implements AutoCloseable {
     /** Sets the one-way delay for bytes received after this call. */
     public void setDelayMillis(long millis) {
         delayNanos = TimeUnit.MILLISECONDS.toNanos(millis);
+    }
+
+    /** The bytes forwarded so far, in both directions. */
+    public long bytes() {
+        return forwarded.sum();
     }
 
     private void accept() {
@@ -126,6 +133,7 @@ public final class LatencyProxy implements AutoCloseable {
                 }
                 byte[] bytes = new byte[Math.max(0, count)];
                 System.arraycopy(buffer, 0, bytes, 0, bytes.length);
+                forwarded.add(bytes.length);
                 capacity.acquireUninterruptibly();
                 inFlight.add(new Chunk(number++, System.nanoTime() + delayNanos, bytes));
             } while (count > 0);

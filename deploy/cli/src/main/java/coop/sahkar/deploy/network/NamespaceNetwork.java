@@ -10,6 +10,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicInteger;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Emulates several hosts on one machine. Each has its own network namespace and a veth link to one
@@ -38,6 +39,7 @@ public final class NamespaceNetwork implements AutoCloseable {
     private final Set<String> withDropRules = new LinkedHashSet<>();
 
     private int moves;
+    private @Nullable PacketShaper shaper;
 
     /** Whether the iptables rule that accepts traffic across the bridge has been added. */
     private boolean forwardRuleAdded;
@@ -104,6 +106,31 @@ public final class NamespaceNetwork implements AutoCloseable {
         runIp(id, "addr", "add", address(id) + "/24", "dev", inner);
         runIp(id, "link", "set", inner, "up");
         runIp(id, "link", "set", "lo", "up");
+        if (shaper != null) {
+            String device = name + "t" + host;
+            shaper.addHost(host, device);
+            NetworkCommand.run("ip", "link", "set", device, "netns", namespace(id));
+            runIp(id, "link", "set", device, "up");
+            runIp(id, "route", "add", localAddress(), "dev", inner);
+            // CUBIC is the default on most donors' machines, whatever this one uses.
+            runIp(
+                    id,
+                    "route",
+                    "add",
+                    subnet + "0/25",
+                    "dev",
+                    device,
+                    "src",
+                    address(id),
+                    "congctl",
+                    "cubic");
+        }
+    }
+
+    /** Routes the traffic between hosts that are added later through a shaper, and returns it. */
+    public PacketShaper shapeTraffic() {
+        shaper = new PacketShaper();
+        return shaper;
     }
 
     /** A host's original address. */
@@ -190,7 +217,8 @@ public final class NamespaceNetwork implements AutoCloseable {
         return name + "-" + hostNumber(id);
     }
 
-    private String innerInterface(String id) {
+    /** The name of a host's network interface. */
+    public String innerInterface(String id) {
         return name + "i" + hostNumber(id);
     }
 
@@ -200,6 +228,9 @@ public final class NamespaceNetwork implements AutoCloseable {
 
     @Override
     public void close() {
+        if (shaper != null) {
+            shaper.close();
+        }
         for (String id : hosts.keySet()) {
             runCleanup("ip", "link", "del", outerInterface(id));
             runCleanup("ip", "netns", "del", namespace(id));

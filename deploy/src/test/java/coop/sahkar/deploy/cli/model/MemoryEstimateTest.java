@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.ShardBuffers;
+import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.ShardReport;
@@ -20,13 +21,14 @@ class MemoryEstimateTest {
     /** Ten layers of 1 GiB each. */
     private static ModelSizes model(int grain) {
         return new ModelSizes(
-                Collections.nCopies(10, GIB),
-                0,
-                0,
-                0,
-                false,
-                Collections.nCopies(10, 0L),
-                ShardBuffers.of(64, 1000, 1),
+                new ModelFootprint(
+                        Collections.nCopies(10, GIB),
+                        0,
+                        0,
+                        false,
+                        0,
+                        0,
+                        ShardBuffers.of(64, 1000, 1)),
                 new Cuts(10, grain));
     }
 

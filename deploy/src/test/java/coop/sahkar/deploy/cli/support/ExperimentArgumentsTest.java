@@ -45,7 +45,7 @@ class ExperimentArgumentsTest {
     @Test
     void aDraftModelRequiresATargetModel() {
         assertRefused(
-                "--draft-model requires --speculative and --model.",
+                "--draft-model requires --model, and --speculative or --distance.",
                 "bench",
                 "--speculative",
                 "--draft-model",

@@ -4,13 +4,15 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.worker.agent.config.RelayMode;
 import coop.sahkar.worker.agent.config.WorkerDescriptor;
+import java.time.InstantSource;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
 class WorkerConsoleTest {
     private final List<String> lines = new ArrayList<>();
-    private final WorkerConsole console = new WorkerConsole(false, lines::add);
+    private final WorkerConsole console =
+            new WorkerConsole(false, InstantSource.system(), lines::add);
 
     @Test
     void libraryMessagesFromOlderCoordinatorsAreRewritten() {

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import coop.sahkar.deploy.lab.speed.MechanismBench.Comparison;
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.ShardBuffers;
+import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.worker.gguf.ModelSizes;
 import java.util.Collections;
 import org.junit.jupiter.api.Test;
@@ -17,13 +18,14 @@ class MechanismBenchTest {
         int layers = 6;
         ModelSizes sizes =
                 new ModelSizes(
-                        Collections.nCopies(layers, 300 * MB),
-                        0,
-                        100 * MB,
-                        100 * MB,
-                        true,
-                        Collections.nCopies(layers, 8192L),
-                        new ShardBuffers(2048, 49_152, 32),
+                        new ModelFootprint(
+                                Collections.nCopies(layers, 300 * MB),
+                                100 * MB,
+                                100 * MB,
+                                true,
+                                0,
+                                8192,
+                                new ShardBuffers(2048, 49_152, 32)),
                         new Cuts(layers, 1));
 
         Comparison throughput = MechanismBench.localSearch(sizes);

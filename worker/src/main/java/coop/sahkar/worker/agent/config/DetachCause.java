@@ -7,5 +7,9 @@ public enum DetachCause {
     /** One side rejected the other's TLS certificate. */
     CERTIFICATE_REJECTED,
     /** The coordinator answered and refused the worker. */
-    REFUSED
+    REFUSED,
+    /** The coordinator's certificate is expired or not yet valid by this machine's clock. */
+    CERTIFICATE_DATES,
+    /** Another process has attached with this worker's id. */
+    DUPLICATE_ID
 }

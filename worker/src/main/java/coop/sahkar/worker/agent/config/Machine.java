@@ -1,21 +1,24 @@
 package coop.sahkar.worker.agent.config;
 
 import com.sun.management.OperatingSystemMXBean;
-import java.io.IOException;
 import java.lang.management.ManagementFactory;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.Collections;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
 import java.util.stream.Stream;
+import oshi.SystemInfo;
+import oshi.hardware.CentralProcessor.PhysicalProcessor;
+import oshi.hardware.HardwareAbstractionLayer;
 
 /**
  * The resources that this machine can lend.
  *
  * @param memoryBytes the total memory
  * @param availableBytes the memory that is available without swapping
- * @param cores the physical cores that this process may use
+ * @param cores the physical cores that this process may use, without efficiency cores
  */
 public record Machine(long memoryBytes, long availableBytes, int cores) {
     /**
@@ -29,22 +32,41 @@ public record Machine(long memoryBytes, long availableBytes, int cores) {
     private static final double LENT_SHARE_OF_AVAILABLE = 0.7;
     private static final double LENT_SHARE_OF_MEMORY = 0.6;
 
-    /** Detects this machine's resources. */
+    /** Detects this machine's resources. Linux needs no native library for that. */
     public static Machine read() {
+        int processors = Runtime.getRuntime().availableProcessors();
+        if (!isLinux()) {
+            // On macOS, the JDK counts only free pages, and not those that can be reclaimed.
+            HardwareAbstractionLayer hardware = new SystemInfo().getHardware();
+            List<Integer> classes =
+                    hardware.getProcessor().getPhysicalProcessors().stream()
+                            .map(PhysicalProcessor::getEfficiency)
+                            .toList();
+            return new Machine(
+                    hardware.getMemory().getTotal(),
+                    hardware.getMemory().getAvailable(),
+                    countPerformanceCores(classes, processors));
+        }
         OperatingSystemMXBean system =
                 ManagementFactory.getPlatformMXBean(OperatingSystemMXBean.class);
         long memory = system.getTotalMemorySize();
-        long available = parseAvailableBytes(readLines(MEMINFO), system.getFreeMemorySize());
-        int processors = Runtime.getRuntime().availableProcessors();
-        return new Machine(
-                memory,
-                Math.min(memory, available),
-                countPhysicalCores(readLines(CPUINFO), processors));
+        long available =
+                parseAvailableBytes(Cgroups.readLines(MEMINFO), system.getFreeMemorySize());
+        return Cgroups.limit(
+                new Machine(
+                        memory,
+                        Math.min(memory, available),
+                        countPhysicalCores(Cgroups.readLines(CPUINFO), processors)),
+                Path.of("/"));
+    }
+
+    private static boolean isLinux() {
+        return System.getProperty("os.name").startsWith("Linux");
     }
 
     /** Whether the machine may have GPUs, whose memory is not counted here. */
     public static boolean mayHaveGpus() {
-        return !System.getProperty("os.name").startsWith("Linux")
+        return !isLinux()
                 || System.getenv("GGML_VK_VISIBLE_DEVICES") != null
                 || DEVICE_PATHS.stream().anyMatch(Files::exists);
     }
@@ -55,14 +77,6 @@ public record Machine(long memoryBytes, long availableBytes, int cores) {
                 Math.min(
                         availableBytes * LENT_SHARE_OF_AVAILABLE,
                         memoryBytes * LENT_SHARE_OF_MEMORY);
-    }
-
-    private static List<String> readLines(Path path) {
-        try {
-            return Files.readAllLines(path);
-        } catch (IOException e) {
-            return List.of();
-        }
     }
 
     static long parseAvailableBytes(List<String> meminfo, long fallback) {
@@ -89,5 +103,18 @@ public record Machine(long memoryBytes, long availableBytes, int cores) {
             }
         }
         return cores.isEmpty() ? processors : Math.min(cores.size(), processors);
+    }
+
+    /**
+     * Counts the cores above the lowest class, because llama.cpp's threads wait for the slowest.
+     *
+     * @param classes the performance class of each core; higher is faster
+     */
+    static int countPerformanceCores(List<Integer> classes, int processors) {
+        if (classes.isEmpty()) {
+            return processors;
+        }
+        int faster = classes.size() - Collections.frequency(classes, Collections.min(classes));
+        return Math.min(faster == 0 ? classes.size() : faster, processors);
     }
 }

@@ -2,6 +2,7 @@ package coop.sahkar.worker.agent.config;
 
 import coop.sahkar.proto.ProtocolVersions;
 import coop.sahkar.proto.v1.WorkerHello;
+import java.security.SecureRandom;
 
 /**
  * The identity and capabilities that a worker announces to coordinators.
@@ -26,8 +27,10 @@ public record WorkerDescriptor(
         int threads,
         RelayMode relayMode,
         String owner) {
+    /** Identifies this process, however often it restarts its worker. */
+    private static final long INSTANCE = new SecureRandom().nextLong();
 
-    public WorkerHello hello() {
+    public WorkerHello hello(boolean flashAttention) {
         return WorkerHello.newBuilder()
                 .setProtocol(ProtocolVersions.ours())
                 .setWorkerId(workerId)
@@ -41,6 +44,9 @@ public record WorkerDescriptor(
                 .setOwner(owner)
                 .setSeveralStages(true)
                 .setExtendedSampling(true)
+                .setFlashAttention(flashAttention)
+                .setInstance(INSTANCE)
+                .setDirectLinks(relayMode != RelayMode.ALWAYS)
                 .build();
     }
 }

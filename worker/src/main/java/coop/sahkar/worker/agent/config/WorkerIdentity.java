@@ -12,6 +12,7 @@ import java.nio.file.StandardOpenOption;
 import java.util.Optional;
 import java.util.random.RandomGenerator;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -30,7 +31,10 @@ public final class WorkerIdentity implements AutoCloseable {
     private final String workerId;
     private final FileChannel lock;
 
-    private WorkerIdentity(String workerId, FileChannel lock) {
+    private final Path directory;
+
+    private WorkerIdentity(Path directory, String workerId, FileChannel lock) {
+        this.directory = directory;
         this.workerId = workerId;
         this.lock = lock;
     }
@@ -51,7 +55,7 @@ public final class WorkerIdentity implements AutoCloseable {
                 String id = resolveId(directory, requestedId, random);
                 long pid = ProcessHandle.current().pid();
                 Files.writeString(directory.resolve(PID_FILE), pid + "\n");
-                return new WorkerIdentity(id, lock);
+                return new WorkerIdentity(directory, id, lock);
             } catch (IOException | WorkerException e) {
                 lock.close();
                 throw e;
@@ -159,6 +163,13 @@ public final class WorkerIdentity implements AutoCloseable {
 
     public String workerId() {
         return workerId;
+    }
+
+    /** False if the files of the id or the lock have been deleted since. */
+    public boolean isIntact() {
+        return Stream.of(ID_FILE, LOCK_FILE, PID_FILE)
+                .map(directory::resolve)
+                .allMatch(Files::exists);
     }
 
     /** Releases the directory lock. */

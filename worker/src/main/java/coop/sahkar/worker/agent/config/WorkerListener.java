@@ -20,6 +20,13 @@ public interface WorkerListener {
      */
     default void onGpuStatus(String message) {}
 
+    /**
+     * A GPU cannot be used.
+     *
+     * @param message the reason and the remedy, for the donor
+     */
+    default void onGpuProblem(String message) {}
+
     /** A coordinator admitted the worker. */
     default void onAttached(String coordinator, String coordinatorId) {}
 

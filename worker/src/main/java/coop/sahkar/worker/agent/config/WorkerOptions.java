@@ -19,6 +19,8 @@ import org.jspecify.annotations.Nullable;
  * @param memoryBytes the memory lent for weights, KV cache and buffers
  * @param diskBytes the disk space lent
  * @param logDiskBytes disk space for the hidden states of running sessions; 0 keeps them in memory
+ * @param vramBytes the most GPU memory to use
+ * @param uploadBytesPerSecond the upload limit; 0 for none
  * @param threads the number of compute threads
  * @param codecs hidden state codecs in order of preference; if empty, F32 on this machine and F16
  *     otherwise
@@ -30,6 +32,7 @@ import org.jspecify.annotations.Nullable;
  * @param metrics the address for Prometheus metrics; null disables them
  * @param software this program's version
  * @param relayMode whether connections are relayed through coordinators
+ * @param portMapping whether the router may be asked to forward a port for direct links
  * @param owner the ledger account that receives the earnings; empty for the worker's own account
  * @param joinToken a token for joining a co-operative at startup; null if the worker has joined or
  *     uses plaintext
@@ -44,6 +47,8 @@ public record WorkerOptions(
         long memoryBytes,
         long diskBytes,
         long logDiskBytes,
+        long vramBytes,
+        long uploadBytesPerSecond,
         int threads,
         List<HiddenCodec> codecs,
         @Nullable Path libraryDirectory,
@@ -54,6 +59,7 @@ public record WorkerOptions(
         @Nullable InetSocketAddress metrics,
         String software,
         RelayMode relayMode,
+        boolean portMapping,
         String owner,
         @Nullable JoinToken joinToken) {
     private static final String LOOPBACK = "127.0.0.1";
@@ -99,6 +105,8 @@ public record WorkerOptions(
         private long memoryBytes;
         private long diskBytes = DEFAULT_DISK_BYTES;
         private long logDiskBytes = DEFAULT_LOG_DISK_BYTES;
+        private long vramBytes = Long.MAX_VALUE;
+        private long uploadBytesPerSecond;
         private int threads;
         private List<HiddenCodec> codecs = List.of();
         private @Nullable Path libraryDirectory;
@@ -109,6 +117,7 @@ public record WorkerOptions(
         private @Nullable InetSocketAddress metrics;
         private String software = "dev";
         private RelayMode relayMode = RelayMode.AUTO;
+        private boolean portMapping;
         private String owner = "";
         private @Nullable JoinToken joinToken;
 
@@ -148,6 +157,17 @@ public record WorkerOptions(
          */
         public Builder logDiskBytes(long value) {
             logDiskBytes = value;
+            return this;
+        }
+
+        public Builder vramBytes(long value) {
+            vramBytes = value;
+            return this;
+        }
+
+        /** Sets the upload limit; 0 for none. */
+        public Builder uploadBytesPerSecond(long value) {
+            uploadBytesPerSecond = value;
             return this;
         }
 
@@ -216,6 +236,12 @@ public record WorkerOptions(
             return this;
         }
 
+        /** Lets the worker ask the router to forward a port. */
+        public Builder portMapping(boolean value) {
+            portMapping = value;
+            return this;
+        }
+
         /** Sets the account that receives the earnings; empty for the worker's own account. */
         public Builder owner(String value) {
             owner = value;
@@ -244,6 +270,8 @@ public record WorkerOptions(
                     memoryBytes,
                     diskBytes,
                     logDiskBytes,
+                    vramBytes,
+                    uploadBytesPerSecond,
                     threads,
                     codecs,
                     libraryDirectory,
@@ -254,6 +282,7 @@ public record WorkerOptions(
                     metrics,
                     software,
                     relayMode,
+                    portMapping,
                     owner,
                     joinToken);
         }

@@ -3,6 +3,7 @@ package coop.sahkar.worker.agent.control;
 import com.google.protobuf.ByteString;
 import coop.sahkar.proto.v1.Assignment;
 import coop.sahkar.proto.v1.MeasurePeers;
+import coop.sahkar.proto.v1.RendezvousCall;
 import coop.sahkar.proto.v1.Revocations;
 import coop.sahkar.proto.v1.Welcome;
 import coop.sahkar.worker.agent.config.DetachCause;
@@ -35,6 +36,9 @@ public interface ControlEvents {
     /** A coordinator named the peers whose latency the worker should measure. */
     void onMeasurePeers(String coordinator, MeasurePeers measure);
 
+    /** A peer wants a direct link to this worker. */
+    void onRendezvous(String coordinator, RendezvousCall call);
+
     /** A coordinator sent its revocation list, which replaces its previous one. */
     void onRevocations(String coordinator, Revocations revocations);
 
@@ -51,4 +55,7 @@ public interface ControlEvents {
      * @param reason a message for the donor
      */
     void onDetached(String coordinator, String reason, DetachCause cause);
+
+    /** A coordinator sent its Unix time. */
+    default void onClock(String coordinator, long unixMillis) {}
 }

@@ -233,11 +233,16 @@ final class ControlLink {
         @Override
         public void onError(Throwable failure) {
             String reason = SpokenStatus.of(Status.fromThrowable(failure));
-            onStreamEnded(
-                    "the coordinator was not reached (" + reason + ")",
-                    TlsFailures.isCertificateRejection(failure)
-                            ? DetachCause.CERTIFICATE_REJECTED
-                            : DetachCause.CONNECTION_LOST);
+            onStreamEnded("the coordinator was not reached (" + reason + ")", causeOf(failure));
+        }
+
+        private static DetachCause causeOf(Throwable failure) {
+            if (TlsFailures.isOutsideValidity(failure)) {
+                return DetachCause.CERTIFICATE_DATES;
+            }
+            return TlsFailures.isCertificateRejection(failure)
+                    ? DetachCause.CERTIFICATE_REJECTED
+                    : DetachCause.CONNECTION_LOST;
         }
 
         @Override
@@ -270,9 +275,11 @@ final class ControlLink {
                         events.onMeasurePeers(coordinator, message.getMeasure());
                     }
                 }
+                case RENDEZVOUS -> events.onRendezvous(coordinator, message.getRendezvous());
                 case COORDINATORS ->
                         events.onCoordinators(
                                 coordinator, message.getCoordinators().getGatewaysList());
+                case UNIX_MILLIS -> events.onClock(coordinator, message.getUnixMillis());
                 case REFUSED -> onRejected(Wire.fromWire(message.getRefused()));
                 case REVOCATIONS -> {
                     if (welcomed) {
@@ -330,7 +337,12 @@ final class ControlLink {
             String truncated =
                     message.substring(0, Math.min(message.length(), Limits.MAX_ERROR_CHARS));
             closeStream();
-            onDetached(this, truncated, DetachCause.REFUSED, reconnectPolicy.after(problem.kind()));
+            boolean duplicate = problem.field().equals(Wire.DUPLICATE_WORKER_FIELD);
+            onDetached(
+                    this,
+                    truncated,
+                    duplicate ? DetachCause.DUPLICATE_ID : DetachCause.REFUSED,
+                    reconnectPolicy.after(problem.kind()));
         }
 
         private void abandon(String reason) {

@@ -7,6 +7,7 @@ import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.Assignment;
 import coop.sahkar.proto.v1.MeasurePeers;
 import coop.sahkar.proto.v1.PeerLatencies;
+import coop.sahkar.proto.v1.RendezvousCall;
 import coop.sahkar.proto.v1.Revocations;
 import coop.sahkar.proto.v1.Welcome;
 import coop.sahkar.proto.v1.WorkerHello;
@@ -202,6 +203,11 @@ public final class ControlLinks implements AutoCloseable {
         }
 
         @Override
+        public void onClock(String coordinator, long unixMillis) {
+            events.onClock(coordinator, unixMillis);
+        }
+
+        @Override
         public void onRelayToken(String coordinator, ByteString relayToken) {
             events.onRelayToken(coordinator, relayToken);
         }
@@ -219,6 +225,11 @@ public final class ControlLinks implements AutoCloseable {
         @Override
         public void onMeasurePeers(String coordinator, MeasurePeers measure) {
             events.onMeasurePeers(coordinator, measure);
+        }
+
+        @Override
+        public void onRendezvous(String coordinator, RendezvousCall call) {
+            events.onRendezvous(coordinator, call);
         }
 
         @Override

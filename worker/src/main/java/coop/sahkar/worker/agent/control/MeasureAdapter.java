@@ -1,6 +1,7 @@
 package coop.sahkar.worker.agent.control;
 
 import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.v1.LinkKind;
 import coop.sahkar.proto.v1.MeasurePeers;
 import coop.sahkar.proto.v1.PeerEndpoint;
 import coop.sahkar.proto.v1.PeerLatencies;
@@ -9,6 +10,7 @@ import coop.sahkar.worker.peers.PingTarget;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.SortedMap;
+import java.util.function.Function;
 
 /** Converts peer lists from protobuf, and measured latencies to protobuf. */
 public final class MeasureAdapter {
@@ -29,10 +31,15 @@ public final class MeasureAdapter {
         return peers;
     }
 
-    public static PeerLatencies toWire(SortedMap<String, Integer> micros) {
+    public static PeerLatencies toWire(
+            SortedMap<String, Integer> micros, Function<String, LinkKind> kinds) {
         PeerLatencies.Builder latencies = PeerLatencies.newBuilder();
         micros.forEach((peer, latency) ->
-                latencies.addPeers(PeerLatency.newBuilder().setWorkerId(peer).setMicros(latency)));
+                latencies.addPeers(
+                        PeerLatency.newBuilder()
+                                .setWorkerId(peer)
+                                .setMicros(latency)
+                                .setKind(kinds.apply(peer))));
         return latencies.build();
     }
 }

@@ -208,7 +208,7 @@ final class DraftHost {
         if (targetVocabulary == null) {
             throw new IllegalStateException("draft model assigned to a shard that is not a head");
         }
-        StageOptions stageOptions = options.draftOptions(draft.kvCells);
+        StageOptions stageOptions = options.draftOptions(file.footprint(), draft.kvCells);
         DraftModel model =
                 new DraftModel(
                         draft.spec.modelId(),
@@ -246,7 +246,7 @@ final class DraftHost {
             throws StageException {
         Span all = file.span();
         StageLoader.Loaded loaded =
-                loader.load(file.stored().path(), all, all.length(), stageOptions);
+                loader.load(file.stored().path(), all, file.footprint(), stageOptions);
         draft.weights.set(loaded);
         Vocabulary draftVocabulary = loaded.stage().vocabulary();
         String mismatch =

@@ -2,8 +2,12 @@ package coop.sahkar.worker.agent.host;
 
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.KvMode;
+import coop.sahkar.proto.memory.LayerBytes;
+import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.worker.agent.config.GpuOffload;
 import coop.sahkar.worker.agent.config.Machine;
+import coop.sahkar.worker.agent.config.WorkerListener;
 import coop.sahkar.worker.agent.config.WorkerOptions;
 import coop.sahkar.worker.llama.Gpu;
 import coop.sahkar.worker.llama.GpuCrashRestart;
@@ -14,7 +18,6 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
-import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
 import org.slf4j.Logger;
@@ -38,6 +41,11 @@ public final class GpuAllocator {
     private static final double LEND_FRACTION = 0.8;
 
     /**
+     * Fraction of free GPU memory to fill, which leaves headroom for the driver and the display.
+     */
+    private static final double FILL_FRACTION = 0.9;
+
+    /**
      * A shard's tensors may slightly exceed the planned size; one part in this many is tolerated.
      */
     private static final int TOLERANCE_DIVISOR = 50;
@@ -49,32 +57,37 @@ public final class GpuAllocator {
     private final Consumer<String> notices;
     private final boolean usable;
     private final long lentBytes;
-    private final AtomicLong reservedHostBytes = new AtomicLong();
+    private final long maxGpuBytes;
+    private final Consumer<String> problems;
+    private long reservedHostBytes; // guarded by this
+    private long reservedGpuBytes; // guarded by this
 
     /**
      * Detects GPUs, unless they are disabled.
      *
-     * @param notices receives messages for the donor about GPU use
+     * @param listener receives messages for the donor about GPU use
      */
-    public GpuAllocator(LlamaLibrary library, WorkerOptions options, Consumer<String> notices)
+    public GpuAllocator(LlamaLibrary library, WorkerOptions options, WorkerListener listener)
             throws StageException {
         this.library = library;
         this.gpuUse = options.gpu();
         this.hostBytes = options.memoryBytes();
-        this.notices = notices;
+        this.maxGpuBytes = options.vramBytes();
+        this.notices = listener::onGpuStatus;
+        this.problems = listener::onGpuProblem;
         crashMarker = options.data().resolve("card-on-trial");
         usable = gpuUse.maxLayers() > 0 && detect(options.dedicatedProcess());
         lentBytes = usable && !gpuUse.explicit() && !hasUnifiedMemory() ? computeLentBytes() : 0;
     }
 
     private boolean detect(boolean ownProcess) throws StageException {
-        if (GpuCrashRestart.wasRestarted()) {
-            notices.accept(
+        if (GpuCrashRestart.wasRestarted() || library.hasGpuFailed()) {
+            problems.accept(
                     "GPU disabled: its driver just crashed. Restart the worker to" + " try again");
             return false;
         }
         if (!gpuUse.explicit() && Files.exists(crashMarker)) {
-            notices.accept(
+            problems.accept(
                     "GPU disabled: this worker crashed the last time it used one. Remove "
                             + crashMarker
                             + " to try again");
@@ -89,9 +102,16 @@ public final class GpuAllocator {
         writeCrashMarker();
         List<Gpu> gpus = library.gpus();
         deleteCrashMarker();
-        library.backendFailures().forEach(failure -> notices.accept("The GPU backend " + failure));
-        if (gpus.isEmpty() && gpuUse.explicit()) {
-            notices.accept("llama.cpp " + library.release() + " found no GPU; using the CPU");
+        library.backendFailures().forEach(failure -> problems.accept("The GPU backend " + failure));
+        if (gpus.isEmpty() && library.backendFailures().isEmpty()) {
+            (gpuUse.explicit() ? problems : notices)
+                    .accept(
+                            "llama.cpp %s found no GPU; using the CPU. %s"
+                                    .formatted(
+                                            library.release(),
+                                            library.hasFlashAttention()
+                                                    ? "If this machine has one, install its Vulkan driver, and check that this user may open /dev/dri"
+                                                    : "This release has no GPU backend"));
         }
         if (!gpus.isEmpty() && !gpuUse.explicit() && dedicated(gpus).isEmpty()) {
             notices.accept(
@@ -105,7 +125,12 @@ public final class GpuAllocator {
 
     private long computeLentBytes() throws StageException {
         List<Gpu> dedicated = dedicated(library.gpus());
-        long bytes = (long) (LEND_FRACTION * freeBytes(dedicated));
+        long bytes =
+                (long)
+                        (LEND_FRACTION
+                                * Math.min(
+                                        (double) freeBytes(dedicated),
+                                        maxGpuBytes / FILL_FRACTION));
         notices.accept(
                 "%s: lending %s of GPU memory"
                         .formatted(names(dedicated), ByteSizes.format(bytes)));
@@ -141,67 +166,85 @@ public final class GpuAllocator {
     }
 
     /**
-     * Where a shard's layers are placed.
-     *
-     * @param layers number of GPU layers, as llama.cpp counts them
-     * @param hostBytes host memory reserved; 0 if it is not accounted for
-     */
-    record Allocation(int layers, long hostBytes) {}
-
-    /**
-     * Reserves memory for a shard until {@link #release} is called.
+     * Places a shard, and reserves its memory until {@link #release} is called.
      *
      * @throws StageException if host memory is too small for the layers that do not fit on GPUs
      */
-    Allocation allocate(Path shard, Span span, int blockCount, StageOptions options)
+    synchronized GpuPlan allocate(Path file, Span span, ModelFootprint model, StageOptions options)
             throws StageException {
-        List<Gpu> gpus = isUsable() ? library.gpus() : List.of();
-        if (gpuUse.explicit() && !gpus.isEmpty()) {
-            notices.accept(
-                    "%s: offloading %d layers of span %s, as requested"
-                            .formatted(names(gpus), gpuUse.maxLayers(), span));
-            return new Allocation(gpuUse.maxLayers(), 0);
-        }
-        if (!usable) {
-            return new Allocation(0, 0);
-        }
-        try {
-            GpuMemoryEstimate estimate =
-                    GpuMemoryEstimate.of(shard, span, span.isTail(blockCount), options.kvCells());
-            long free = freeBytes(dedicated(gpus));
-            int layers = estimate.layersThatFit(free);
-            if (!gpus.isEmpty()) {
-                notices.accept(
-                        "%s: %s free, offloading %d layers of span %s"
-                                .formatted(
-                                        names(dedicated(gpus)),
-                                        ByteSizes.format(free),
-                                        layers,
-                                        span));
-            }
-            return reserve(span, new Allocation(layers, estimate.hostBytes(layers)));
-        } catch (IOException e) {
-            throw new StageException("the shard " + shard + " cannot be read: " + e, e);
-        }
-    }
-
-    private Allocation reserve(Span span, Allocation allocation) throws StageException {
-        long reserved = reservedHostBytes.addAndGet(allocation.hostBytes);
-        if (reserved > hostBytes + hostBytes / TOLERANCE_DIVISOR) {
-            release(allocation);
+        GpuPlan plan = plan(file, span, model, options);
+        long freeHostBytes = hostBytes - reservedHostBytes;
+        // Otherwise all lent memory is one budget, which the shard host has checked.
+        if (lentBytes > 0 && plan.hostBytes() > freeHostBytes + hostBytes / TOLERANCE_DIVISOR) {
             throw new StageException(
                     "layers %s do not fit on the GPU and need %s of host memory, but only %s of the lent host memory is free"
                             .formatted(
                                     span,
-                                    ByteSizes.formatRoundedUp(allocation.hostBytes),
-                                    ByteSizes.format(hostBytes - reserved + allocation.hostBytes)));
+                                    ByteSizes.formatRoundedUp(plan.hostBytes()),
+                                    ByteSizes.format(freeHostBytes)));
         }
-        return allocation;
+        reservedHostBytes += plan.hostBytes();
+        reservedGpuBytes += plan.gpuBytes();
+        return plan;
+    }
+
+    private GpuPlan plan(Path file, Span span, ModelFootprint model, StageOptions options)
+            throws StageException {
+        List<Gpu> gpus = isUsable() ? library.gpus() : List.of();
+        GpuPlan.Shard shard;
+        try {
+            shard =
+                    new GpuPlan.Shard(
+                            model,
+                            span,
+                            options.kvCells(),
+                            options.kvType() == StageOptions.KvType.Q8_0 ? KvMode.Q8 : KvMode.F16,
+                            gpus.isEmpty()
+                                    ? LayerBytes.uniform(span.length(), 0)
+                                    : GpuPlan.expertBytes(file, span.length()),
+                            span.isTail(model.blockCount())
+                                    || model.profile().isHybrid()
+                                    || !library.omitsOutputHead());
+        } catch (IOException e) {
+            throw new StageException("the shard " + file + " cannot be read: " + e, e);
+        }
+        if (gpus.isEmpty()) {
+            return shard.onCpu();
+        }
+        long allowed = maxGpuBytes - reservedGpuBytes;
+        if (gpuUse.explicit() && shard.withGpuLayers(gpuUse.maxLayers()).gpuBytes() <= allowed) {
+            notices.accept(
+                    "%s: offloading %d layers of span %s, as requested"
+                            .formatted(names(gpus), gpuUse.maxLayers(), span));
+            return shard.withGpuLayers(gpuUse.maxLayers());
+        }
+        List<Gpu> used = gpuUse.explicit() ? gpus : dedicated(gpus);
+        long budget = Math.min((long) (FILL_FRACTION * freeBytes(used)), allowed);
+        GpuPlan plan = shard.fit(budget, hostBytes - reservedHostBytes);
+        if (hasUnifiedMemory()
+                && plan.gpuBytes() + plan.hostBytes()
+                        > hostBytes - reservedHostBytes - reservedGpuBytes) {
+            plan = shard.fit(budget, 0); // no room for wide batches
+        }
+        int expertLayers = plan.weights().hostExpertLayers();
+        notices.accept(
+                "%s: %s available, offloading %d layers of span %s%s"
+                        .formatted(
+                                names(used),
+                                ByteSizes.format(budget),
+                                Math.max(0, plan.weights().gpuLayers() - 1),
+                                span,
+                                expertLayers == 0
+                                        ? ""
+                                        : "; the experts of %d stay in RAM"
+                                                .formatted(expertLayers)));
+        return plan;
     }
 
     /** Releases the memory of an unloaded shard. */
-    void release(Allocation allocation) {
-        reservedHostBytes.addAndGet(-allocation.hostBytes);
+    synchronized void release(GpuPlan plan) {
+        reservedHostBytes -= plan.hostBytes();
+        reservedGpuBytes -= plan.gpuBytes();
     }
 
     /** Call before a GPU operation that may crash the process. */
@@ -228,6 +271,6 @@ public final class GpuAllocator {
     /** Stops using GPUs after a shard failed on them. */
     public void disable(String reason) {
         library.markGpuFailed();
-        notices.accept("GPU disabled, falling back to the CPU: " + reason);
+        problems.accept("GPU disabled, falling back to the CPU: " + reason);
     }
 }

@@ -1,6 +1,9 @@
 package coop.sahkar.worker.agent.host;
 
 import coop.sahkar.proto.ShardBuffers;
+import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.KvMode;
+import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.worker.agent.config.Backoff;
 import coop.sahkar.worker.draft.DraftModel;
 import coop.sahkar.worker.llama.StageOptions;
@@ -13,6 +16,7 @@ import java.util.function.LongSupplier;
  * @param gpuBytes supplies the GPU memory currently lent in addition
  * @param threads compute threads per stage
  * @param maxSequences maximum number of sessions per stage
+ * @param flashAttention whether llama.cpp has flash attention and an 8-bit KV cache
  * @param drainMillis how long sessions may keep running on an unassigned shard
  * @param retry backoff before a failed shard is retried
  */
@@ -21,12 +25,13 @@ public record HostOptions(
         LongSupplier gpuBytes,
         int threads,
         int maxSequences,
+        boolean flashAttention,
         long drainMillis,
         Backoff retry) {
     /** Creates options for a machine without GPUs. */
     public HostOptions(
             long lentBytes, int threads, int maxSequences, long drainMillis, Backoff retry) {
-        this(lentBytes, () -> 0, threads, maxSequences, drainMillis, retry);
+        this(lentBytes, () -> 0, threads, maxSequences, true, drainMillis, retry);
     }
 
     /** Returns the total lent memory, host and GPU. */
@@ -34,26 +39,27 @@ public record HostOptions(
         return hostBytes + gpuBytes.getAsLong();
     }
 
-    /**
-     * Returns the options for a shard's stage.
-     *
-     * @param sequenceCapacity number of sequences that fit in memory
-     */
-    StageOptions stageOptions(int kvCells, int sequenceCapacity) {
+    /** Returns how a shard's KV cache is stored. */
+    KvMode kvMode(ModelFootprint model, Span span, int kvCells) {
+        return flashAttention ? model.modeFor(span, kvCells, lentBytes()) : KvMode.LEGACY;
+    }
+
+    /** Returns the options for a shard's stage. */
+    StageOptions stageOptions(ModelFootprint model, int kvCells, KvMode mode) {
         return new StageOptions(
                 threads,
                 kvCells,
-                Math.min(maxSequences, sequenceCapacity),
+                Math.min(maxSequences, model.maxSequences(kvCells)),
                 Math.min(ShardBuffers.MAX_ROWS, kvCells),
-                StageOptions.KvType.F16);
+                mode == KvMode.Q8 ? StageOptions.KvType.Q8_0 : StageOptions.KvType.F16);
     }
 
     /** Returns the options for a draft model with the given KV cache size. */
-    StageOptions draftOptions(int kvCells) {
+    StageOptions draftOptions(ModelFootprint model, int kvCells) {
         return new StageOptions(
                 threads,
                 kvCells,
-                DraftModel.SEQUENCES,
+                Math.min(maxSequences, model.maxSequences(kvCells)),
                 Math.min(DraftModel.MAX_ROWS, kvCells),
                 StageOptions.KvType.F16);
     }

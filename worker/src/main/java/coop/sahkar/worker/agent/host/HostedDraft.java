@@ -41,7 +41,8 @@ final class HostedDraft {
         ShardFetcher.FetchedDraft file = fetched;
         return file == null
                 ? 0
-                : file.sizes().memoryBytes(file.span(), kvCells, DraftModel.MAX_ROWS);
+                : file.footprint()
+                        .memoryBytes(file.span(), kvCells, file.kvMode(), DraftModel.MAX_ROWS);
     }
 
     /** Closes all resources in order. May block until the current batch finishes. */

@@ -64,6 +64,7 @@ public final class HostedHeads implements HeadHost, HostPorts.HeadRegistry {
                 draft.attach(
                         session,
                         start.allTokens(),
+                        start.sampling(),
                         start.cacheTtlMillis(),
                         start.drafter(),
                         () -> head.engine().onDraftReady(session));

@@ -5,9 +5,6 @@ import coop.sahkar.worker.agent.reconcile.ShardPhase;
 import coop.sahkar.worker.agent.reconcile.ShardStatus;
 import coop.sahkar.worker.draft.DraftModel;
 import coop.sahkar.worker.engine.StageEngine;
-import coop.sahkar.worker.gguf.ModelManifest;
-import coop.sahkar.worker.prompt.ChatTemplate;
-import coop.sahkar.worker.store.disk.StoredFile;
 import coop.sahkar.worker.store.piece.Cancellation;
 import coop.sahkar.worker.store.piece.ShardKey;
 import java.util.concurrent.atomic.AtomicReference;
@@ -33,10 +30,8 @@ final class HostedShard {
     volatile String failure = "";
     long memoryBytes;
 
-    @Nullable ModelManifest manifest;
-    @Nullable StoredFile stored;
+    ShardFetcher.@Nullable Fetched fetched;
     @Nullable StageEngine engine;
-    @Nullable ChatTemplate chatTemplate;
 
     /** Written by fetch threads. */
     volatile long bytesDone;
@@ -82,9 +77,9 @@ final class HostedShard {
             running.close();
         }
         weights.free(key().description());
-        StoredFile file = stored;
+        ShardFetcher.Fetched file = fetched;
         if (file != null) {
-            file.close();
+            file.stored().close();
         }
     }
 }

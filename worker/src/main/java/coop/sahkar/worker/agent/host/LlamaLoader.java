@@ -1,6 +1,8 @@
 package coop.sahkar.worker.agent.host;
 
+import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.worker.engine.StageWarmup;
 import coop.sahkar.worker.llama.LlamaLibrary;
 import coop.sahkar.worker.llama.LlamaModel;
@@ -34,35 +36,42 @@ public final class LlamaLoader implements StageLoader {
     }
 
     @Override
-    public Loaded load(Path file, Span span, int blockCount, StageOptions options)
+    public Loaded load(Path file, Span span, ModelFootprint footprint, StageOptions options)
             throws StageException {
-        GpuAllocator.Allocation allocation = gpus.allocate(file, span, blockCount, options);
-        if (allocation.layers() > 0) {
+        GpuPlan allocation = gpus.allocate(file, span, footprint, options);
+        if (allocation.weights().gpuLayers() > 0) {
             gpus.writeCrashMarker();
             try {
-                return load(file, span, blockCount, options, allocation);
+                return load(file, span, footprint, options, allocation);
             } catch (StageException | StageLostException e) {
                 gpus.disable(String.valueOf(e.getMessage()));
             } finally {
                 gpus.deleteCrashMarker();
             }
-            allocation = gpus.allocate(file, span, blockCount, options);
+            allocation = gpus.allocate(file, span, footprint, options);
         }
-        return load(file, span, blockCount, options, allocation);
+        return load(file, span, footprint, options, allocation);
     }
 
     private Loaded load(
             Path file,
             Span span,
-            int blockCount,
+            ModelFootprint footprint,
             StageOptions options,
-            GpuAllocator.Allocation allocation)
+            GpuPlan allocation)
             throws StageException {
         Deque<Runnable> undo = new ArrayDeque<>(List.of(() -> gpus.release(allocation)));
         try {
-            LlamaModel model = LlamaModel.load(library, file, allocation.layers());
+            LlamaModel model = LlamaModel.load(library, file, allocation.weights());
             undo.push(model::close);
-            LlamaStage opened = model.openStage(span, blockCount, options);
+            int blockCount = footprint.blockCount();
+            // A draft model keeps its smaller batches.
+            boolean widen = options.maxRows() == ShardBuffers.MAX_ROWS;
+            LlamaStage opened =
+                    model.openStage(
+                            span,
+                            blockCount,
+                            widen ? options.withMaxRows(allocation.rows()) : options);
             undo.push(opened::close);
             boolean needsVocabulary = span.isHead() || span.isTail(blockCount);
             LoadedStage stage =

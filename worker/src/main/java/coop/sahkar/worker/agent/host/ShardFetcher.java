@@ -1,6 +1,8 @@
 package coop.sahkar.worker.agent.host;
 
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.KvMode;
+import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.worker.agent.reconcile.DesiredDraft;
 import coop.sahkar.worker.agent.reconcile.Reconciler;
 import coop.sahkar.worker.gguf.GgufException;
@@ -51,12 +53,16 @@ public final class ShardFetcher {
      *
      * @param manifest the model's manifest
      * @param stored the shard file, pinned until closed
+     * @param footprint the model's sizes
+     * @param kvMode how the shard's KV cache is stored
      * @param memoryBytes memory needed once loaded
      * @param chatTemplate the model's chat template; null unless the shard is a head
      */
     record Fetched(
             ModelManifest manifest,
             StoredFile stored,
+            ModelFootprint footprint,
+            KvMode kvMode,
             long memoryBytes,
             @Nullable ChatTemplate chatTemplate) {}
 
@@ -81,8 +87,10 @@ public final class ShardFetcher {
             HostedShard shard, FetchListener listener, BiConsumer<HostedShard, String> onFailure) {
         try {
             ModelManifest manifest = manifests.get(shard.key().modelId());
+            ModelFootprint footprint = ModelSizes.of(manifest).footprint();
+            KvMode mode = options.kvMode(footprint, shard.key().span(), shard.spec.kvCells());
             long neededBytes =
-                    ModelSizes.of(manifest).memoryBytes(shard.key().span(), shard.spec.kvCells());
+                    footprint.memoryBytes(shard.key().span(), shard.spec.kvCells(), mode);
             if (neededBytes > options.lentBytes()) {
                 onFailure.accept(
                         shard,
@@ -106,7 +114,14 @@ public final class ShardFetcher {
                             progress,
                             shard.cancellation);
             listener.onFetched(
-                    shard, new Fetched(manifest, stored, neededBytes, chatTemplate(shard, stored)));
+                    shard,
+                    new Fetched(
+                            manifest,
+                            stored,
+                            footprint,
+                            mode,
+                            neededBytes,
+                            chatTemplate(shard, stored)));
         } catch (StoreException | GgufException e) {
             onFailure.accept(shard, String.valueOf(e.getMessage()));
         } catch (CancellationException | InterruptedException e) {
@@ -132,9 +147,9 @@ public final class ShardFetcher {
     }
 
     /** A draft model on disk; its file is pinned until closed. */
-    record FetchedDraft(StoredFile stored, ModelSizes sizes) {
+    record FetchedDraft(StoredFile stored, ModelFootprint footprint, KvMode kvMode) {
         Span span() {
-            return new Span(0, sizes.blockBytes().size());
+            return new Span(0, footprint.blockCount());
         }
     }
 
@@ -144,10 +159,11 @@ public final class ShardFetcher {
         try {
             ModelManifest manifest = manifests.get(spec.modelId());
             Span all = new Span(0, manifest.blockCount());
-            ModelSizes sizes = ModelSizes.of(manifest);
+            ModelFootprint footprint = ModelSizes.of(manifest).footprint();
             StoredFile stored =
                     obtain(manifest, all, spec.sources(), FetchProgress.NONE, cancellation);
-            return new FetchedDraft(stored, sizes);
+            return new FetchedDraft(
+                    stored, footprint, options.flashAttention() ? KvMode.F16 : KvMode.LEGACY);
         } catch (GgufException e) {
             throw new StoreException(String.valueOf(e.getMessage()), e);
         }

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.agent.host;
 
+import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.agent.host.ShardStateMachine.Effect;
 import coop.sahkar.worker.agent.host.ShardStateMachine.Event;
@@ -11,9 +12,7 @@ import coop.sahkar.worker.agent.reconcile.ShardStatus;
 import coop.sahkar.worker.engine.EngineState;
 import coop.sahkar.worker.engine.StageEngine;
 import coop.sahkar.worker.engine.batch.BatchPolicy;
-import coop.sahkar.worker.gguf.GgufException;
-import coop.sahkar.worker.gguf.ModelManifest;
-import coop.sahkar.worker.gguf.ModelSizes;
+import coop.sahkar.worker.llama.StageOptions;
 import coop.sahkar.worker.prompt.ChatTemplate;
 import coop.sahkar.worker.prompt.ChatTurn;
 import coop.sahkar.worker.stage.EngineLimits;
@@ -21,7 +20,6 @@ import coop.sahkar.worker.stage.LoadedStage;
 import coop.sahkar.worker.stage.StageException;
 import coop.sahkar.worker.stage.StageShape;
 import coop.sahkar.worker.stage.Vocabulary;
-import coop.sahkar.worker.store.disk.StoredFile;
 import coop.sahkar.worker.store.piece.ShardKey;
 import java.time.LocalDateTime;
 import java.time.ZoneOffset;
@@ -61,6 +59,9 @@ public final class ShardHost implements AutoCloseable {
     private final CountDownLatch empty = new CountDownLatch(1);
     private volatile long generation;
     private volatile List<HostedShard> snapshot = List.of();
+
+    /** True while a timer runs or a shard drains; an idle worker skips the ticks. */
+    private boolean needsTicks;
 
     /** Creates a host; call {@link #start} to run it. */
     public ShardHost(
@@ -128,12 +129,14 @@ public final class ShardHost implements AutoCloseable {
 
     private void tick() {
         try {
-            List<Instance> idle =
-                    hosted.values().stream()
-                            .filter(ShardHost::hasFinishedDraining)
-                            .map(shard -> shard.instance)
-                            .toList();
-            handle(new ShardStateMachine.Tick(idle));
+            if (needsTicks) {
+                List<Instance> idle =
+                        hosted.values().stream()
+                                .filter(ShardHost::hasFinishedDraining)
+                                .map(shard -> shard.instance)
+                                .toList();
+                handle(new ShardStateMachine.Tick(idle));
+            }
             if (drafts.isRetryDue()) {
                 handle(new ShardStateMachine.Reconcile());
             }
@@ -176,6 +179,9 @@ public final class ShardHost implements AutoCloseable {
         drafts.reconcile(machine.desired(), hosted.values());
         distributeSpareMemory();
         snapshot = List.copyOf(hosted.values());
+        needsTicks =
+                machine.nextDeadlineMillis() != Long.MAX_VALUE
+                        || snapshot.stream().anyMatch(shard -> shard.phase == ShardPhase.DRAINING);
         if (machine.hasLeft()) {
             empty.countDown();
         }
@@ -233,9 +239,7 @@ public final class ShardHost implements AutoCloseable {
                 result.stored().close();
                 return;
             }
-            shard.manifest = result.manifest();
-            shard.stored = result.stored();
-            shard.chatTemplate = result.chatTemplate();
+            shard.fetched = result;
             handle(new ShardStateMachine.Fetched(shard.instance, result.memoryBytes()));
         });
     }
@@ -245,15 +249,14 @@ public final class ShardHost implements AutoCloseable {
     }
 
     private void load(HostedShard shard) {
-        ModelManifest manifest = shard.manifest;
-        StoredFile stored = shard.stored;
-        if (manifest == null || stored == null) {
+        ShardFetcher.Fetched fetched = shard.fetched;
+        if (fetched == null) {
             throw new IllegalStateException("cannot load a shard that was not fetched");
         }
         StageEngine engine =
                 new StageEngine(
                         shard.key().description(),
-                        () -> open(shard, stored, manifest),
+                        () -> open(shard, fetched),
                         ports.links(),
                         EngineLimits.DEFAULT,
                         ports.logs(),
@@ -266,23 +269,22 @@ public final class ShardHost implements AutoCloseable {
     }
 
     /** Runs on the engine's thread. */
-    private LoadedStage open(HostedShard shard, StoredFile stored, ModelManifest manifest)
+    private LoadedStage open(HostedShard shard, ShardFetcher.Fetched fetched)
             throws StageException {
-        int kvCells = shard.spec.kvCells();
-        try {
-            int sequences = ModelSizes.maxSequences(manifest, kvCells);
-            StageLoader.Loaded loaded =
-                    ports.loader()
-                            .load(
-                                    stored.path(),
-                                    shard.key().span(),
-                                    manifest.blockCount(),
-                                    options.stageOptions(kvCells, sequences));
-            shard.weights.set(loaded);
-            return loaded.stage();
-        } catch (GgufException e) {
-            throw new StageException(String.valueOf(e.getMessage()), e);
+        if (fetched.kvMode() == KvMode.Q8) {
+            LOG.info("{}: memory is short, so its KV cache is 8-bit", shard.key().description());
         }
+        StageOptions stageOptions =
+                options.stageOptions(fetched.footprint(), shard.spec.kvCells(), fetched.kvMode());
+        StageLoader.Loaded loaded =
+                ports.loader()
+                        .load(
+                                fetched.stored().path(),
+                                shard.key().span(),
+                                fetched.footprint(),
+                                stageOptions);
+        shard.weights.set(loaded);
+        return loaded.stage();
     }
 
     /** Called on the engine's thread. */
@@ -305,13 +307,13 @@ public final class ShardHost implements AutoCloseable {
     private void serve(HostedShard shard) {
         StageLoader.Loaded loaded = shard.weights.get();
         StageEngine engine = shard.engine;
-        ModelManifest manifest = shard.manifest;
-        if (loaded == null || engine == null || manifest == null) {
+        ShardFetcher.Fetched fetched = shard.fetched;
+        if (loaded == null || engine == null || fetched == null) {
             throw new IllegalStateException("cannot serve a shard that was not loaded");
         }
         StageShape shape = engine.shape().join();
         ports.directory().register(shard.key().modelId(), shape, engine);
-        ChatTemplate template = shard.chatTemplate;
+        ChatTemplate template = fetched.chatTemplate();
         Vocabulary vocabulary = loaded.stage().vocabulary();
         if (shape.isHead() && vocabulary != null && template != null) {
             // Warm up: the first render loads classes, which would stall a client whose head fails
@@ -319,7 +321,7 @@ public final class ShardHost implements AutoCloseable {
             var _ =
                     template.render(
                             WARM_UP_CHAT, true, LocalDateTime.ofEpochSecond(0, 0, ZoneOffset.UTC));
-            int context = Math.min(manifest.contextLength(), shape.kvCells());
+            int context = Math.min(fetched.manifest().contextLength(), shape.kvCells());
             ports.heads()
                     .register(
                             new HostedHead(

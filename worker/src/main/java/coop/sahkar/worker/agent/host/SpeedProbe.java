@@ -30,6 +30,7 @@ public final class SpeedProbe {
     private static final int CONTEXT_LENGTH = 256;
     private static final int WARM_UP_TOKENS = 3;
     private static final int MAX_TOKENS = 200;
+    private static final int PREFILL_TOKENS = 128;
     private static final long MEASURE_NANOS = TimeUnit.MILLISECONDS.toNanos(300);
 
     /** Too large for the CPU caches, yet quick to generate. */
@@ -82,20 +83,40 @@ public final class SpeedProbe {
                 return Long.parseLong(text.substring(cacheKey.length()));
             }
         }
-        long speed = measure();
+        long speed = measure(false).decodeBytesPerSecond();
         Path temp = dataDir.resolve("speed.new");
         Files.writeString(temp, cacheKey + speed + "\n");
         Files.move(temp, cacheFile, StandardCopyOption.REPLACE_EXISTING);
         return speed;
     }
 
-    private long measure() throws StageException, IOException {
+    /**
+     * The speed of the probe's model, which has 89 million parameters in Q4_0.
+     *
+     * @param prefillTokensPerSecond 0 if it was not measured
+     */
+    public record Speed(
+            double prefillTokensPerSecond,
+            double decodeTokensPerSecond,
+            long decodeBytesPerSecond) {}
+
+    /** Measures prefill as well as decode, and saves neither. */
+    public Speed measureBoth() throws StageException, IOException {
+        return measure(true);
+    }
+
+    private Speed measure(boolean withPrefill) throws StageException, IOException {
         long startNanos = Time.system().nanoTime();
         Path file = dataDir.resolve("speed-probe.gguf");
         try {
             MODEL.write(file, ProgressListener.NONE);
             StageOptions options =
-                    new StageOptions(threads, CONTEXT_LENGTH, 1, 1, StageOptions.KvType.F16);
+                    new StageOptions(
+                            threads,
+                            CONTEXT_LENGTH,
+                            1,
+                            withPrefill ? PREFILL_TOKENS : 1,
+                            StageOptions.KvType.F16);
             try (LlamaModel model = LlamaModel.load(library, file, gpuLayers);
                     LlamaStage stage = model.openUnsplit(options)) {
                 long speed = decode(stage, Files.size(file));
@@ -103,7 +124,8 @@ public final class SpeedProbe {
                         "decodes {}/s, measured in {} ms",
                         ByteSizes.format(speed),
                         TimeUnit.NANOSECONDS.toMillis(Time.system().nanoTime() - startNanos));
-                return speed;
+                return new Speed(
+                        withPrefill ? prefill(stage) : 0, (double) speed / Files.size(file), speed);
             }
         } finally {
             Files.deleteIfExists(file);
@@ -130,10 +152,30 @@ public final class SpeedProbe {
         }
     }
 
+    /** Times the second of two prompts, since a GPU compiles its kernels during the first. */
+    private static double prefill(LlamaStage stage) throws StageException {
+        try (Arena arena = Arena.ofConfined()) {
+            BatchInput rows = new BatchInput(arena, PREFILL_TOKENS, stage.shape().width());
+            for (int position = 0; position < PREFILL_TOKENS; position++) {
+                rows.add(position, position, 0, position == PREFILL_TOKENS - 1);
+            }
+            long nanos = 0;
+            for (int round = 0; round < 2; round++) {
+                stage.truncate(0, 0);
+                long startNanos = Time.system().nanoTime();
+                stage.compute(rows);
+                var _ = stage.logits(PREFILL_TOKENS - 1); // waits for the GPU
+                nanos = Time.system().nanoTime() - startNanos;
+            }
+            return (double) PREFILL_TOKENS * TimeUnit.SECONDS.toNanos(1) / Math.max(1, nanos);
+        }
+    }
+
     private static void decodeToken(LlamaStage stage, BatchInput rows, int position)
             throws StageException {
         rows.clear();
         rows.add(position % stage.shape().vocabularySize(), position, 0, true);
         stage.compute(rows);
+        var _ = stage.logits(0); // waits for the GPU
     }
 }

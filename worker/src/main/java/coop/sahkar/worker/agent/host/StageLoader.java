@@ -1,6 +1,7 @@
 package coop.sahkar.worker.agent.host;
 
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.worker.llama.StageOptions;
 import coop.sahkar.worker.stage.LoadedStage;
 import coop.sahkar.worker.stage.StageException;
@@ -22,8 +23,9 @@ public interface StageLoader {
      * Loads a shard. Called on the thread that will own the stage.
      *
      * @param file the shard file
-     * @param blockCount number of layers in the whole model
+     * @param footprint the sizes of the whole model
      * @throws StageException with a user-facing message if loading fails
      */
-    Loaded load(Path file, Span span, int blockCount, StageOptions options) throws StageException;
+    Loaded load(Path file, Span span, ModelFootprint footprint, StageOptions options)
+            throws StageException;
 }

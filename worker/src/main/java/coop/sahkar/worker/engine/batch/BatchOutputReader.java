@@ -6,6 +6,7 @@ import coop.sahkar.worker.engine.session.BatchSlice;
 import coop.sahkar.worker.engine.session.StageSession;
 import coop.sahkar.worker.stage.Stage;
 import coop.sahkar.worker.stage.StageException;
+import coop.sahkar.worker.stage.StageMessage.Draft;
 import coop.sahkar.worker.stage.StageMessage.Frame;
 import coop.sahkar.worker.stage.StageMessage.Token;
 import java.lang.foreign.ValueLayout;
@@ -38,18 +39,36 @@ public final class BatchOutputReader {
         do {
             int row = slice.row() + index - 1;
             int position = slice.firstPosition() + index;
-            sampled = session.sample(row, position);
             tokens.add(
-                    new Token(
-                            session.id(),
-                            session.epoch(),
+                    sample(
+                            session,
+                            row,
                             position,
-                            sampled,
-                            session.logprobs(row, sampled),
-                            session.wantsEmbedding() ? embedding(row) : List.of(),
-                            slice.computedMicros(computeMicros)));
+                            slice.computedMicros(computeMicros),
+                            Draft.NONE));
+            sampled = tokens.getLast().token();
         } while (index < slice.count() && slice.tokens()[index++] == sampled);
         return tokens;
+    }
+
+    /** Samples along the part of a session's draft tree that the last batch has computed. */
+    public List<Token> sampleDrafts(StageSession session) throws StageException {
+        return session.draftTree()
+                .followSamples((row, position, draft) -> sample(session, row, position, 0, draft));
+    }
+
+    private Token sample(StageSession session, int row, int position, int computedMicros, int draft)
+            throws StageException {
+        int token = session.sample(row, position);
+        return new Token(
+                session.id(),
+                session.epoch(),
+                position,
+                token,
+                session.logprobs(row, token),
+                session.wantsEmbedding() ? embedding(row) : List.of(),
+                computedMicros,
+                draft);
     }
 
     private List<Float> embedding(int row) {
@@ -58,14 +77,10 @@ public final class BatchOutputReader {
     }
 
     /** Converts a compute or sampling failure to the problem reported to the head. */
-    public static Problem toProblem(BatchSlice slice, Exception cause) {
+    public static Problem toProblem(StageSession session, int first, int end, Exception cause) {
         String message =
                 "Worker %s could not compute positions %d to %d: %s"
-                        .formatted(
-                                slice.session().self().workerId(),
-                                slice.firstPosition(),
-                                slice.endPosition(),
-                                cause.getMessage());
+                        .formatted(session.self().workerId(), first, end, cause.getMessage());
         // A sampler's failure comes from the request, and another worker would repeat it.
         return cause instanceof StageException
                 ? ComputeFaults.of(message)

@@ -1,6 +1,7 @@
 package coop.sahkar.worker.engine.batch;
 
 import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.memory.ModelFootprint;
 
 /**
  * Rules for forming batches. Goals, in order: no stage of a route idles while another works; a
@@ -60,6 +61,14 @@ public record BatchPolicy(
                 || maxDrafts > Limits.MAX_DRAFTS) {
             throw new IllegalArgumentException("inconsistent batch policy");
         }
+    }
+
+    /** Returns the policy for a stage; one with a GPU's batch size takes chunks of that size. */
+    public BatchPolicy forStage(int maxRows) {
+        return maxRows == ModelFootprint.GPU_ROWS
+                ? new BatchPolicy(
+                        maxRows, maxMixedPrefillRows, minChunkRows, chunksPerStage, maxDrafts)
+                : this;
     }
 
     /** Returns a copy with a different draft token limit. */

@@ -1,6 +1,7 @@
 package coop.sahkar.worker.engine.batch;
 
 import coop.sahkar.worker.engine.session.BatchSlice;
+import coop.sahkar.worker.engine.session.DraftSlice;
 import coop.sahkar.worker.engine.session.StageSession;
 import coop.sahkar.worker.head.HeadGeneration;
 import coop.sahkar.worker.stage.BatchInput;
@@ -13,9 +14,9 @@ import java.util.List;
 import java.util.Set;
 
 /**
- * Selects the rows of the next batch: decode rows first, then prefill chunks, each in the order in
- * which sessions became ready. A {@link Stage#recurrent} stage alternates between decode rows and
- * prefill, one chunk at a time.
+ * Selects the rows of the next batch: decode rows first, then prefill chunks, then draft trees,
+ * each in the order in which sessions became ready. A {@link Stage#recurrent} stage alternates
+ * between prefill, one chunk at a time, and either decode rows or one session's drafts.
  */
 public final class BatchScheduler {
     private final StageShape shape;
@@ -43,39 +44,73 @@ public final class BatchScheduler {
     }
 
     public boolean isEmpty() {
-        ready.removeIf(session -> session.waitingRows() == 0);
+        ready.removeIf(session -> waitingRows(session) == 0);
         return ready.isEmpty();
     }
 
     /** Returns the queued rows of all sessions. */
     public int waitingRows() {
-        return ready.stream().mapToInt(StageSession::waitingRows).sum();
+        return ready.stream().mapToInt(BatchScheduler::waitingRows).sum();
+    }
+
+    private static int waitingRows(StageSession session) {
+        return session.waitingRows() + session.draftTree().waitingRows();
+    }
+
+    private static boolean isPrefilling(StageSession session) {
+        return session.waitingRows() > 0 && !session.isDecoding();
     }
 
     /**
-     * Fills the row buffer with the next batch; picked sessions move to the back of the queue.
+     * Fills the row buffer with the next batch; picked sessions move to the back of the queue. The
+     * batch is empty if only drafts were waiting and none of them fits.
      *
      * @param nowNanos the time by which the throughput of batch widths is compared
      */
     public ScheduledBatch pick(List<StageSession> all, long nowNanos) {
         rows.clear();
         List<BatchSlice> slices = new ArrayList<>();
-        boolean prefillPending = ready.stream().anyMatch(session -> !session.isDecoding());
+        List<DraftSlice> drafts = new ArrayList<>();
+        boolean prefillPending = ready.stream().anyMatch(BatchScheduler::isPrefilling);
+        StageSession nextDecode =
+                ready.stream().filter(session -> !isPrefilling(session)).findFirst().orElse(null);
         int stages = maxRouteLength(all);
         if (!recurrent) {
             pickDecodes(slices, all, stages, prefillPending, nowNanos);
             pickPrefill(
                     slices, shape.isHead() ? policy.enoughPrefillRows(stages) : shape.maxRows());
-        } else if (prefillPending
-                && !(lastWasPrefill && ready.stream().anyMatch(StageSession::isDecoding))) {
+        } else if (nextDecode == null || (prefillPending && !lastWasPrefill)) {
             pickPrefill(slices, 1);
-            lastWasPrefill = true;
-        } else {
+        } else if (nextDecode.isDecoding()) {
             pickDecodes(slices, all, stages, false, nowNanos);
-            lastWasPrefill = false;
+        } else {
+            pickDrafts(nextDecode, slices, drafts);
         }
+        lastWasPrefill = nextDecode == null || (prefillPending && !lastWasPrefill);
         slices.forEach(slice -> ready.add(slice.session()));
-        return new ScheduledBatch(rows, slices);
+        if (!recurrent) {
+            List.copyOf(ready).forEach(session -> pickDrafts(session, slices, drafts));
+        }
+        return new ScheduledBatch(rows, slices, drafts);
+    }
+
+    private void pickDrafts(
+            StageSession session, List<BatchSlice> slices, List<DraftSlice> drafts) {
+        BatchSlice trunk =
+                slices.stream()
+                        .filter(slice -> slice.session() == session)
+                        .findFirst()
+                        .orElse(null);
+        int computedEnd = trunk == null ? session.held() : trunk.endPosition();
+        if (session.draftTree().waitingRows() > 0 && computedEnd == session.end()) {
+            DraftSlice slice = session.draftTree().fill(rows, trunk);
+            if (slice != null) {
+                drafts.add(slice);
+                rows.markDecodeStep();
+                ready.remove(session);
+                ready.add(session);
+            }
+        }
     }
 
     private void pickDecodes(
@@ -109,7 +144,7 @@ public final class BatchScheduler {
         Iterator<StageSession> queue = ready.iterator();
         while (queue.hasNext() && remaining > 0 && capacity - remaining < targetRows) {
             StageSession session = queue.next();
-            if (!session.isDecoding()) {
+            if (isPrefilling(session)) {
                 BatchSlice slice = session.fill(rows, shape.width(), remaining);
                 slices.add(slice);
                 remaining -= slice.count();

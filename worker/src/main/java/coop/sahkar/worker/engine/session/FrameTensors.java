@@ -2,6 +2,7 @@ package coop.sahkar.worker.engine.session;
 
 import coop.sahkar.proto.ComputeFaults;
 import coop.sahkar.proto.HiddenCodec;
+import coop.sahkar.proto.HiddenStates;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
@@ -20,8 +21,7 @@ public final class FrameTensors {
 
     // With the sign bit cleared, infinity and NaN have the largest bit patterns. The bits are
     // copied into arrays first, because array loops are fast even before the JIT has warmed up.
-    private static final int FLOAT_ABS_MASK = 0x7fff_ffff;
-    private static final int FLOAT_INFINITY = 0x7f80_0000;
+
     private static final int HALF_ABS_MASK = 0x7fff;
     private static final int HALF_INFINITY = 0x7c00;
 
@@ -65,8 +65,8 @@ public final class FrameTensors {
                             (long) frame.firstPosition() + rows,
                             maxPositions);
         }
-        long bytes = (long) rows * width * frame.codec().bytesPerValue();
-        if (frame.hidden().remaining() != bytes) {
+        long bytes = frame.codec().bytes((long) rows * width);
+        if (frame.hidden().remaining() != bytes || !frame.codec().supportsWidth(width)) {
             return "A frame of %d positions has %d bytes of hidden states; width %d makes %d."
                     .formatted(rows, frame.hidden().remaining(), width, bytes);
         }
@@ -87,15 +87,7 @@ public final class FrameTensors {
     private static boolean isFinite(Frame frame) {
         ByteBuffer bytes = frame.hidden().duplicate().order(ByteOrder.LITTLE_ENDIAN);
         return switch (frame.codec()) {
-            case F32 -> {
-                int[] bits = new int[bytes.remaining() / Float.BYTES];
-                bytes.asIntBuffer().get(bits);
-                int largest = 0;
-                for (int value : bits) {
-                    largest = Math.max(largest, value & FLOAT_ABS_MASK);
-                }
-                yield largest < FLOAT_INFINITY;
-            }
+            case F32, Q8 -> HiddenStates.isFinite(HiddenStates.toF32(bytes, frame.codec()));
             case F16 -> {
                 short[] bits = new short[bytes.remaining() / Short.BYTES];
                 bytes.asShortBuffer().get(bits);
@@ -110,12 +102,12 @@ public final class FrameTensors {
 
     /** Copies {@code count} rows of a frame, starting at row {@code from}, into a batch. */
     static void read(Frame frame, int from, int count, int width, MemorySegment batch, int row) {
-        int rowBytes = width * frame.codec().bytesPerValue();
+        int rowBytes = (int) frame.codec().bytes(width);
         ByteBuffer all = frame.hidden();
         ByteBuffer rows = all.slice(all.position() + from * rowBytes, count * rowBytes);
         long floats = (long) width * Float.BYTES;
         ByteBuffer target = batch.asSlice(row * floats, count * floats).asByteBuffer();
-        coop.sahkar.proto.HiddenStates.decode(rows, frame.codec(), target);
+        HiddenStates.decode(rows, frame.codec(), target);
     }
 
     /** Copies {@code count} rows of a batch's output, starting at {@code row}, into F32 bytes. */

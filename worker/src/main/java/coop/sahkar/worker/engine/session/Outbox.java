@@ -4,14 +4,19 @@ import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.worker.stage.Links;
 import coop.sahkar.worker.stage.StageMessage;
+import coop.sahkar.worker.stage.StageMessage.DraftFrame;
+import coop.sahkar.worker.stage.StageMessage.DraftFrames;
 import coop.sahkar.worker.stage.StageMessage.Frame;
 import coop.sahkar.worker.stage.StageMessage.Frames;
 import coop.sahkar.worker.stage.StageMessage.Token;
 import coop.sahkar.worker.stage.StageMessage.Tokens;
+import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.Consumer;
+import java.util.function.Function;
 
 /**
  * Collects a batch's outputs per peer, so that they travel as one message and form one batch there.
@@ -19,6 +24,7 @@ import java.util.Map;
 public final class Outbox {
     private final Links links;
     private final Map<RouteStage, List<Frame>> frames = new LinkedHashMap<>();
+    private final Map<RouteStage, List<DraftFrame>> drafts = new LinkedHashMap<>();
     private final Map<RouteStage, List<Token>> tokens = new LinkedHashMap<>();
 
     public Outbox(Links links) {
@@ -42,6 +48,10 @@ public final class Outbox {
         frames.computeIfAbsent(to, _ -> new ArrayList<>()).add(frame);
     }
 
+    public void add(RouteStage to, DraftFrame frame) {
+        drafts.computeIfAbsent(to, _ -> new ArrayList<>()).add(frame);
+    }
+
     public void add(RouteStage head, Token token) {
         tokens.computeIfAbsent(head, _ -> new ArrayList<>()).add(token);
     }
@@ -63,23 +73,31 @@ public final class Outbox {
         List<Envelope> packed = new ArrayList<>();
         tokens.forEach((head, sampled) -> packed.add(new Envelope(head, new Tokens(sampled))));
         tokens.clear();
-        frames.forEach((to, all) -> packFrames(to, all, packed));
+        frames.forEach((to, all) ->
+                pack(all, Frame::hidden, part -> packed.add(new Envelope(to, new Frames(part)))));
         frames.clear();
+        drafts.forEach((to, all) ->
+                pack(
+                        all,
+                        DraftFrame::hidden,
+                        part -> packed.add(new Envelope(to, new DraftFrames(part)))));
+        drafts.clear();
         return packed;
     }
 
-    private static void packFrames(RouteStage to, List<Frame> all, List<Envelope> packed) {
+    private static <T> void pack(
+            List<T> all, Function<T, ByteBuffer> hidden, Consumer<List<T>> message) {
         int from = 0;
         long bytes = 0;
         for (int i = 0; i < all.size(); i++) {
-            int frameBytes = all.get(i).hidden().remaining();
+            int frameBytes = hidden.apply(all.get(i)).remaining();
             if (bytes + frameBytes > Limits.MAX_FRAME_BYTES && i > from) {
-                packed.add(new Envelope(to, new Frames(all.subList(from, i))));
+                message.accept(all.subList(from, i));
                 from = i;
                 bytes = 0;
             }
             bytes += frameBytes;
         }
-        packed.add(new Envelope(to, new Frames(all.subList(from, all.size()))));
+        message.accept(all.subList(from, all.size()));
     }
 }

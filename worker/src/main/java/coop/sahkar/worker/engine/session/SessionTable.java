@@ -9,11 +9,12 @@ import coop.sahkar.worker.boundarylog.LogStorage;
 import coop.sahkar.worker.head.GenerationStart;
 import coop.sahkar.worker.head.PastTurn;
 import coop.sahkar.worker.stage.EngineLimits;
+import coop.sahkar.worker.stage.SequencePool;
 import coop.sahkar.worker.stage.SharedPrefix;
 import coop.sahkar.worker.stage.Stage;
 import coop.sahkar.worker.stage.StageMessage;
 import coop.sahkar.worker.stage.StageShape;
-import java.util.BitSet;
+import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -33,12 +34,13 @@ public final class SessionTable {
     private final StageMetrics meter;
     private final Map<SessionId, StageSession> sessions = new LinkedHashMap<>();
     private final PrefixCache prefixCache = new PrefixCache();
-    private final BitSet sequences = new BitSet();
+    private final SequencePool sequences;
     private int reserved;
 
     public SessionTable(Stage stage, EngineLimits limits, LogStorage logs, StageMetrics meter) {
         this.stage = stage;
         this.shape = stage.shape();
+        this.sequences = new SequencePool(shape.maxSequences());
         this.limits = limits;
         this.logBudget = new LogBudget(logs);
         this.meter = meter;
@@ -58,6 +60,11 @@ public final class SessionTable {
     /** Returns a snapshot of the running sessions, safe to iterate while removing. */
     public List<StageSession> all() {
         return List.copyOf(sessions.values());
+    }
+
+    /** The number of running sessions. */
+    public int size() {
+        return sessions.size();
     }
 
     public List<StageSession> cachedSessions() {
@@ -89,10 +96,11 @@ public final class SessionTable {
     /** Opens a session that has passed {@link #checkCapacity}. */
     public StageSession open(StageMessage.Open open, long nowNanos) {
         Ticket ticket = open.ticket().ticket();
-        int sequence = allocateSequence(sessions.size());
+        freeSequence();
+        reclaimCells(ticket.maxPositions());
         BoundaryLog log =
                 open.stage() + 1 < ticket.stages().size() ? new BoundaryLog(logBudget) : null;
-        StageSession session = new StageSession(stage, sequence, log, open, nowNanos);
+        StageSession session = new StageSession(stage, sequences, log, open, nowNanos);
         copySharedPrefix(session);
         sessions.put(ticket.session(), session);
         reserve(ticket.maxPositions());
@@ -152,19 +160,50 @@ public final class SessionTable {
         return !one.account().isEmpty() && one.account().equals(other.account());
     }
 
-    /**
-     * Allocates a sequence for one session beyond {@code running}, evicting cached sessions if
-     * necessary.
-     */
-    private int allocateSequence(int running) {
-        while (running + prefixCache.residentCount() >= shape.maxSequences()) {
+    /** Frees a sequence for one more session, at the cost of a cached session or of drafts. */
+    private void freeSequence() {
+        while (sessions.size() + prefixCache.residentCount() >= shape.maxSequences()) {
             if (!evict(prefixCache.oldestResident())) {
                 throw new IllegalStateException("more sessions than sequences");
             }
         }
-        int sequence = sequences.nextClearBit(0);
-        sequences.set(sequence);
-        return sequence;
+        if (sequences.isExhausted()) {
+            SessionDrafts widest =
+                    sessions.values().stream()
+                            .map(StageSession::draftTree)
+                            .max(Comparator.comparingInt(drafts -> drafts.tree().laneCount()))
+                            .orElseThrow();
+            widest.tree().returnIdleLanes(0);
+            if (sequences.isExhausted()) {
+                widest.release();
+            }
+        }
+    }
+
+    /**
+     * Drops draft trees that exceed their reservation, if that many more cells are to be reserved.
+     */
+    private void reclaimCells(int needed) {
+        List<SessionDrafts> borrowers =
+                sessions.values().stream()
+                        .map(StageSession::draftTree)
+                        .filter(drafts -> drafts.borrowedCells() > 0)
+                        .toList();
+        if (borrowers.stream().mapToInt(SessionDrafts::borrowedCells).sum() + needed
+                > unreservedCells()) {
+            borrowers.forEach(SessionDrafts::release);
+        }
+    }
+
+    private int unreservedCells() {
+        return shape.kvCells() - reserved - prefixCache.residentCells();
+    }
+
+    /** The most leaves that a session's draft tree may have here. */
+    public int draftBranches() {
+        return stage.supportsDraftTrees()
+                ? Math.min(sequences.branchesPerTree(), stage.recurrent() ? 1 : Integer.MAX_VALUE)
+                : 0;
     }
 
     /**
@@ -182,7 +221,8 @@ public final class SessionTable {
         if (wasCached) {
             prefixCache.remove(session);
             if (session.kv().isOffloaded()) {
-                session.kv().assignSequence(allocateSequence(sessions.size()));
+                freeSequence();
+                session.kv().assignSequence(sequences.acquire());
             }
             sessions.put(session.id(), session);
         }
@@ -219,7 +259,7 @@ public final class SessionTable {
         int sequence = session.kv().sequence();
         session.kv().offload(maxBytes);
         if (session.kv().isOffloaded()) {
-            sequences.clear(sequence);
+            sequences.release(sequence);
         }
     }
 
@@ -259,7 +299,7 @@ public final class SessionTable {
         int sequence = session.kv().sequence();
         session.close();
         if (sequence != SessionKv.NO_SEQUENCE) {
-            sequences.clear(sequence);
+            sequences.release(sequence);
         }
         reserve(wasCached ? 0 : -session.ticket().maxPositions());
     }
@@ -268,6 +308,12 @@ public final class SessionTable {
         reserved += delta;
         while (reserved + prefixCache.residentCells() > shape.kvCells()
                 && evict(prefixCache.oldestResident())) {}
+        reclaimCells(0);
+        sequences.share(
+                sessions.size() + prefixCache.residentCount(), sessions.size(), unreservedCells());
+        sessions.values()
+                .forEach(session ->
+                        session.draftTree().tree().returnIdleLanes(sequences.branchesPerTree()));
         meter.cachedSessions.set(prefixCache.count());
         meter.cachedCells.set(prefixCache.positions());
         meter.cachedBytes.set(prefixCache.offloadedBytes());

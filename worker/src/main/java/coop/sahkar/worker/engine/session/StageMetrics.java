@@ -104,14 +104,16 @@ public final class StageMetrics {
         return until != 0 && until - nowNanos > 0;
     }
 
-    /** Records a batch that was computed and whose outputs were sent. */
+    /**
+     * Records a batch that was computed and whose outputs were sent.
+     *
+     * @param count its rows, including those of draft trees
+     */
     public void recordBatch(
-            List<BatchSlice> slices, long startNanos, long doneNanos, long sentNanos) {
+            List<BatchSlice> slices, int count, long startNanos, long doneNanos, long sentNanos) {
         batches.incrementAndGet();
-        boolean decodeOnly = true;
-        int count = 0;
+        boolean decodeOnly = slices.size() == count;
         for (BatchSlice slice : slices) {
-            count += slice.count();
             if (slice.count() == 1 && slice.wantToken()) {
                 long readyNanos = Math.max(slice.arrivedNanos(), lastBatchEndNanos);
                 long overheadNanos = (sentNanos - readyNanos) - (doneNanos - startNanos);

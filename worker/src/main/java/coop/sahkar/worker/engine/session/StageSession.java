@@ -14,11 +14,14 @@ import coop.sahkar.worker.head.HeadGeneration;
 import coop.sahkar.worker.head.PastTurn;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.CachedPrefix;
+import coop.sahkar.worker.stage.FrameSlicer;
 import coop.sahkar.worker.stage.Sampling;
+import coop.sahkar.worker.stage.SequencePool;
 import coop.sahkar.worker.stage.Stage;
 import coop.sahkar.worker.stage.StageException;
 import coop.sahkar.worker.stage.StageMessage.Frame;
 import coop.sahkar.worker.stage.StageMessage.Open;
+import coop.sahkar.worker.stage.TailSecrets;
 import coop.sahkar.worker.stage.TokenLogprob;
 import java.util.Arrays;
 import java.util.List;
@@ -53,11 +56,18 @@ public final class StageSession {
     private final SessionKv kv;
     private final @Nullable BoundaryLog log;
     private final FrameQueue waiting = new FrameQueue();
+    private final SessionDrafts draftTree;
 
     private SessionState state = new Running();
     private SealedTicket sealed;
     private int index;
     private Sampling sampling;
+    private final int vocabularySize;
+    private TokenCipher cipher;
+
+    /** Whether token ids cross this route's links encrypted. */
+    private boolean encryptedRoute;
+
     private CachedPrefix retention;
     private @Nullable HeadGeneration generation;
     private @Nullable PastTurn pastTurn;
@@ -82,17 +92,41 @@ public final class StageSession {
 
     private long firstLossNanos;
 
-    StageSession(Stage stage, int sequence, @Nullable BoundaryLog log, Open open, long nowNanos) {
-        this.kv = new SessionKv(stage, sequence);
+    StageSession(
+            Stage stage,
+            SequencePool sequences,
+            @Nullable BoundaryLog log,
+            Open open,
+            long nowNanos) {
+        this.kv = new SessionKv(stage, sequences.acquire());
+        this.draftTree = new SessionDrafts(this, stage, kv, sequences);
         this.tokens = new TokenHistory(stage);
         this.log = log;
         this.sealed = open.ticket();
         this.index = open.stage();
         this.sampling = open.sampling();
+        this.vocabularySize = stage.shape().vocabularySize();
+        this.cipher = cipherFor(open, vocabularySize);
+        this.encryptedRoute = open.secrets() != null;
         this.retention = open.cachedPrefix();
         this.highWaterMark = retention.maxPositions();
         this.lastActiveNanos = nowNanos;
         this.downstreamState = new DownstreamState(isRenewedRoute());
+    }
+
+    private static TokenCipher cipherFor(Open open, int vocabularySize) {
+        return open.secrets() instanceof TailSecrets.TokenKey key && !isMiddle(open)
+                ? TokenCipher.of(key, vocabularySize)
+                : TokenCipher.NONE;
+    }
+
+    private static boolean isMiddle(Open open) {
+        return open.stage() > 0 && open.stage() < open.ticket().ticket().stages().size() - 1;
+    }
+
+    /** Encrypts the token ids that a head sends, and decrypts those that a tail receives. */
+    public TokenCipher cipher() {
+        return cipher;
     }
 
     public SessionState state() {
@@ -174,7 +208,9 @@ public final class StageSession {
         transitionTo(new Running());
         SealedTicket newer = open.ticket();
         boolean sameAccount = newer.ticket().account().equals(ticket().account());
-        int kept = sameAccount ? open.cachedPrefix().reusablePositions(turn()) : 0;
+        // A middle stage cannot convert the token ids in its log when encryption starts or ends.
+        boolean logIsUsable = !isMiddle(open) || encryptedRoute == (open.secrets() != null);
+        int kept = sameAccount && logIsUsable ? open.cachedPrefix().reusablePositions(turn()) : 0;
         if (open.cachedPrefix().turn() != turn()) {
             highWaterMark = open.cachedPrefix().maxPositions();
         }
@@ -183,6 +219,8 @@ public final class StageSession {
         sealed = newer;
         index = open.stage();
         sampling = open.sampling();
+        cipher = cipherFor(open, vocabularySize);
+        encryptedRoute = open.secrets() != null;
         retention = open.cachedPrefix();
         if (log != null) {
             log.setIdle(false);
@@ -392,6 +430,7 @@ public final class StageSession {
      * were accepted, and it may never arrive.
      */
     private void dropDrafts() {
+        draftTree.reset();
         dropWaiting(held);
         truncate(committedEnd());
         drafts = UnverifiedDrafts.NONE;
@@ -433,7 +472,29 @@ public final class StageSession {
         drafts = UnverifiedDrafts.NONE;
         waiting.add(frame, arrivedNanos);
         end = frame.endPosition();
+        draftTree.restart();
         return true;
+    }
+
+    /** The drafts of pipelined speculation, which follow the queued rows. */
+    public SessionDrafts draftTree() {
+        return draftTree;
+    }
+
+    /** Records that an accepted row of the draft tree has joined the KV cache. */
+    void onDraftCommitted(Frame row) {
+        held = row.endPosition();
+        end = held;
+        markReached(held);
+        if (log != null) {
+            // Joining copies the row, so that the log does not retain its rejected siblings.
+            log.append(FrameSlicer.join(List.of(row), epoch(), true, 0));
+        }
+    }
+
+    /** Adds a draft that matched a sample to the history of the sampler. Tail only. */
+    void setToken(int position, int token) {
+        tokens.put(position, new int[] {token}, ticket().maxPositions());
     }
 
     /**
@@ -441,6 +502,9 @@ public final class StageSession {
      * exactly there.
      */
     public void truncate(int position) {
+        if (position < end) {
+            draftTree.release();
+        }
         dropWaiting(position);
         if (position < held) {
             held = kv.truncate(position);
@@ -505,7 +569,7 @@ public final class StageSession {
         held = slice.endPosition();
         drafts = UnverifiedDrafts.ofLast(slice.drafts(), slice.tokens(), held);
         if (downstream() == null) {
-            tokens.append(slice, ticket().maxPositions());
+            tokens.put(slice.firstPosition(), slice.tokens(), ticket().maxPositions());
         }
         return recomputed;
     }
@@ -528,6 +592,7 @@ public final class StageSession {
     /** Releases everything except the sequence id. */
     void close() {
         transitionTo(new Closed());
+        draftTree.reset();
         dropWaiting(0);
         held = 0;
         end = 0;
@@ -549,6 +614,9 @@ public final class StageSession {
         for (int i = 0; i < count; i++) {
             int position = frame.firstPosition() + from + i;
             rows.add(frame.tokens()[from + i], position, kv.sequence(), i >= count - logitRows);
+        }
+        if (draftTree.hasSpeculated()) {
+            rows.markDecodeStep();
         }
         if (logitRows > 0 && sampling.embedding()) {
             rows.requestEmbeddings();

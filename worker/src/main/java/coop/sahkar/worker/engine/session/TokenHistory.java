@@ -26,16 +26,14 @@ final class TokenHistory {
         this.stage = stage;
     }
 
-    /**
-     * Records the tokens of a computed slice; the history never grows beyond {@code maxPositions}.
-     */
-    void append(BatchSlice slice, int maxPositions) {
-        int needed = slice.endPosition();
+    /** Records computed tokens; the history never grows beyond {@code maxPositions}. */
+    void put(int firstPosition, int[] computed, int maxPositions) {
+        int needed = firstPosition + computed.length;
         if (tokens.length < needed) {
             int grown = Math.max(needed, tokens.length + tokens.length / 2);
             tokens = Arrays.copyOf(tokens, Math.min(grown, maxPositions));
         }
-        System.arraycopy(slice.tokens(), 0, tokens, slice.firstPosition(), slice.count());
+        System.arraycopy(computed, 0, tokens, firstPosition, computed.length);
     }
 
     /** Replaces the token history with one from the previous tail or from a shared prefix. */

@@ -79,6 +79,17 @@ final class StoreIndex {
         }
     }
 
+    /** Records that a complete file has disappeared. A pinned one keeps its space. */
+    synchronized void onDeleted(StoredKey key) {
+        Entry entry = entries.get(key);
+        if (entry != null && entry.pinCount == 0) {
+            entries.remove(key);
+        } else if (entry != null) {
+            entry.verified = null;
+            entry.unverified = null;
+        }
+    }
+
     /** Replaces the set of files that must not be evicted because no other node has them. */
     synchronized void setLastCopies(Set<StoredKey> keys) {
         lastCopies = Set.copyOf(keys);

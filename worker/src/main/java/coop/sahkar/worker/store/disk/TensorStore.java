@@ -101,7 +101,20 @@ public final class TensorStore implements TensorCatalog {
 
     /** Returns the complete shards on disk, whether or not they are in use. */
     public List<ShardKey> shards() {
+        forgetDeletedFiles();
         return index.completeFiles().stream().flatMap(key -> key.shard().stream()).toList();
+    }
+
+    /** A cleanup program or the donor may delete files at any time. */
+    private void forgetDeletedFiles() {
+        for (StoredKey key : index.completeFiles()) {
+            if (!Files.exists(paths(key).file())) {
+                LOG.warn(
+                        "{} was deleted; it is downloaded again when it is needed",
+                        paths(key).file());
+                index.onDeleted(key);
+            }
+        }
     }
 
     private record ExistingFile(
@@ -173,6 +186,7 @@ public final class TensorStore implements TensorCatalog {
         lock.lockInterruptibly();
         try {
             PieceIndex pieces = PieceIndex.of(layout);
+            forgetDeletedFiles();
             if (!index.pin(key, pieces)) {
                 reserve(key, layout.fileBytes());
                 boolean succeeded = false;
@@ -296,7 +310,10 @@ public final class TensorStore implements TensorCatalog {
 
     private static long usableSpace(Path path) {
         try {
-            return Files.getFileStore(path).getUsableSpace();
+            Path parent = path.toAbsolutePath().getParent();
+            return Files.exists(path) || parent == null
+                    ? Files.getFileStore(path).getUsableSpace()
+                    : usableSpace(parent);
         } catch (IOException e) {
             return 0;
         }

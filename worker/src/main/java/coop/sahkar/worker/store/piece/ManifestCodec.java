@@ -2,6 +2,7 @@ package coop.sahkar.worker.store.piece;
 
 import com.google.protobuf.ByteString;
 import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.memory.MemoryProfile;
 import coop.sahkar.proto.v1.Blob;
 import coop.sahkar.proto.v1.Manifest;
 import coop.sahkar.proto.v1.TensorEntryMessage;
@@ -30,6 +31,7 @@ public final class ManifestCodec {
      */
     public static Manifest encode(ModelManifest manifest) throws GgufException {
         KeyValueSection keyValues = manifest.keyValues();
+        MemoryProfile memory = ModelSizes.of(manifest).footprint().profile();
         Manifest.Builder wire =
                 Manifest.newBuilder()
                         .setName(manifest.name())
@@ -50,11 +52,8 @@ public final class ManifestCodec {
                                 blob(keyValues.offset(), keyValues.bytes(), keyValues.sha256()))
                         .setKeyValuesCount(keyValues.count())
                         .setAttentionHeads(ModelSizes.attentionHeads(manifest))
-                        .setKvBytesPerPositionPerBlock(
-                                ModelSizes.of(manifest).kvBytesPerPosition().stream()
-                                        .mapToLong(Long::longValue)
-                                        .max()
-                                        .orElse(0));
+                        .setKvBytesPerPositionPerBlock(memory.kvBytesPerPosition().max())
+                        .setMemory(memory.toWire());
         for (TensorEntry tensor : manifest.tensors()) {
             wire.addTensors(
                     TensorEntryMessage.newBuilder()

@@ -2,8 +2,13 @@ package coop.sahkar.worker.agent.config;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.List;
+import java.util.Objects;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 
 class MachineTest {
     @Test
@@ -34,5 +39,50 @@ class MachineTest {
     void lendsOnlyPartOfTheAvailableMemoryByDefault() {
         assertThat(new Machine(1000, 900, 4).defaultLentBytes()).isEqualTo(600);
         assertThat(new Machine(1000, 100, 4).defaultLentBytes()).isEqualTo(70);
+    }
+
+    @Test
+    void leavesOutEfficiencyCores() {
+        assertThat(Machine.countPerformanceCores(List.of(0, 0, 0, 0, 1, 1, 1, 1, 1, 1), 10))
+                .isEqualTo(6);
+        assertThat(Machine.countPerformanceCores(List.of(0, 0, 0, 0), 8)).isEqualTo(4);
+        assertThat(Machine.countPerformanceCores(List.of(), 3)).isEqualTo(3);
+    }
+
+    @Test
+    void obeysTheTightestLimitsOfItsCgroupAndItsAncestors(@TempDir Path root) throws IOException {
+        write(root, "proc/self/cgroup", "0::/user.slice/sahkar.service");
+        write(root, "sys/fs/cgroup/user.slice/memory.max", "4000");
+        write(root, "sys/fs/cgroup/user.slice/memory.current", "3500");
+        write(
+                root,
+                "sys/fs/cgroup/user.slice/memory.stat",
+                "anon 1000\nactive_file 500\ninactive_file 2000");
+        write(root, "sys/fs/cgroup/user.slice/sahkar.service/memory.max", "max");
+        write(root, "sys/fs/cgroup/user.slice/sahkar.service/cpu.max", "250000 100000");
+
+        assertThat(Cgroups.limit(new Machine(32_000, 30_000, 8), root))
+                .isEqualTo(new Machine(4000, 3000, 2));
+    }
+
+    @Test
+    void obeysVersionOneCgroupsAndIgnoresUnlimitedOnes(@TempDir Path root) throws IOException {
+        Machine host = new Machine(32_000, 30_000, 8);
+        write(root, "proc/self/cgroup", "4:memory:/docker/1\n3:cpu,cpuacct:/docker/1");
+        write(root, "sys/fs/cgroup/memory/memory.limit_in_bytes", "9223372036854771712");
+        write(root, "sys/fs/cgroup/cpu,cpuacct/cpu.cfs_quota_us", "-1");
+        write(root, "sys/fs/cgroup/cpu,cpuacct/cpu.cfs_period_us", "100000");
+        assertThat(Cgroups.limit(host, root)).isEqualTo(host);
+
+        write(root, "sys/fs/cgroup/memory/memory.limit_in_bytes", "2000");
+        write(root, "sys/fs/cgroup/memory/memory.usage_in_bytes", "500");
+        write(root, "sys/fs/cgroup/cpu,cpuacct/cpu.cfs_quota_us", "50000");
+        assertThat(Cgroups.limit(host, root)).isEqualTo(new Machine(2000, 1500, 1));
+    }
+
+    private static void write(Path root, String name, String content) throws IOException {
+        Path file = root.resolve(name);
+        Files.createDirectories(Objects.requireNonNull(file.getParent()));
+        Files.writeString(file, content + "\n");
     }
 }

@@ -12,6 +12,7 @@ import coop.sahkar.proto.v1.MeasurePeers;
 import coop.sahkar.proto.v1.Problem;
 import coop.sahkar.proto.v1.ProblemCode;
 import coop.sahkar.proto.v1.Reachability;
+import coop.sahkar.proto.v1.RendezvousCall;
 import coop.sahkar.proto.v1.Revocations;
 import coop.sahkar.proto.v1.Welcome;
 import coop.sahkar.proto.v1.WorkerControlGrpc;
@@ -67,7 +68,7 @@ class ControlLinksTest {
     private final AtomicLong generation = new AtomicLong();
     private final ControlLinks links =
             new ControlLinks(
-                    SELF.hello(),
+                    SELF.hello(true),
                     () -> WorkerReport.newBuilder().setGeneration(generation.get()),
                     events,
                     QUICK,
@@ -125,6 +126,9 @@ class ControlLinksTest {
 
         @Override
         public void onMeasurePeers(String coordinator, MeasurePeers measure) {}
+
+        @Override
+        public void onRendezvous(String coordinator, RendezvousCall call) {}
 
         @Override
         public void onCoordinators(String coordinator, List<String> all) {
@@ -235,7 +239,7 @@ class ControlLinksTest {
         coordinator.reportMillis = 50;
         links.start(List.of(coordinator.address()));
         await().until(() -> coordinator.count(WorkerMessage.MessageCase.REPORT) >= 3);
-        assertThat(coordinator.received.getFirst().getHello()).isEqualTo(SELF.hello());
+        assertThat(coordinator.received.getFirst().getHello()).isEqualTo(SELF.hello(true));
         List<Long> sequences =
                 coordinator.received.stream()
                         .filter(WorkerMessage::hasReport)
@@ -354,7 +358,7 @@ class ControlLinksTest {
                 new ReconnectPolicy(new Backoff(5, 20), new Backoff(600_000, 600_000));
         try (ControlLinks slowLinks =
                 new ControlLinks(
-                        SELF.hello(),
+                        SELF.hello(true),
                         WorkerReport::newBuilder,
                         events,
                         slow,

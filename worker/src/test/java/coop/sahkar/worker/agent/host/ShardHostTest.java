@@ -6,6 +6,8 @@ import static org.awaitility.Awaitility.await;
 import com.sun.net.httpserver.HttpServer;
 import coop.sahkar.proto.PoolClock;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.KvMode;
+import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.testing.ManualTime;
 import coop.sahkar.testing.TestDefaults;
@@ -313,9 +315,9 @@ class ShardHostTest {
     @Test
     void aDraftModelIsEvictedForAShard() throws Exception {
         host.close();
-        ModelSizes sizes = ModelSizes.of(manifest);
-        long head = sizes.memoryBytes(new Span(0, 2), CELLS);
-        long whole = sizes.memoryBytes(new Span(0, manifest.blockCount()), CELLS);
+        ModelFootprint sizes = ModelSizes.of(manifest).footprint();
+        long head = sizes.memoryBytes(new Span(0, 2), CELLS, KvMode.F16);
+        long whole = sizes.memoryBytes(new Span(0, manifest.blockCount()), CELLS, KvMode.F16);
         host = host(head + whole);
         host.assign(withDraftModel(want(1, key(0, 2))));
         await().until(() -> loader.open.get() == 2);

@@ -1,6 +1,7 @@
 package coop.sahkar.worker.agent.host;
 
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.worker.llama.StageOptions;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.LoadedStage;
@@ -26,7 +27,7 @@ final class StubStageLoader implements StageLoader {
     volatile String refusal = "";
 
     @Override
-    public Loaded load(Path file, Span span, int blockCount, StageOptions options)
+    public Loaded load(Path file, Span span, ModelFootprint footprint, StageOptions options)
             throws StageException {
         loaded.add(file);
         if (!refusal.isEmpty()) {
@@ -36,7 +37,7 @@ final class StubStageLoader implements StageLoader {
         StageShape shape =
                 new StageShape(
                         span,
-                        blockCount,
+                        footprint.blockCount(),
                         8,
                         3,
                         options.kvCells(),
@@ -57,6 +58,9 @@ final class StubStageLoader implements StageLoader {
     }
 
     private record StubStage(StageShape shape) implements Stage {
+        @Override
+        public void branch(int from, int to, int shared, int end) {}
+
         @Override
         public void compute(BatchInput rows) {}
 

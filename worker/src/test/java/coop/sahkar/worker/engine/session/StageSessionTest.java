@@ -11,6 +11,7 @@ import coop.sahkar.worker.boundarylog.LogStorage;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.FakeStage;
 import coop.sahkar.worker.stage.Routes;
+import coop.sahkar.worker.stage.SequencePool;
 import coop.sahkar.worker.stage.StageException;
 import coop.sahkar.worker.stage.StageMessage;
 import coop.sahkar.worker.stage.StageMessage.Frame;
@@ -31,7 +32,8 @@ class StageSessionTest {
 
     private final FakeStage stage = new FakeStage(ROUTE.get(1).span(), 100, 1);
     private final BoundaryLog log = new BoundaryLog(new LogBudget(LogStorage.inMemory(10_000)));
-    private final StageSession session = new StageSession(stage, 0, log, open(1), 0);
+    private final StageSession session =
+            new StageSession(stage, new SequencePool(1), log, open(1), 0);
     private final BatchInput rows = new BatchInput(Arena.ofAuto(), FakeStage.ROWS, FakeStage.WIDTH);
 
     /**
@@ -47,6 +49,9 @@ class StageSessionTest {
             for (int j = 0; j < FakeStage.WIDTH; j++) {
                 float value = j == 0 ? tokens[i] : 0;
                 switch (codec) {
+                    case Q8 ->
+                            throw new IllegalArgumentException(
+                                    "the fake model is narrower than a block");
                     case F32 -> hidden.putFloat(value);
                     case F16 -> hidden.putShort(Float.floatToFloat16(value));
                 }
@@ -162,7 +167,7 @@ class StageSessionTest {
     })
     void onlyTheDocumentedTransitionsAreLegal(String from, String legalTargets) {
         for (String to : List.of("Running", "AwaitingKv", "Migrating", "Cached", "Closed")) {
-            StageSession subject = new StageSession(stage, 0, null, open(1), 0);
+            StageSession subject = new StageSession(stage, new SequencePool(1), null, open(1), 0);
             enter(subject, from);
             if (legalTargets.contains(to)) {
                 enter(subject, to);

@@ -295,6 +295,7 @@ class TurnsFuzzTest {
         int sequences = 1 + random.nextInt(3);
         RingSimulation ring = ring(seed, logBytes);
         ring.recurrent = seed % 4 == 3;
+        ring.distant = seed % 3 == 1;
         List<Long> offloadSizes =
                 List.of(
                         8L,

@@ -77,6 +77,24 @@ class TensorStoreTest {
     }
 
     @Test
+    void fetchesAgainWhatACleanupHasDeleted() throws Exception {
+        Path shards = directory.resolve("shards");
+        TensorStore store = TensorStore.open(shards, AMPLE, TestDefaults.TIME);
+        obtain(store).close();
+        try (var paths = Files.walk(shards)) {
+            for (Path path : paths.toList().reversed()) {
+                Files.delete(path);
+            }
+        }
+
+        assertThat(store.shards()).isEmpty();
+        assertThat(store.capacityBytes()).isGreaterThan(file.layout().fileBytes());
+        try (StoredFile stored = obtain(store)) {
+            assertThat(Files.readAllBytes(stored.path())).isEqualTo(file.assembled(file.layout()));
+        }
+    }
+
+    @Test
     void resumesAfterAnInterruptionAndFetchesOnlyWhatIsMissing() throws Exception {
         Cancellation cancellation = new Cancellation();
         source.triggerAtBytes = totalPieceBytes() / 2;

@@ -5,6 +5,7 @@ import coop.sahkar.coordinator.page.WorkerListing;
 import coop.sahkar.deploy.terminal.HumanFormat;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.proto.ByteSizes;
+import coop.sahkar.proto.LinkKinds;
 import coop.sahkar.proto.NetworkErrors;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.v1.AssignedShard;
@@ -271,7 +272,7 @@ public final class StatusReport {
     }
 
     private static String links(PoolStatus status) {
-        Table table = new Table("FROM", "TO", "ONE WAY");
+        Table table = new Table("FROM", "TO", "LINK", "ONE WAY");
         int count = 0;
         for (WorkerStatus worker : status.getWorkersList()) {
             for (PeerLatency latency : worker.getLatenciesList()) {
@@ -279,6 +280,7 @@ public final class StatusReport {
                     table.row(
                             worker.getHello().getWorkerId(),
                             latency.getWorkerId(),
+                            LinkKinds.name(latency.getKind()).replace('_', ' '),
                             formatLatency(latency));
                 }
             }

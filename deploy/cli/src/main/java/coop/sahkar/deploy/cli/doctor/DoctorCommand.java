@@ -20,9 +20,14 @@ import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.cli.support.VersionCommand;
 import coop.sahkar.deploy.cli.support.XdgFolders;
+import coop.sahkar.deploy.donor.Problems;
+import coop.sahkar.deploy.donor.WorkerState;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.GroupRequest;
 import coop.sahkar.proto.v1.PoolStatus;
+import coop.sahkar.worker.agent.config.WorkerException;
+import coop.sahkar.worker.agent.config.WorkerIdentity;
+import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.UnknownHostException;
@@ -62,6 +67,20 @@ public final class DoctorCommand extends Subcommand {
                     "Where this machine's coordinator keeps backups, if it was started with --backup.")
     private @Nullable Path backups;
 
+    @Option(
+            names = "--speed-report",
+            negatable = true,
+            description =
+                    "Measure prefill and decode on the CPU and the GPU, which takes a few seconds. Default: if this machine has a worker. Not part of --json.")
+    private @Nullable Boolean speedReport;
+
+    @Option(
+            names = "--llama",
+            paramLabel = "DIR",
+            description =
+                    "Measure with the llama.cpp release in this folder instead of the bundled one.")
+    private @Nullable Path llama;
+
     @Mixin private OutputOption output = new OutputOption();
 
     @Override
@@ -69,9 +88,11 @@ public final class DoctorCommand extends Subcommand {
         HealthSnapshot snapshot = takeSnapshot();
         Optional<PublicAddressCheck> outside = checkFromOutside(snapshot);
         List<Finding> findings =
-                Stream.concat(
-                                outside.stream().flatMap(check -> check.findings().stream()),
-                                Diagnosis.of(snapshot).stream())
+                Stream.of(
+                                workerProblems(),
+                                outside.map(PublicAddressCheck::findings).orElse(List.of()),
+                                Diagnosis.of(snapshot))
+                        .flatMap(List::stream)
                         .sorted(Comparator.comparing(Finding::urgency))
                         .toList();
         List<String> lines = new ArrayList<>(List.of(text(findings)));
@@ -80,8 +101,48 @@ public final class DoctorCommand extends Subcommand {
                 out(),
                 () -> findings.stream().map(Finding::fields).toList(),
                 () -> String.join(System.lineSeparator(), lines));
+        if (!output.isJson()
+                && (speedReport == null ? !snapshot.workerId().isEmpty() : speedReport)) {
+            out().println();
+            SpeedReport.print(
+                    llama,
+                    line -> {
+                        out().println(line);
+                        out().flush();
+                    });
+        }
         boolean urgent = findings.stream().anyMatch(f -> f.urgency() == Urgency.NOW);
         return urgent ? ExitCode.FAILED : ExitCode.OK;
+    }
+
+    /** The problems that this machine's worker has printed and not recovered from. */
+    private List<Finding> workerProblems() {
+        Path folder = dataFolder().resolve("worker");
+        try {
+            Map<Problems.Kind, String> problems =
+                    WorkerState.read(folder).map(WorkerState::problems).orElse(Map.of());
+            // A worker that was killed leaves its last state behind.
+            boolean running =
+                    !problems.isEmpty() && WorkerIdentity.lockHolderPid(folder).isPresent();
+            return problems.entrySet().stream()
+                    .filter(problem -> running || problem.getKey() == Problems.Kind.STOPPED)
+                    .map(problem ->
+                            Finding.of(
+                                    problem.getKey() == Problems.Kind.STOPPED
+                                            ? Urgency.NOW
+                                            : Urgency.SOON,
+                                    FindingType.WORKER_PROBLEM,
+                                    Map.of("reason", problem.getValue().replaceFirst("\\.$", ""))))
+                    .toList();
+        } catch (IOException | WorkerException e) {
+            return List.of(
+                    Finding.of(
+                            Urgency.LATER,
+                            FindingType.WORKER_PROBLEM,
+                            Map.of(
+                                    "reason",
+                                    "its state cannot be read (%s)".formatted(e.getMessage()))));
+        }
     }
 
     private static String text(List<Finding> findings) {

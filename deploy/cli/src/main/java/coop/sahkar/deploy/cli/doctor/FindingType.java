@@ -51,6 +51,9 @@ public enum FindingType {
     MODEL_FAILING(
             "Model {model} failed on every route: {reason}",
             "check the model file and publish an intact copy; if it is intact, restart the worker named"),
+    WORKER_PROBLEM(
+            "This machine's worker reports: {reason}",
+            "see logs/worker.log in its data folder for details"),
     WORKER_RESTLESS(
             "Worker {worker} keeps reconnecting: {times} times in the last hour",
             "check logs/worker.log in its data folder, and its network"),

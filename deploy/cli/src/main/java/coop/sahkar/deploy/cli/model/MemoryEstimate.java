@@ -4,7 +4,9 @@ import coop.sahkar.coordinator.page.WorkerListing;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.proto.ByteSizes;
+import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.ShardReport;
@@ -55,8 +57,17 @@ public final class MemoryEstimate {
                 pool.getWorkersList().stream().filter(WorkerStatus::getPresent).toList();
         int stages = Math.clamp(workers.size(), 1, model.splitPoints().units());
         long needed =
-                model.memoryBytes(new Span(0, model.splitPoints().blockCount()), KV_POSITIONS)
-                        + (stages - 1) * model.buffers().bytes(false, KV_POSITIONS);
+                model.footprint()
+                                .memoryBytes(
+                                        new Span(0, model.splitPoints().blockCount()),
+                                        KV_POSITIONS,
+                                        KvMode.F16)
+                        + (stages - 1)
+                                * model.footprint()
+                                        .computeBytes(
+                                                new Span(0, 1),
+                                                KV_POSITIONS,
+                                                ShardBuffers.MAX_ROWS);
         String neededText =
                 "It takes about %s of memory in the pool".formatted(ByteSizes.format(needed));
         if (workers.isEmpty()) {
@@ -93,7 +104,9 @@ public final class MemoryEstimate {
         long largest = 0;
         for (int unit = 0; unit < model.splitPoints().units(); unit++) {
             Span span = model.splitPoints().span(unit, unit + 1);
-            largest = Math.max(largest, model.memoryBytes(span, KV_POSITIONS));
+            largest =
+                    Math.max(
+                            largest, model.footprint().memoryBytes(span, KV_POSITIONS, KvMode.F16));
         }
         return largest;
     }

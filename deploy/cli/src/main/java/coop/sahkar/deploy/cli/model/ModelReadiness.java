@@ -2,19 +2,28 @@ package coop.sahkar.deploy.cli.model;
 
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.deploy.cli.connect.PoolCalls;
+import coop.sahkar.deploy.cli.model.LayerCoverage.Layers;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.terminal.Progress;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.PoolStatus;
+import coop.sahkar.proto.v1.ShardState;
 import coop.sahkar.proto.v1.SpanMessage;
+import coop.sahkar.proto.v1.WorkerStatus;
+import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 
 /** Waits until all layers of a model are served, and shows a progress bar. */
 final class ModelReadiness {
     private static final int POLL_MILLIS = 250;
+
+    /** Coordinators assign replicas within this time after a model is first served. */
+    private static final Duration REPLANNING = Duration.ofSeconds(3);
 
     private ModelReadiness() {}
 
@@ -52,6 +61,65 @@ final class ModelReadiness {
                 TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
             }
         }
+    }
+
+    /**
+     * Waits until a second worker holds every layer, or until the pool stops trying, because memory
+     * does not allow it. Returns the layers that only one worker holds.
+     */
+    static Optional<Layers> awaitSecondHolders(
+            List<CoordinatorAddress> coordinators,
+            Transport transport,
+            String modelId,
+            Consumer<String> note)
+            throws InterruptedException {
+        long pendingAtNanos = System.nanoTime();
+        boolean announced = false;
+        while (true) {
+            PoolStatus status;
+            try {
+                status = PoolCalls.status(coordinators, transport);
+            } catch (CommandFailure unreachable) {
+                return Optional
+                        .empty(); // the model is served, and replicas are fetched from workers
+            }
+            Optional<Layers> single =
+                    new LayerCoverage(status)
+                            .unreplicated().stream()
+                                    .filter(layers -> layers.modelId().equals(modelId))
+                                    .findFirst();
+            List<WorkerStatus> workers =
+                    status.getWorkersList().stream().filter(WorkerStatus::getPresent).toList();
+            if (workers.stream().anyMatch(worker -> isPreparing(worker, modelId))) {
+                pendingAtNanos = System.nanoTime();
+                if (single.isPresent() && !announced) {
+                    announced = true;
+                    note.accept(
+                            "The model is ready. Waiting until a second worker holds every layer; Ctrl-C skips that ...");
+                }
+            }
+            if (single.isEmpty()
+                    || workers.size() < 2
+                    || System.nanoTime() - pendingAtNanos > REPLANNING.toNanos()) {
+                return single;
+            }
+            TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
+        }
+    }
+
+    /** True if the worker is assigned a shard that it neither serves nor has failed on. */
+    private static boolean isPreparing(WorkerStatus worker, String modelId) {
+        return worker.getAssignedList().stream()
+                .filter(assigned -> assigned.getModelId().equals(modelId))
+                .anyMatch(assigned ->
+                        worker.getShardsList().stream()
+                                .noneMatch(shard ->
+                                        shard.getModelId().equals(modelId)
+                                                && shard.getSpan().equals(assigned.getSpan())
+                                                && (shard.getState()
+                                                                == ShardState.SHARD_STATE_SERVING
+                                                        || shard.getState()
+                                                                == ShardState.SHARD_STATE_FAILED)));
     }
 
     private static ModelCoverage coverage(PoolStatus status, String modelId) {

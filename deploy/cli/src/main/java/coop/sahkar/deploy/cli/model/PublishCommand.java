@@ -14,6 +14,7 @@ import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.terminal.Progress;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.worker.store.ModelsClient;
 import coop.sahkar.worker.store.piece.StoreException;
 import coop.sahkar.worker.store.publish.ChatTemplateOverride;
 import coop.sahkar.worker.store.publish.ModelOrigin;
@@ -35,7 +36,7 @@ import picocli.CommandLine.Parameters;
         description = {
             "Publish a GGUF file or a hub model to the pool.",
             "",
-            "Reads the model once, sends its manifest to a coordinator, and waits until workers hold every layer. Workers download only the layers they serve, from this machine for a file or from the hub for a hub model, so no machine needs space for the whole model. This machine needs no open port: a coordinator relays for workers that cannot reach it.",
+            "Reads the model once, sends its manifest to a coordinator, and waits until workers hold every layer, twice if memory allows. Workers download only the layers they serve, from this machine for a file or from the hub for a hub model, so no machine needs space for the whole model. This machine needs no open port: a coordinator relays for workers that cannot reach it.",
             ""
         },
         footer = {
@@ -133,13 +134,8 @@ public final class PublishCommand extends Subcommand {
                         pool.addresses().getFirst(), encrypted, hintsWithoutRelay::add);
             }
             Publication published = lifetime.add(publish(origin, chatTemplate, serve, transport));
-            note(
-                    "%s as %s"
-                            .formatted(
-                                    published.alreadyPublished()
-                                            ? "Published already"
-                                            : "Published",
-                                    published.modelId()));
+            String result = published.alreadyPublished() ? "Published already" : "Published";
+            note("%s as %s".formatted(result, published.modelId()));
             if (serve && !published.isRelayed()) {
                 note(
                         "No coordinator relays this download (older versions cannot), so workers must reach %s directly."
@@ -148,6 +144,7 @@ public final class PublishCommand extends Subcommand {
             }
             published.warning().ifPresent(this::note);
             chatWarning(published).ifPresent(this::note);
+            suggestDraftModel(published.modelId(), client, transport);
             if (serve || urls.isEmpty()) {
                 if (!serve) {
                     note(
@@ -158,6 +155,9 @@ public final class PublishCommand extends Subcommand {
                 ModelReadiness.awaitServed(
                         pool.addresses(), pool.publisherTransport(), published.modelId());
                 fetched = true;
+                if (serve && !stay) {
+                    awaitSecondHolders(published.modelId());
+                }
             }
             if (stay) {
                 note("Serving %s until Ctrl-C.".formatted(modelReference));
@@ -167,6 +167,28 @@ public final class PublishCommand extends Subcommand {
             out().flush();
         }
         return ExitCode.OK;
+    }
+
+    private void suggestDraftModel(String modelId, InferenceClient client, Transport transport)
+            throws InterruptedException {
+        DraftSuggestion.of(
+                        modelId,
+                        client.models(),
+                        new ModelsClient(coordinators(), transport, Time.system()))
+                .ifPresent(this::note);
+    }
+
+    private List<String> coordinators() {
+        return pool.addresses().stream().map(CoordinatorAddress::toString).toList();
+    }
+
+    private void awaitSecondHolders(String modelId) throws InterruptedException {
+        ModelReadiness.awaitSecondHolders(
+                        pool.addresses(), pool.publisherTransport(), modelId, this::note)
+                .ifPresent(layers ->
+                        note(
+                                "Only one worker holds %s, so the model stops if it leaves. More workers or more memory would add a second copy."
+                                        .formatted(layers)));
     }
 
     /** Warns that Ctrl-C during the download leaves the model incomplete. */
@@ -198,10 +220,8 @@ public final class PublishCommand extends Subcommand {
     private Publication publish(
             ModelOrigin origin, String chatTemplate, boolean serve, Transport transport)
             throws InterruptedException {
-        List<String> coordinators =
-                pool.addresses().stream().map(CoordinatorAddress::toString).toList();
         PublishOptions options =
-                PublishOptions.local(coordinators, Time.system())
+                PublishOptions.local(coordinators(), Time.system())
                         .withName(name)
                         .withChatTemplate(chatTemplate)
                         .withMinStages(

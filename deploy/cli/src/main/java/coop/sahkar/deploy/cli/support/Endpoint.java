@@ -111,6 +111,11 @@ public record Endpoint(String host, int port) {
         }
     }
 
+    /** False if the host is not, or no longer, an address of this machine. */
+    public boolean isLocal() {
+        return isLoopbackLiteral(toString()) || new Endpoint(host, 0).bindError().isEmpty();
+    }
+
     /**
      * The reason why the address cannot be bound, usually that it is in use; empty if it can be.
      */

@@ -9,6 +9,10 @@ public final class OutputOption {
     @Option(names = "--json", description = "Print JSON for programs.")
     private boolean json;
 
+    public boolean isJson() {
+        return json;
+    }
+
     /**
      * Prints a result in the selected format.
      *

@@ -8,6 +8,8 @@ import coop.sahkar.proto.NetworkErrors;
 import coop.sahkar.proto.SpokenTime;
 import coop.sahkar.worker.agent.config.DetachCause;
 import java.time.Duration;
+import java.time.LocalDate;
+import java.time.ZoneId;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.concurrent.Executor;
@@ -88,7 +90,14 @@ final class ConnectionReporter {
             DetachCause detach,
             Duration duration) {
         CoordinatorAddress address = CoordinatorAddress.parse(coordinator);
-        if (detach == DetachCause.REFUSED) {
+        if (detach == DetachCause.CERTIFICATE_DATES) {
+            String message =
+                    "The certificate of the coordinator at %s is not valid on %s, this machine's date. Set its clock ('timedatectl set-ntp true'); if the date is right, tell the pool's operators."
+                            .formatted(address, LocalDate.now(ZoneId.systemDefault()));
+            report(coordinator, outage, message, duration);
+            return;
+        }
+        if (detach == DetachCause.REFUSED || detach == DetachCause.DUPLICATE_ID) {
             String message =
                     "The coordinator at %s rejected this worker: %s."
                             .formatted(address, reason.replaceFirst("\\.$", ""));

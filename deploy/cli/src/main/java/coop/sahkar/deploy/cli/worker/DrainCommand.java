@@ -9,7 +9,6 @@ import coop.sahkar.deploy.cli.support.DataOptions;
 import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.proto.v1.PoolStatus;
-import coop.sahkar.worker.agent.config.WorkerException;
 import coop.sahkar.worker.agent.config.WorkerIdentity;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -53,7 +52,8 @@ public final class DrainCommand extends Subcommand {
     public Integer call() throws InterruptedException {
         Path folder = data.createFolder("worker");
         ProcessHandle worker =
-                workerPid(folder)
+                new WorkerFolder(folder)
+                        .workerPid()
                         .flatMap(ProcessHandle::of)
                         .orElseThrow(() ->
                                 new CommandFailure(
@@ -121,14 +121,6 @@ public final class DrainCommand extends Subcommand {
 
     private static String join(List<Layers> layers) {
         return layers.stream().map(Layers::toString).collect(Collectors.joining("; "));
-    }
-
-    private static Optional<Long> workerPid(Path folder) {
-        try {
-            return WorkerIdentity.lockHolderPid(folder);
-        } catch (WorkerException e) {
-            throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
-        }
     }
 
     private static void awaitExit(ProcessHandle worker) throws InterruptedException {

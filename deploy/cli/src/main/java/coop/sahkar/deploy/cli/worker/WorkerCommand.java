@@ -13,7 +13,6 @@ import coop.sahkar.deploy.cli.support.DataOptions;
 import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.Logging;
-import coop.sahkar.deploy.cli.support.MemorySize;
 import coop.sahkar.deploy.cli.support.ParentMonitor;
 import coop.sahkar.deploy.cli.support.ResourceScope;
 import coop.sahkar.deploy.cli.support.SahkarHome;
@@ -21,6 +20,13 @@ import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.cli.support.TimeSpan;
 import coop.sahkar.deploy.cli.support.TimeoutOption;
 import coop.sahkar.deploy.cli.support.VersionCommand;
+import coop.sahkar.deploy.donor.Controls;
+import coop.sahkar.deploy.donor.Limit;
+import coop.sahkar.deploy.donor.Problems;
+import coop.sahkar.deploy.donor.Supervisor;
+import coop.sahkar.deploy.donor.SystemSensors;
+import coop.sahkar.deploy.donor.page.WorkerPage;
+import coop.sahkar.deploy.terminal.StandardStreams;
 import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.JoinToken;
@@ -33,9 +39,14 @@ import coop.sahkar.worker.agent.config.RelayMode;
 import coop.sahkar.worker.agent.config.WorkerException;
 import coop.sahkar.worker.agent.config.WorkerOptions;
 import coop.sahkar.worker.agent.control.KnownCoordinators;
+import java.io.IOException;
 import java.nio.file.Path;
+import java.time.ZoneId;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.Consumer;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -48,6 +59,8 @@ import picocli.CommandLine.Option;
             "Run a worker: lend this machine to a pool to serve model layers.",
             "",
             "The coordinator assigns the layers; the worker downloads, verifies and serves them until Ctrl-C. It then hands its sessions over to other workers, keeps serving layers that only it holds until another worker has them, and exits; a second Ctrl-C exits immediately. Downloaded layers stay in its data folder for the next start.",
+            "",
+            "Limits such as --memory and --hours are remembered for later starts; 'default' removes one. 'sahkar limits' and the worker's page change them while it runs.",
             ""
         },
         footer = {
@@ -55,6 +68,7 @@ import picocli.CommandLine.Option;
             "Examples:",
             "  sahkar worker",
             "  sahkar worker --memory 8G --threads 4",
+            "  sahkar worker --hours 22:00-7:00 --when-idle 10m",
             "  sahkar worker --listen 192.168.1.20:7400 --join token-file",
             "  sahkar worker --llama /opt/llama.cpp/build/bin --gpu 20",
             "",
@@ -62,11 +76,14 @@ import picocli.CommandLine.Option;
             "it a model to serve."
         })
 public final class WorkerCommand extends Subcommand {
+    private static final int POLL_MILLIS = 500;
+
     @Mixin private PoolOptions pool = new PoolOptions();
     @Mixin private DataOptions data = new DataOptions();
     @Mixin private JoinTokenOption token = new JoinTokenOption();
     @Mixin private ExposeOption expose = new ExposeOption();
     @Mixin private TimeoutOption timeouts = new TimeoutOption();
+    @Mixin private LimitOptions limits = new LimitOptions();
 
     @Option(
             names = "--join-only",
@@ -90,39 +107,6 @@ public final class WorkerCommand extends Subcommand {
             })
     private String owner = "";
 
-    @Option(
-            names = "--memory",
-            paramLabel = "SIZE",
-            converter = MemorySize.Converter.class,
-            description = {
-                "RAM to lend for weights and KV caches, such as 8G. GPU memory is lent in addition.",
-                "Default: what this machine can spare."
-            })
-    private @Nullable MemorySize memory;
-
-    @Option(
-            names = "--disk",
-            paramLabel = "SIZE",
-            converter = MemorySize.Converter.class,
-            description = "Disk space to lend for downloaded layers. Default: 46.6 GiB.")
-    private @Nullable MemorySize disk;
-
-    @Option(
-            names = "--log-disk",
-            paramLabel = "SIZE",
-            converter = MemorySize.ZeroAllowedConverter.class,
-            description = {
-                "Disk space for hidden states of running generations that do not fit in memory, so that a repair need not recompute them. Other users cannot read the files, and they are deleted when the generation ends. 0 disables it.",
-                "Default: 1G."
-            })
-    private @Nullable Long logDisk;
-
-    @Option(
-            names = "--threads",
-            paramLabel = "N",
-            description = "Number of compute threads. Default: one per core.")
-    private @Nullable Integer threads;
-
     @Mixin private ListenOptions listen = new ListenOptions();
 
     @Option(
@@ -141,9 +125,16 @@ public final class WorkerCommand extends Subcommand {
             defaultValue = "auto",
             description = {
                 "When peers reach this worker through a coordinator relay, over connections that the worker opened: always, never, or auto (when the coordinator cannot connect to it, as behind NAT or a firewall).",
+                "With auto, relayed links become direct where the routers allow it, which shows this machine's address to its neighbours.",
                 "Default: ${DEFAULT-VALUE}."
             })
     private RelayMode relaying = RelayMode.AUTO;
+
+    @Option(
+            names = "--port-mapping",
+            description =
+                    "If peers find no other direct path to this worker, ask the router to forward a port for two minutes, by UPnP, NAT-PMP or PCP.")
+    private boolean portMapping;
 
     @Option(
             names = "--llama",
@@ -151,17 +142,6 @@ public final class WorkerCommand extends Subcommand {
             description =
                     "Use the llama.cpp release in this folder (v0.5 to v1; for example a CUDA build) instead of the bundled one.")
     private @Nullable Path llama;
-
-    @Option(
-            names = "--gpu",
-            paramLabel = "LAYERS",
-            defaultValue = "auto",
-            converter = GpuUseConverter.class,
-            description = {
-                "GPU offload: off, auto for as many layers as fit, or a number of layers.",
-                "Default: ${DEFAULT-VALUE}."
-            })
-    private GpuOffload gpu = GpuOffload.AUTO;
 
     @Option(
             names = "--gpu-layers",
@@ -176,9 +156,9 @@ public final class WorkerCommand extends Subcommand {
             paramLabel = "CODEC",
             split = ",",
             description = {
-                "How hidden states travel to the next worker: F32 (exact) or F16 (half the bytes).",
+                "How hidden states travel to the next worker: F32 (exact), F16 (half the bytes) or Q8 (8-bit, 0.55 of F16).",
                 "Frames with values outside F16's range always go as F32.",
-                "Default: F32 within this machine, else F16."
+                "Default: F32 within this machine, else F16,Q8: F16, and Q8 on links that are measured to be slow."
             })
     private List<HiddenCodec> codecs = List.of();
 
@@ -216,33 +196,146 @@ public final class WorkerCommand extends Subcommand {
         Time time = timeouts.time();
         pool.withDataFolder(data.explicitFolder());
         JoinToken joinToken = joinToken(membership);
+        Optional<Endpoint> previous =
+                SavedAddresses.read(data.path("worker")).map(SavedAddresses::listen);
         SavedAddresses addresses = listen.resolveWithSaved(data.path("worker"));
         boolean encrypted = joinToken != null || membership.hasCertificate();
         pool.requireTlsForHttps(encrypted, "join it with a token, --join FILE");
-        expose.check(addresses, encrypted);
+        Launch launch =
+                new Launch(
+                        joinToken,
+                        membership,
+                        addresses,
+                        previous.equals(Optional.of(addresses.listen())),
+                        encrypted);
+        expose.check(launch.currentAddresses(), encrypted);
         expose.check(metrics == null ? List.of() : List.of(metrics));
         if (exitWithParent) {
             ParentMonitor.start();
         }
-        WorkerOptions options = options(coordinators(joinToken, membership), joinToken);
+        WorkerFolder folder = new WorkerFolder(data.createFolder("worker"));
+        WorkerOptions options =
+                launch.options(
+                        folder.controls(limits::applyWithSettingsTo),
+                        joinOnly ? this::note : _ -> {});
         if (joinOnly) {
             note(WorkerJoin.join(options, time));
             return ExitCode.OK;
         }
         note(startMessage(joinToken, membership));
         Logging.addLogFile(data.createFolder("logs"), "worker");
-        WorkerConsole console = new WorkerConsole(encrypted, this::note);
+        serve(launch, options, folder, encrypted, time);
+        return ExitCode.OK;
+    }
+
+    private void serve(
+            Launch launch, WorkerOptions options, WorkerFolder folder, boolean encrypted, Time time)
+            throws InterruptedException {
+        WorkerConsole console = new WorkerConsole(encrypted, time::now, this::note);
         try (ResourceScope lifetime = new ResourceScope()) {
-            WorkerNode node = lifetime.add(WorkerNode.start(options, console, time));
-            addresses.write(data.path("worker"));
-            node.metricsUrl().ifPresent(url -> note("Metrics at " + url));
-            WorkerShutdown shutdown = new WorkerShutdown(node, drainSeconds, this::note);
-            shutdown.installSignalHandlers(exitWithParent);
-            console.pollUntilShutdown(node, shutdown);
-        } catch (WorkerException e) {
+            RestartableWorker worker =
+                    lifetime.add(
+                            new RestartableWorker(
+                                    options,
+                                    controls -> launch.options(controls, console::print),
+                                    () -> launch.currentAddresses().listen(),
+                                    console,
+                                    time));
+            Controls controls = folder.update(limits::applyWithSettingsTo);
+            describeLimits(controls).ifPresent(this::note);
+            Supervisor supervisor =
+                    lifetime.add(
+                            new Supervisor(
+                                    folder.path(),
+                                    controls,
+                                    worker,
+                                    new SystemSensors(),
+                                    console.problems(),
+                                    time,
+                                    ZoneId.systemDefault(),
+                                    console::print));
+            run(
+                    supervisor,
+                    worker,
+                    console,
+                    () -> {
+                        launch.save();
+                        startPage(folder, supervisor, console, time).ifPresent(lifetime::add);
+                    });
+        } catch (WorkerException | IOException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
         }
-        return ExitCode.OK;
+    }
+
+    /**
+     * Supervises the worker until it is shut down, or must stop; doctor then shows the reason too.
+     */
+    private void run(
+            Supervisor supervisor,
+            RestartableWorker worker,
+            WorkerConsole console,
+            Runnable onStarted)
+            throws WorkerException, InterruptedException {
+        try {
+            supervisor.start();
+            WorkerShutdown shutdown =
+                    new WorkerShutdown(
+                            () -> {
+                                supervisor.release();
+                                return worker.node();
+                            },
+                            drainSeconds,
+                            console::print);
+            shutdown.installSignalHandlers(exitWithParent);
+            onStarted.run();
+            while (!shutdown.await(POLL_MILLIS)) {
+                console.requireUniqueId();
+                if (supervisor.isDue() || !console.isServing()) {
+                    supervisor.tick();
+                    console.show(
+                            worker.node().map(WorkerNode::shards).orElse(List.of()),
+                            supervisor.status());
+                }
+            }
+        } catch (WorkerException | CommandFailure e) {
+            var _ =
+                    console.problems()
+                            .record(Problems.Kind.STOPPED, String.valueOf(e.getMessage()));
+            throw e;
+        } finally {
+            console.onStopped();
+        }
+    }
+
+    private static Optional<String> describeLimits(Controls controls) {
+        String set =
+                Stream.of(Limit.values())
+                        .filter(controls::isSet)
+                        .map(limit -> limit.key() + " " + controls.describe(limit))
+                        .collect(Collectors.joining(", "));
+        return set.isEmpty()
+                ? Optional.empty()
+                : Optional.of("Limits ('sahkar limits' changes them): " + set);
+    }
+
+    private static Optional<WorkerPage> startPage(
+            WorkerFolder folder, Supervisor supervisor, WorkerConsole console, Time time) {
+        try {
+            WorkerPage page =
+                    WorkerPage.start(
+                            folder.path(), supervisor::status, console.problems(), time::now);
+            // A service's log may be readable by other users.
+            console.print(
+                    StandardStreams.isStderrTerminal()
+                            ? "Status, pause and limits: " + page.url()
+                            : "'sahkar limits' prints the address of this worker's page");
+            return Optional.of(page);
+        } catch (IOException e) {
+            console.print(
+                    "The worker's page cannot be served (%s); use 'sahkar pause' and 'sahkar limits'"
+                            .formatted(e.getMessage()));
+            return Optional.empty();
+        }
     }
 
     /** The token from {@code --join}, or else a new one for the account of {@code sahkar join}. */
@@ -295,56 +388,135 @@ public final class WorkerCommand extends Subcommand {
                         pool.addresses().stream().map(CoordinatorAddress::toString).toList());
     }
 
-    private WorkerOptions options(List<String> coordinators, @Nullable JoinToken joinToken) {
-        Machine machine = Machine.read();
-        boolean mayHaveGpus = gpu.explicit() && gpu.maxLayers() > 0 && Machine.mayHaveGpus();
-        ResourceOffer offer =
-                new ResourceOffer(memory == null ? null : memory.bytes(), threads)
-                        .clampTo(
-                                machine,
-                                Runtime.getRuntime().availableProcessors(),
-                                mayHaveGpus,
-                                this::note);
-        try {
-            WorkerOptions.Builder options =
-                    WorkerOptions.builder(data.createFolder("worker"), coordinators, machine)
-                            .name(id)
-                            .address(
-                                    listen.listen().host(),
-                                    listen.listen().port(),
-                                    listen.advertised())
-                            .library(llama)
-                            .gpu(gpuLayers == null ? gpu : gpuLayers)
-                            .dedicatedProcess()
-                            .home(SahkarHome.folderOrNull())
-                            .codecs(codecs)
-                            .decodeBytesPerSecond(speed)
-                            .metrics(metrics == null ? null : metrics.socketAddress())
-                            .relayMode(relaying)
-                            .joinToken(joinToken)
-                            .owner(
-                                    owner.isEmpty()
-                                            ? savedAccount()
-                                                    .filter(account -> account.pin().isEmpty())
-                                                    .map(SavedAccount::name)
-                                                    .orElse("")
-                                            : owner)
-                            .software(VersionCommand.software());
+    /** Builds the options of each start: the limits, the pool and the machine may have changed. */
+    private final class Launch {
+        private final @Nullable JoinToken joinToken;
+        private final NodeMembership membership;
+        private final SavedAddresses addresses;
+        private final boolean encrypted;
+
+        /**
+         * Whether the listen address has worked before, so that its absence is not a typing error.
+         */
+        private boolean addressHasWorked;
+
+        Launch(
+                @Nullable JoinToken joinToken,
+                NodeMembership membership,
+                SavedAddresses addresses,
+                boolean addressHasWorked,
+                boolean encrypted) {
+            this.joinToken = joinToken;
+            this.membership = membership;
+            this.addresses = addresses;
+            this.addressHasWorked = addressHasWorked;
+            this.encrypted = encrypted;
+        }
+
+        /**
+         * Remembers the addresses as they were given, for when the machine returns to its network.
+         */
+        void save() {
+            addresses.write(data.path("worker"));
+            addressHasWorked = true;
+        }
+
+        /** The addresses, or else the one from which this machine now reaches the pool. */
+        SavedAddresses currentAddresses() {
+            Endpoint given = addresses.listen();
+            if (!addressHasWorked || given.isLocal()) {
+                return addresses;
+            }
+            String host =
+                    Endpoint.localAddressFacing(
+                            CoordinatorAddress.parse(
+                                    coordinators(joinToken, membership).getFirst()));
+            List<String> advertised =
+                    addresses.advertised().stream()
+                            .filter(name -> !name.equals(given.host()))
+                            .toList();
+            return new SavedAddresses(
+                    new Endpoint(host, given.port()), advertised, addresses.restored());
+        }
+
+        WorkerOptions options(Controls controls, Consumer<String> notes) {
+            SavedAddresses current = currentAddresses();
+            Endpoint bind = current.listen();
+            if (!current.equals(addresses)) {
+                expose.check(current, encrypted);
+                notes.accept(
+                        "%s is no longer an address of this machine; the worker listens on %s instead"
+                                .formatted(addresses.listen().host(), bind.host()));
+            }
+            Machine machine = Machine.read();
+            try {
+                WorkerOptions.Builder options =
+                        WorkerOptions.builder(
+                                        data.createFolder("worker"),
+                                        coordinators(joinToken, membership),
+                                        machine)
+                                .name(id)
+                                .address(
+                                        bind.host(),
+                                        bind.port(),
+                                        current.advertised().isEmpty()
+                                                ? bind.advertised().host()
+                                                : current.advertised().getFirst())
+                                .library(llama)
+                                .gpu(gpuLayers == null ? controls.gpu() : gpuLayers)
+                                .dedicatedProcess()
+                                .home(SahkarHome.folderOrNull())
+                                .codecs(codecs)
+                                .decodeBytesPerSecond(speed)
+                                .metrics(metrics == null ? null : metrics.socketAddress())
+                                .relayMode(relaying)
+                                .portMapping(portMapping)
+                                .joinToken(joinToken)
+                                .owner(
+                                        owner.isEmpty()
+                                                ? savedAccount()
+                                                        .filter(account -> account.pin().isEmpty())
+                                                        .map(SavedAccount::name)
+                                                        .orElse("")
+                                                : owner)
+                                .software(VersionCommand.software());
+                applyLimits(options, controls, machine, notes);
+                return options.build();
+            } catch (IllegalArgumentException e) {
+                throw new CommandFailure(ExitCode.USAGE, String.valueOf(e.getMessage()), e);
+            }
+        }
+
+        private static void applyLimits(
+                WorkerOptions.Builder options,
+                Controls controls,
+                Machine machine,
+                Consumer<String> notes) {
+            GpuOffload gpu = controls.gpu();
+            ResourceOffer offer =
+                    new ResourceOffer(
+                                    controls.isSet(Limit.MEMORY)
+                                            ? controls.number(Limit.MEMORY).getAsLong()
+                                            : null,
+                                    controls.isSet(Limit.THREADS)
+                                            ? Math.toIntExact(
+                                                    controls.number(Limit.THREADS).getAsLong())
+                                            : null)
+                            .clampTo(
+                                    machine,
+                                    Runtime.getRuntime().availableProcessors(),
+                                    gpu.explicit() && gpu.maxLayers() > 0 && Machine.mayHaveGpus(),
+                                    notes);
             if (offer.memoryBytes() != null) {
                 options.memoryBytes(offer.memoryBytes());
-            }
-            if (disk != null) {
-                options.diskBytes(disk.bytes());
-            }
-            if (logDisk != null) {
-                options.logDiskBytes(logDisk);
             }
             if (offer.threads() != null) {
                 options.threads(offer.threads());
             }
-            return options.build();
-        } catch (IllegalArgumentException e) {
-            throw new CommandFailure(ExitCode.USAGE, String.valueOf(e.getMessage()), e);
+            controls.number(Limit.DISK).ifPresent(options::diskBytes);
+            controls.number(Limit.LOG_DISK).ifPresent(options::logDiskBytes);
+            controls.number(Limit.VRAM).ifPresent(options::vramBytes);
+            controls.number(Limit.UPLOAD).ifPresent(options::uploadBytesPerSecond);
         }
     }
 }

@@ -2,37 +2,55 @@ package coop.sahkar.deploy.cli.worker;
 
 import coop.sahkar.deploy.cli.connect.AddressProbe;
 import coop.sahkar.deploy.cli.connect.CoordinatorAddressParser;
+import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.Endpoint;
+import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.MessageThrottle;
+import coop.sahkar.deploy.donor.Problems;
+import coop.sahkar.deploy.donor.Supervisor;
 import coop.sahkar.deploy.terminal.HumanFormat;
 import coop.sahkar.deploy.terminal.Progress;
+import coop.sahkar.deploy.terminal.StandardStreams;
+import coop.sahkar.deploy.terminal.StatusLine;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.NetworkErrors;
-import coop.sahkar.worker.agent.WorkerNode;
 import coop.sahkar.worker.agent.config.DetachCause;
 import coop.sahkar.worker.agent.config.WorkerDescriptor;
 import coop.sahkar.worker.agent.config.WorkerListener;
 import coop.sahkar.worker.agent.reconcile.ShardPhase;
 import coop.sahkar.worker.agent.reconcile.ShardStatus;
 import coop.sahkar.worker.store.piece.ShardKey;
+import java.time.InstantSource;
 import java.util.HashMap;
+import java.util.List;
+import java.util.Locale;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
+import java.util.stream.Collectors;
 
 /**
  * Shows the donor what the worker does: a line for each state change and a progress bar for each
  * download.
  */
 final class WorkerConsole implements WorkerListener {
-    private static final int POLL_MILLIS = 250;
+    /** A worker that is displaced this soon after its start is the newcomer of the two. */
+    private static final long NEWCOMER_MILLIS = 5 * 60_000;
+
+    private static final int MAX_DISPLACEMENTS = 3;
 
     /** An outage shorter than this is not reported. */
     private static final int RESTART_GRACE_SECONDS = 2;
 
     private final Consumer<String> output;
+    private final StatusLine statusLine;
+    private final Problems problems;
+    private final long startedAtMillis = nowMillis();
+    private final Map<String, Integer> displacements = new ConcurrentHashMap<>();
     private final ConnectionReporter connections;
     private final MessageThrottle throttle = new MessageThrottle();
     private final AtomicReference<String> reportedOwner = new AtomicReference<>("");
@@ -42,14 +60,20 @@ final class WorkerConsole implements WorkerListener {
     /** The worker's advertised address. */
     private volatile String endpoint = "";
 
+    private volatile String workerId = "";
+    private volatile boolean duplicate;
+    private boolean serving;
+
     /**
      * Creates the console.
      *
      * @param encrypted whether the worker belongs to a co-operative and so uses TLS
      * @param output prints a line for the donor
      */
-    WorkerConsole(boolean encrypted, Consumer<String> output) {
-        this.output = output;
+    WorkerConsole(boolean encrypted, InstantSource clock, Consumer<String> output) {
+        this.statusLine = new StatusLine(output);
+        this.output = statusLine::printLine;
+        this.problems = new Problems(clock, this.output);
         this.connections =
                 new ConnectionReporter(
                         AddressProbe::probe,
@@ -59,12 +83,25 @@ final class WorkerConsole implements WorkerListener {
                                 TimeUnit.SECONDS,
                                 task -> Thread.ofVirtual().name("sahkar-probe").start(task)),
                         WorkerConsole::nowMillis,
-                        output);
+                        message -> {
+                            var _ = problems.record(Problems.Kind.CONNECTION, message);
+                            print(message);
+                        });
+    }
+
+    Problems problems() {
+        return problems;
+    }
+
+    /** Prints a line for the donor. */
+    void print(String line) {
+        output.accept(line);
     }
 
     @Override
     public void onReady(WorkerDescriptor self) {
         endpoint = self.endpoint();
+        workerId = self.workerId();
         output.accept(
                 "Worker %s is ready at %s: lends %s and %d thread%s, computes with %s"
                         .formatted(
@@ -82,8 +119,14 @@ final class WorkerConsole implements WorkerListener {
     }
 
     @Override
+    public void onGpuProblem(String message) {
+        problems.report(Problems.Kind.GPU, message);
+    }
+
+    @Override
     public void onAttached(String coordinator, String coordinatorId) {
         connections.onAttached(coordinator);
+        problems.resolve(Problems.Kind.CONNECTION);
         output.accept("Attached to coordinator %s at %s".formatted(coordinatorId, coordinator));
     }
 
@@ -122,6 +165,12 @@ final class WorkerConsole implements WorkerListener {
 
     @Override
     public void onDetached(String coordinator, String reason, DetachCause cause) {
+        if (cause == DetachCause.DUPLICATE_ID) {
+            int count = displacements.merge(coordinator, 1, Integer::sum);
+            if (count >= MAX_DISPLACEMENTS || nowMillis() - startedAtMillis < NEWCOMER_MILLIS) {
+                duplicate = true;
+            }
+        }
         connections.onDetached(coordinator, reason, cause);
     }
 
@@ -134,11 +183,67 @@ final class WorkerConsole implements WorkerListener {
         return TimeUnit.NANOSECONDS.toMillis(System.nanoTime());
     }
 
-    /** Polls and shows the state of the shards until the worker has shut down. */
-    void pollUntilShutdown(WorkerNode node, WorkerShutdown shutdown) throws InterruptedException {
-        do {
-            node.shards().forEach(this::showShard);
-        } while (!shutdown.await(POLL_MILLIS));
+    /**
+     * Checks that no other machine has this worker's id. Two of them would displace each other
+     * forever.
+     *
+     * @throws CommandFailure if this worker must give way
+     */
+    void requireUniqueId() {
+        if (duplicate) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "Another machine runs worker %s too, so this one has stopped. If this system was copied, delete the folder 'worker' in its data folder and join the pool again."
+                            .formatted(workerId));
+        }
+    }
+
+    /**
+     * Shows the changes of the shards, and the status line unless a progress bar needs its place.
+     */
+    void show(List<ShardStatus> shards, Supervisor.Status status) {
+        Set<ShardKey> keys = shards.stream().map(ShardStatus::key).collect(Collectors.toSet());
+        lastPhases.keySet().retainAll(keys);
+        List.copyOf(bars.keySet()).stream()
+                .filter(key -> !keys.contains(key))
+                .forEach(this::closeBar);
+        if (shards.stream().anyMatch(shard -> shard.phase() == ShardPhase.FETCHING)) {
+            statusLine.show("");
+        }
+        shards.forEach(this::showShard);
+        boolean allServed = shards.stream().allMatch(shard -> shard.phase() == ShardPhase.SERVING);
+        serving = allServed && !shards.isEmpty();
+        if (allServed) {
+            problems.resolve(Problems.Kind.SHARD);
+        }
+        if (bars.isEmpty() && StandardStreams.isStderrTerminal()) {
+            statusLine.show(
+                    String.format(
+                            Locale.ENGLISH,
+                            "%s | tokens: %,d today, %,d in total",
+                            status.activity(),
+                            status.given().tokensToday(),
+                            status.given().tokensInTotal()));
+        }
+    }
+
+    /** True if the worker had shards at the last {@link #show}, and served all of them. */
+    boolean isServing() {
+        return serving;
+    }
+
+    /** Forgets the shards of a worker that has stopped, and removes the status line. */
+    void onStopped() {
+        lastPhases.clear();
+        List.copyOf(bars.keySet()).forEach(this::closeBar);
+        statusLine.show("");
+    }
+
+    private void closeBar(ShardKey key) {
+        Progress bar = bars.remove(key);
+        if (bar != null) {
+            bar.close();
+        }
     }
 
     private void showShard(ShardStatus shard) {
@@ -153,16 +258,19 @@ final class WorkerConsole implements WorkerListener {
                             shard.key(),
                             _ -> Progress.ofBytes("Fetching " + name, shard.bytesTotal()))
                     .update(shard.bytesDone());
-        } else if (bars.containsKey(shard.key())) {
-            bars.remove(shard.key()).close();
+        } else {
+            closeBar(shard.key());
         }
         if (previous != shard.phase()) {
             switch (shard.phase()) {
                 case SERVING -> output.accept("Serving " + name);
-                case FAILED ->
-                        printThrottled(
-                                "Failed to serve %s: %s"
-                                        .formatted(name, NetworkErrors.rewrite(shard.failure())));
+                case FAILED -> {
+                    String message =
+                            "Failed to serve %s: %s"
+                                    .formatted(name, NetworkErrors.rewrite(shard.failure()));
+                    var _ = problems.record(Problems.Kind.SHARD, message);
+                    printThrottled(message);
+                }
                 case DRAINED -> output.accept("Released " + name);
                 case FETCHING, FETCHED, LOADING, LOADED, DRAINING -> {}
             }

@@ -4,12 +4,15 @@ import coop.sahkar.deploy.terminal.HumanFormat;
 import coop.sahkar.worker.agent.WorkerNode;
 import coop.sahkar.worker.store.piece.ShardKey;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import org.jline.utils.Signals;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Shuts down a worker on signals: the first Ctrl-C or SIGTERM drains its sessions to other workers,
@@ -19,12 +22,13 @@ final class WorkerShutdown {
     /** Coordinators replan within this time. */
     private static final long EXPLAIN_AFTER_NANOS = TimeUnit.SECONDS.toNanos(2);
 
-    private final WorkerNode node;
+    private final Supplier<Optional<WorkerNode>> takeOver;
     private final long timeoutSeconds;
     private final Consumer<String> output;
     private final AtomicBoolean requested = new AtomicBoolean();
     private final CountDownLatch finished = new CountDownLatch(1);
     private volatile boolean forced;
+    private volatile @Nullable WorkerNode draining;
 
     /** Accessed only by the draining thread. */
     private boolean explained;
@@ -32,11 +36,13 @@ final class WorkerShutdown {
     /**
      * Creates the handler.
      *
+     * @param takeOver ends pausing and resuming, and returns the worker unless it is paused
      * @param timeoutSeconds how long sessions may take to migrate or finish
      * @param output prints a line for the donor
      */
-    WorkerShutdown(WorkerNode node, long timeoutSeconds, Consumer<String> output) {
-        this.node = node;
+    WorkerShutdown(
+            Supplier<Optional<WorkerNode>> takeOver, long timeoutSeconds, Consumer<String> output) {
+        this.takeOver = takeOver;
         this.timeoutSeconds = timeoutSeconds;
         this.output = output;
     }
@@ -69,13 +75,22 @@ final class WorkerShutdown {
 
     private void forceStop() {
         forced = true;
-        node.abortDrain();
+        WorkerNode node = draining;
+        if (node != null) {
+            node.abortDrain();
+        }
     }
 
     private void drain() {
         try {
+            WorkerNode node = takeOver.get().orElse(null);
+            if (node == null) {
+                output.accept("Bye");
+                return;
+            }
+            draining = node;
             int sessions = node.sessions();
-            if (timeoutSeconds == 0) {
+            if (timeoutSeconds == 0 || forced) {
                 forceStop();
             } else if (sessions > 0) {
                 output.accept(

@@ -65,6 +65,8 @@ import picocli.CommandLine.Option;
             "  sahkar bench --delay 25",
             "  sahkar bench --speculative --delay 25",
             "  sahkar bench --speculative --delay 25 --model large.gguf --draft-model small.gguf",
+            "  sahkar bench --distance --delay 60 --model large.gguf --draft-model small.gguf",
+            "  sahkar bench --distance --delay 60 --uplink 25 --stages 2 --emulated-gpu",
             "  sahkar bench --planner",
             "  sahkar bench --mechanisms --model other.gguf",
             "  sahkar bench --multi-turn --prompt 400",
@@ -193,6 +195,8 @@ final class BenchCommand extends Subcommand {
 
     @Mixin private DraftBenchOptions drafts = new DraftBenchOptions();
 
+    @Mixin private DistanceBenchOptions distance = new DistanceBenchOptions();
+
     @Mixin private RoundingBenchOptions rounding = new RoundingBenchOptions();
 
     @Mixin private SharedPrefixBenchOptions shared = new SharedPrefixBenchOptions();
@@ -213,6 +217,9 @@ final class BenchCommand extends Subcommand {
         }
         if (log.enabled()) {
             return benchLog();
+        }
+        if (distance.enabled()) {
+            return benchDistance();
         }
         if (drafts.enabled()) {
             return benchDrafts();
@@ -290,6 +297,32 @@ final class BenchCommand extends Subcommand {
         return ExitCode.OK;
     }
 
+    private int benchDistance() throws IOException, InterruptedException {
+        Path draftModel =
+                drafts.draftModel(file == null)
+                        .orElseThrow(() ->
+                                new CommandFailure(
+                                        ExitCode.USAGE,
+                                        "--distance with --model requires --draft-model."));
+        DistanceBenchOptions.Report report =
+                distance.measure(
+                        new DistanceBenchOptions.Workload(
+                                trainedModel(),
+                                draftModel,
+                                workerConfig(),
+                                delayMillis,
+                                tokens,
+                                rounds),
+                        served,
+                        this::reportStep);
+        writeJson(report);
+        if (!"-".equals(json)) {
+            out().print(report.text());
+            out().flush();
+        }
+        return ExitCode.OK;
+    }
+
     private int benchSharedPrefix() throws IOException, InterruptedException {
         Path model = trainedModel();
         int sharedTokens = orElse(promptTokens, PROMPT_TOKENS / 2);
@@ -361,7 +394,7 @@ final class BenchCommand extends Subcommand {
         try (DemoFolder folder = DemoFolder.create(Path.of(System.getProperty("java.io.tmpdir")))) {
             Path model = trainedModel();
             MechanismBench.Result result =
-                    MechanismBench.run(library(folder.path()), model, sizes(model));
+                    MechanismBench.run(library(llama, folder.path()), model, sizes(model));
             writeJson(result);
             if (!"-".equals(json)) {
                 out().println(result.table());
@@ -375,7 +408,8 @@ final class BenchCommand extends Subcommand {
 
     private void validate() {
         served.validate();
-        drafts.validate(file != null);
+        drafts.validate(file != null, distance.enabled());
+        distance.validate(stages, tokens, served.enabled());
         if (stages < 1 || stages > MAX_STAGES) {
             throw new CommandFailure(
                     ExitCode.USAGE, "--stages takes a number from 1 to " + MAX_STAGES + ".");
@@ -491,7 +525,7 @@ final class BenchCommand extends Subcommand {
                     Policy.DEFAULT.withKvPositions(plan.kvPositions()).withPrefixCacheMillis(0);
             DemoPool pool = lifetime.add(DemoPool.start(policy));
             // Load it first, to fail fast if the folder has no library.
-            LlamaLibrary library = library(pool.folder());
+            LlamaLibrary library = library(llama, pool.folder());
             Path model = serve(pool, shape);
             InferenceClient client = lifetime.add(pool.client());
             return new ChainBench(plan, library, model, sizes(model), this::reportStep)
@@ -501,7 +535,7 @@ final class BenchCommand extends Subcommand {
         }
     }
 
-    private LlamaLibrary library(Path folder) throws StageException {
+    static LlamaLibrary library(@Nullable Path llama, Path folder) throws StageException {
         return llama == null
                 ? LlamaLibrary.bundled(SahkarHome.folder(), folder.resolve("library"))
                 : LlamaLibrary.inDirectory(llama);
@@ -516,7 +550,7 @@ final class BenchCommand extends Subcommand {
             reportStep("computing completions twice");
             RoundingBench.Result figures =
                     RoundingBench.measure(
-                            library(pool.folder()), model, threads, orElse(tokens, TOKENS));
+                            library(llama, pool.folder()), model, threads, orElse(tokens, TOKENS));
             out().println(RoundingBenchOptions.table(shape, figures));
             out().flush();
         } catch (DemoException | StageException e) {
@@ -524,7 +558,7 @@ final class BenchCommand extends Subcommand {
         }
     }
 
-    private static ModelSizes sizes(Path model) throws IOException {
+    static ModelSizes sizes(Path model) throws IOException {
         try (GgufFile gguf = GgufFile.open(model)) {
             return ModelSizes.of(gguf);
         }

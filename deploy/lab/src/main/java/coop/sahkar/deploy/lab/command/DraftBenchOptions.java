@@ -42,7 +42,7 @@ final class DraftBenchOptions {
             names = "--draft-model",
             paramLabel = "FILE.gguf",
             description =
-                    "With --speculative and --model: a small draft model with the same vocabulary.")
+                    "With --model, and --speculative or --distance: a small draft model with the same vocabulary.")
     private @Nullable Path draftModelFile;
 
     /**
@@ -59,10 +59,11 @@ final class DraftBenchOptions {
         return enabled;
     }
 
-    void validate(boolean hasModel) {
-        if (draftModelFile != null && !(enabled && hasModel)) {
+    void validate(boolean hasModel, boolean distance) {
+        if (draftModelFile != null && !((enabled || distance) && hasModel)) {
             throw new CommandFailure(
-                    ExitCode.USAGE, "--draft-model requires --speculative and --model.");
+                    ExitCode.USAGE,
+                    "--draft-model requires --model, and --speculative or --distance.");
         }
         ModelFile.requireReadable(draftModelFile);
     }

@@ -19,6 +19,7 @@ import coop.sahkar.deploy.lab.speed.HttpServerBench;
 import coop.sahkar.deploy.lab.speed.LlamaServer;
 import coop.sahkar.deploy.lab.speed.RpcServers;
 import coop.sahkar.deploy.terminal.Table;
+import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -166,6 +167,39 @@ final class ServerComparisonOptions {
                         extraArguments);
         LlamaServer server = lifetime.add(LlamaServer.start(setup, model));
         return client(lifetime, server.url(), "", ANY_MODEL);
+    }
+
+    /**
+     * Starts llama-server with one stage's share of the layers, and the others on distant RPC
+     * servers.
+     *
+     * @return null without {@code --rpc-server}
+     */
+    @Nullable InferenceClient startDelayedRpc(
+            ResourceScope lifetime,
+            Path model,
+            DemoPool.WorkerConfig workers,
+            int delayMillis,
+            Consumer<String> steps)
+            throws IOException, InterruptedException {
+        if (rpcServer == null) {
+            return null;
+        }
+        int remote = workers.workers() - 1;
+        RpcServers servers = lifetime.add(RpcServers.start(rpcServer, remote, workers.threads()));
+        int layers =
+                BenchCommand.sizes(model).footprint().blockCount() * remote / workers.workers();
+        InferenceClient client =
+                startLlamaServer(
+                        lifetime,
+                        model,
+                        new DemoPool.WorkerConfig(1, workers.threads()),
+                        1,
+                        0,
+                        servers.delayableArguments(layers),
+                        steps);
+        servers.setDelay(delayMillis);
+        return client;
     }
 
     /** Creates a client that calls the pool through its OpenAI HTTP API. */

@@ -241,7 +241,7 @@ public final class ClusterPool implements AutoCloseable {
                                 memory,
                                 folder.path(),
                                 null,
-                                NodeProcess.REMOTE_CODECS);
+                                NodeProcess.FAST_LINK_CODECS);
                 worker.start();
                 workers.add(worker);
             }

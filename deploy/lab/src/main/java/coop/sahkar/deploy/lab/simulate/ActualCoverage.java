@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.lab.simulate;
 
+import coop.sahkar.deploy.lab.common.EventScheduler;
 import coop.sahkar.proto.Span;
 import coop.sahkar.worker.store.piece.ShardKey;
 import java.util.ArrayList;
@@ -41,7 +42,7 @@ final class ActualCoverage {
     }
 
     void publish(String modelId, int blockCount) {
-        models.put(modelId, new Model(blockCount, scheduler.nowMillis()));
+        models.put(modelId, new Model(blockCount, scheduler.now()));
     }
 
     /** Counts one replica of a shard as added or removed. */
@@ -68,7 +69,7 @@ final class ActualCoverage {
         if (covered == model.covered) {
             return;
         }
-        long now = scheduler.nowMillis();
+        long now = scheduler.now();
         if (covered) {
             if (model.everCovered) {
                 gapMillis.add(now - model.sinceMillis);
@@ -108,7 +109,7 @@ final class ActualCoverage {
 
     /** The fraction of time in which models were usable, averaged over all models. */
     double availability(long startMillis) {
-        long now = scheduler.nowMillis();
+        long now = scheduler.now();
         long covered = 0;
         for (Model model : models.values()) {
             covered += model.coveredMillis + (model.covered ? now - model.sinceMillis : 0);

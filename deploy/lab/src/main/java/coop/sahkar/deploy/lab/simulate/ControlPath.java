@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.lab.simulate;
 
+import coop.sahkar.deploy.lab.common.EventScheduler;
 import java.util.ArrayDeque;
 import java.util.Deque;
 
@@ -58,7 +59,7 @@ final class ControlPath {
                 queued.addLast(deliver);
                 return;
             }
-            long arrival = scheduler.nowMillis() + latencyMillis + random.below(JITTER_MILLIS);
+            long arrival = scheduler.now() + latencyMillis + random.below(JITTER_MILLIS);
             if (extraMillis > 0) {
                 scheduler.at(arrival + extraMillis, deliver);
                 return;

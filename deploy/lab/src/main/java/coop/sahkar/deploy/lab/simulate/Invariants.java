@@ -2,7 +2,6 @@ package coop.sahkar.deploy.lab.simulate;
 
 import coop.sahkar.coordinator.placement.PlacementSnapshot;
 import coop.sahkar.coordinator.state.AssignedShard;
-import coop.sahkar.coordinator.state.ModelFootprint;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.PoolState;
@@ -12,6 +11,8 @@ import coop.sahkar.coordinator.state.command.Command.AdoptPlacement;
 import coop.sahkar.coordinator.state.rules.Outcome;
 import coop.sahkar.coordinator.state.rules.Transition;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.KvMode;
+import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.worker.engine.SteppedEngine.SessionSnapshot;
 import coop.sahkar.worker.stage.StageShape;
 import java.util.List;
@@ -92,7 +93,7 @@ final class Invariants {
                 throw new InvariantViolation("a shard of an unknown model is placed: " + shard);
             }
             ModelFootprint footprint = model.footprint();
-            bytes += footprint.memoryBytes(shard.span(), shard.kvCells());
+            bytes += footprint.memoryBytes(shard.span(), shard.kvCells(), KvMode.LEGACY);
         }
         require(
                 record != null && bytes <= record.memoryBytes(),
@@ -220,7 +221,24 @@ final class Invariants {
                 session.held(),
                 session.end() - session.held(),
                 cells);
-        return session.held();
+        return session.held() + checkDraftLanes(workerId, stage, session, sequences);
+    }
+
+    /** Checks that a session has its borrowed sequences to itself, and returns their positions. */
+    private static int checkDraftLanes(
+            String workerId, VirtualStage stage, SessionSnapshot session, Set<Integer> sequences) {
+        int positions = 0;
+        for (long rest = session.draftLanes(); rest != 0; rest &= rest - 1) {
+            int lane = Long.numberOfTrailingZeros(rest);
+            require(
+                    sequences.add(lane),
+                    "on %s the drafts of session %s use sequence %d, which has another owner",
+                    workerId,
+                    session.session(),
+                    lane);
+            positions += stage.model().cells(lane);
+        }
+        return positions;
     }
 
     /**

@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.lab.simulate;
 
+import coop.sahkar.deploy.lab.common.EventScheduler;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.List;
@@ -27,7 +28,7 @@ final class Trace {
      */
     Trace(EventScheduler scheduler, Consumer<String> listener) {
         this.scheduler = scheduler;
-        this.startMillis = scheduler.nowMillis();
+        this.startMillis = scheduler.now();
         this.listener = listener;
     }
 
@@ -39,7 +40,7 @@ final class Trace {
 
     /** Logs an event without triggering the invariant checks; generations check themselves. */
     void logSession(String subject, String message) {
-        long millis = scheduler.nowMillis() - startMillis;
+        long millis = scheduler.now() - startMillis;
         String line = formatSeconds(millis) + " " + subject + " " + message;
         for (int i = 0; i < line.length(); i++) {
             hash = (hash ^ line.charAt(i)) * FNV_PRIME;

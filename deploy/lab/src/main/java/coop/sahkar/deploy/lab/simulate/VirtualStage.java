@@ -145,15 +145,17 @@ final class VirtualStage implements StageInbox {
         world.invariants().checkSessions(worker.id, this);
         if (ready) {
             computing = true;
-            long millis = batchMillis();
+            long millis = batchMillis(engine.schedule());
             worker.schedule(millis, () -> onBatchDone(millis));
             return;
         }
         if (engine.isIdle()) {
             worker.onShardIdle(shard);
         }
-        long nanos = engine.isIdle() ? engine.idleNanos() : 0;
-        if (nanos < Long.MAX_VALUE) {
+        long nanos = engine.idleNanos();
+        if (!engine.isIdle()) {
+            wakeUpWithin(Math.ceilDiv(engine.sleepNanos(), NANOS_PER_MILLI));
+        } else if (nanos < Long.MAX_VALUE) {
             wakeUpWithin(Math.max(SteppedEngine.TICK_MILLIS, nanos / NANOS_PER_MILLI + 1));
         }
     }
@@ -175,8 +177,7 @@ final class VirtualStage implements StageInbox {
                 });
     }
 
-    private long batchMillis() {
-        int rows = Math.min(MAX_ROWS, engine.waitingRows());
+    private long batchMillis(int rows) {
         double micros =
                 shard.decodeMicros * worker.slowness() * (1 + (double) rows / ROWS_PER_DECODE_TIME);
         return Math.max(1, Math.round(micros / 1000));

@@ -1,7 +1,8 @@
 package coop.sahkar.deploy.lab.simulate;
 
 import coop.sahkar.coordinator.liveness.HeldShard;
-import coop.sahkar.coordinator.state.ModelFootprint;
+import coop.sahkar.proto.memory.KvMode;
+import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.worker.agent.config.Backoff;
 import coop.sahkar.worker.agent.host.ShardStateMachine;
 import coop.sahkar.worker.agent.host.ShardStateMachine.Effect;
@@ -424,7 +425,7 @@ final class VirtualWorker {
         ShardKey key = instance.key();
         ModelFootprint footprint = world.footprint(key.modelId());
         long weight = footprint.weightBytes(key.span());
-        long memory = footprint.memoryBytes(key.span(), instance.spec().kvCells());
+        long memory = footprint.memoryBytes(key.span(), instance.spec().kvCells(), KvMode.LEGACY);
         double seconds = (double) footprint.decodeBytes(key.span()) / hardware.bytesPerSecond();
         VirtualShard shard = new VirtualShard(instance, memory, weight, 1 + (int) (seconds * 1e6));
         shards.put(key, shard);

@@ -2,7 +2,6 @@ package coop.sahkar.deploy.lab.simulate;
 
 import coop.sahkar.coordinator.state.CoordinatorRecord;
 import coop.sahkar.coordinator.state.FeatureLevel;
-import coop.sahkar.coordinator.state.ModelFootprint;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.command.Command.AnnounceCoordinator;
@@ -10,9 +9,11 @@ import coop.sahkar.coordinator.state.command.Command.PublishModel;
 import coop.sahkar.coordinator.state.command.Command.RaiseLevel;
 import coop.sahkar.coordinator.state.command.Command.SetPolicy;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
+import coop.sahkar.deploy.lab.common.EventScheduler;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.ModelFootprint;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
@@ -137,7 +138,7 @@ final class World {
         gapMonitor.checkCovered();
         requestCoveredModels();
         awaitQuiescence();
-        runUntil(scheduler.nowMillis() + 2 * scenario.engineLimits().idleMillis());
+        runUntil(scheduler.now() + 2 * scenario.engineLimits().idleMillis());
         workers.forEach(worker -> worker.stages().forEach(invariants::checkReleased));
         coordinators.stream()
                 .filter(VirtualCoordinator::isUp)
@@ -146,9 +147,9 @@ final class World {
 
     /** Runs until every generation has ended and no gap is being closed, even on slow workers. */
     private void awaitQuiescence() {
-        long deadlineMillis = scheduler.nowMillis() + COMPLETION_TIMEOUT_MILLIS;
+        long deadlineMillis = scheduler.now() + COMPLETION_TIMEOUT_MILLIS;
         while (!workload.running().isEmpty() || gapMonitor.isAnyGapClosing()) {
-            if (scheduler.nowMillis() >= deadlineMillis) {
+            if (scheduler.now() >= deadlineMillis) {
                 throw new InvariantViolation(
                         "the world has healed, gaps are in %s, and %d generations neither finish nor fail: %s"
                                 .formatted(
@@ -158,7 +159,7 @@ final class World {
                                                 .map(VirtualGeneration::id)
                                                 .toList()));
             }
-            runUntil(scheduler.nowMillis() + 5 * SECOND);
+            runUntil(scheduler.now() + 5 * SECOND);
         }
     }
 
@@ -169,7 +170,7 @@ final class World {
     }
 
     private void runUntil(long endMillis) {
-        long nextCheck = scheduler.nowMillis() + CHECK_EVERY_MILLIS;
+        long nextCheck = scheduler.now() + CHECK_EVERY_MILLIS;
         long checked = 0;
         while (scheduler.step(endMillis)) {
             if (violation != null) {
@@ -177,9 +178,9 @@ final class World {
             }
             long changes = trace.poolEventCount();
             boolean changed = scenario.checksEveryEvent() && changes != checked;
-            if (changed || scheduler.nowMillis() >= nextCheck) {
+            if (changed || scheduler.now() >= nextCheck) {
                 invariants.checkAll(this);
-                nextCheck = scheduler.nowMillis() + CHECK_EVERY_MILLIS;
+                nextCheck = scheduler.now() + CHECK_EVERY_MILLIS;
                 checked = changes;
             }
         }
@@ -217,11 +218,11 @@ final class World {
     /** Whether clients still send random requests. */
     boolean isGeneratingRequests() {
         long end = START_MILLIS + scenario.faultMillis() + scenario.healMillis() / 4;
-        return scheduler.nowMillis() < end;
+        return scheduler.now() < end;
     }
 
     boolean isInjectingFaults() {
-        return scheduler.nowMillis() < START_MILLIS + scenario.faultMillis();
+        return scheduler.now() < START_MILLIS + scenario.faultMillis();
     }
 
     /** Adds the counters of the remaining workers to the statistics. */
@@ -379,7 +380,7 @@ final class World {
     }
 
     long nowMillis() {
-        return scheduler.nowMillis();
+        return scheduler.now();
     }
 
     Trace trace() {
@@ -420,7 +421,7 @@ final class World {
 
     /** The virtual time in nanoseconds, for the engines. */
     long nowNanos() {
-        return TimeUnit.MILLISECONDS.toNanos(scheduler.nowMillis());
+        return TimeUnit.MILLISECONDS.toNanos(scheduler.now());
     }
 
     /**
@@ -438,6 +439,6 @@ final class World {
     }
 
     double simulatedSeconds() {
-        return (scheduler.nowMillis() - START_MILLIS) / 1000.0;
+        return (scheduler.now() - START_MILLIS) / 1000.0;
     }
 }

@@ -9,6 +9,7 @@ import coop.sahkar.deploy.lab.common.PairCollector;
 import coop.sahkar.deploy.lab.common.Speed;
 import coop.sahkar.deploy.lab.common.SystemInfo;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.v1.ShardReport;
 import coop.sahkar.proto.v1.WorkerStatus;
 import coop.sahkar.worker.gguf.ModelSizes;
@@ -252,7 +253,7 @@ public final class ChainBench {
             for (ShardReport report : worker.getShardsList()) {
                 shard += report.getBytesTotal();
                 Span span = new Span(report.getSpan().getFirst(), report.getSpan().getEnd());
-                kv += report.getKvCells() * sizes.kvBytesPerPosition(span);
+                kv += sizes.footprint().cacheBytes(span, report.getKvCells(), KvMode.F16);
             }
             workers.add(
                     new BenchReport.WorkerMemory(

@@ -67,6 +67,10 @@ final class LocalServer implements AutoCloseable {
         }
     }
 
+    int port() {
+        return port;
+    }
+
     /** The address as {@code host:port}. */
     String address() {
         return HOST + ":" + port;

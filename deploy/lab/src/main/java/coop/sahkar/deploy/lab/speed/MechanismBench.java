@@ -4,13 +4,14 @@ import coop.sahkar.coordinator.placement.PlanInput;
 import coop.sahkar.coordinator.placement.PlanModel;
 import coop.sahkar.coordinator.placement.PlanWorker;
 import coop.sahkar.coordinator.placement.Planner;
-import coop.sahkar.coordinator.state.ModelFootprint;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.KvMode;
+import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.worker.boundarylog.BoundaryLog;
 import coop.sahkar.worker.boundarylog.LogBudget;
 import coop.sahkar.worker.boundarylog.LogStorage;
@@ -25,7 +26,6 @@ import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.util.ArrayList;
-import java.util.Collections;
 import java.util.List;
 import java.util.Locale;
 import java.util.Random;
@@ -97,7 +97,10 @@ public final class MechanismBench {
         try (BaselineModel model = new BaselineModel(library, file, 1, MODEL_POSITIONS)) {
             model.warmUp();
             List<Comparison> comparisons =
-                    List.of(jitWarmUp(), localSearch(sizes), logOnDisk(sizes.buffers().width()));
+                    List.of(
+                            jitWarmUp(),
+                            localSearch(sizes),
+                            logOnDisk(sizes.footprint().buffers().width()));
             long startNanos = CPU_NANOS.getAsLong();
             var _ = model.prefill(new int[PROMPT_TOKENS]);
             long prefilledNanos = CPU_NANOS.getAsLong();
@@ -139,23 +142,24 @@ public final class MechanismBench {
     }
 
     private static PlanModel planModel(ModelSizes sizes) {
-        ModelFootprint footprint =
-                new ModelFootprint(
-                        sizes.blockBytes(),
-                        sizes.headBytes(),
-                        sizes.tailBytes(),
-                        sizes.tied(),
-                        sizes.sharedBytes(),
-                        Collections.max(sizes.kvBytesPerPosition()),
-                        sizes.buffers());
+
         return new PlanModel(
-                "model", "model", footprint, sizes.splitPoints(), LlamaRelease.B4916, 0, true, 1);
+                "model",
+                "model",
+                sizes.footprint(),
+                sizes.splitPoints(),
+                LlamaRelease.B4916,
+                0,
+                true,
+                1);
     }
 
     /** Each worker has 30 to 130 % of the memory that the model needs, and reads 5 to 50 GB/s. */
     private static PlanInput randomPool(PlanModel model, Random random) {
         ModelFootprint footprint = model.footprint();
-        long modelBytes = footprint.memoryBytes(new Span(0, footprint.blockCount()), KV_POSITIONS);
+        long modelBytes =
+                footprint.memoryBytes(
+                        new Span(0, footprint.blockCount()), KV_POSITIONS, KvMode.LEGACY);
         int size = random.nextInt(MIN_WORKERS, MAX_WORKERS + 1);
         List<PlanWorker> workers = new ArrayList<>();
         for (int i = 0; i < size; i++) {

@@ -1,7 +1,11 @@
 package coop.sahkar.deploy.lab.speed;
 
+import coop.sahkar.deploy.demo.DemoPool;
 import coop.sahkar.deploy.lab.common.BenchException;
+import coop.sahkar.deploy.network.LatencyProxy;
 import java.io.IOException;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -10,6 +14,7 @@ import java.util.stream.Collectors;
 /** A set of local llama.cpp RPC servers, llama.cpp's own mechanism for distributed inference. */
 public final class RpcServers implements AutoCloseable {
     private final List<LocalServer> servers = new ArrayList<>();
+    private final List<LatencyProxy> proxies = new ArrayList<>();
 
     /**
      * Starts the servers.
@@ -48,8 +53,32 @@ public final class RpcServers implements AutoCloseable {
         return List.of("--rpc", addresses, "--n-gpu-layers", "999");
     }
 
+    /**
+     * The llama-server arguments that offload this many layers to these servers, through delay
+     * proxies.
+     */
+    public List<String> delayableArguments(int layers) throws IOException {
+        List<String> addresses = new ArrayList<>();
+        for (LocalServer server : servers) {
+            proxies.add(
+                    LatencyProxy.open(
+                            DemoPool.DELAYED_HOST,
+                            new InetSocketAddress(
+                                    InetAddress.getLoopbackAddress(), server.port())));
+            addresses.add(DemoPool.DELAYED_HOST + ":" + server.port());
+        }
+        return List.of(
+                "--rpc", String.join(",", addresses), "--n-gpu-layers", String.valueOf(layers));
+    }
+
+    /** Sets the one-way delay of those proxies. */
+    public void setDelay(long millis) {
+        proxies.forEach(proxy -> proxy.setDelayMillis(millis));
+    }
+
     @Override
     public void close() {
+        proxies.forEach(LatencyProxy::close);
         servers.forEach(LocalServer::close);
     }
 }

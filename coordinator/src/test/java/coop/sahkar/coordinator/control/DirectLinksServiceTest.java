@@ -1,0 +1,37 @@
+package coop.sahkar.coordinator.control;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import coop.sahkar.coordinator.common.AddressScope;
+import coop.sahkar.proto.v1.RendezvousReply;
+import coop.sahkar.proto.v1.RendezvousRequest;
+import java.net.InetAddress;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+/** What a worker learns of its peer. */
+class DirectLinksServiceTest {
+    private static final RendezvousRequest PEER =
+            RendezvousRequest.newBuilder().setPort(7400).addLanAddresses("192.168.1.5").build();
+
+    private static PeerOrigin at(String address) {
+        InetAddress origin = InetAddress.ofLiteral(address);
+        return new PeerOrigin(origin, AddressScope.of(origin));
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "198.51.100.1, 198.51.100.2, 198.51.100.1, 0",
+        "198.51.100.1, 198.51.100.1, 198.51.100.1, 1",
+        "198.51.100.1, 127.0.0.1, 198.51.100.1, 0",
+        "192.168.1.5, 198.51.100.2, '', 0",
+        "127.0.0.1, 10.0.0.2, '', 0"
+    })
+    void privateAddressesStayInTheirNetwork(
+            String peer, String viewer, String observed, int lanAddresses) {
+        RendezvousReply reply = DirectLinksService.describe(PEER, at(peer), 40_000, at(viewer));
+
+        assertThat(reply.getObservedAddress()).isEqualTo(observed);
+        assertThat(reply.getLanAddressesCount()).isEqualTo(lanAddresses);
+    }
+}

@@ -1,0 +1,207 @@
+package coop.sahkar.coordinator.placement;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import coop.sahkar.coordinator.liveness.WorkerTraits;
+import coop.sahkar.coordinator.state.AssignedShard;
+import coop.sahkar.coordinator.state.Placement;
+import coop.sahkar.proto.Cuts;
+import coop.sahkar.proto.LlamaRelease;
+import coop.sahkar.proto.ShardBuffers;
+import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.KvMode;
+import coop.sahkar.proto.memory.LayerBytes;
+import coop.sahkar.proto.memory.MemoryProfile;
+import coop.sahkar.proto.memory.ModelFootprint;
+import java.util.List;
+import java.util.Map;
+import java.util.SortedSet;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+
+/** Tests placement on donors' machines: their hours, their memory formula, and second replicas. */
+class DonorPlacementTest {
+    private static final long MB = 1_000_000;
+    private static final int LAYERS = 30;
+    private static final int SESSION_POSITIONS = 8192;
+    private static final WorkerTraits CURRENT = new WorkerTraits(true, false);
+    private static final WorkerTraits STOPPING = new WorkerTraits(true, true);
+
+    /** SmolLM2-135M in Q8_0. */
+    private static final ModelFootprint FOOTPRINT =
+            new ModelFootprint(
+                    LayerBytes.uniform(LAYERS, 3_764_736),
+                    30_081_024,
+                    30_081_024,
+                    true,
+                    2304,
+                    1_785_000,
+                    ShardBuffers.of(576, 49_152, 9),
+                    new MemoryProfile(
+                            LayerBytes.uniform(LAYERS, 768),
+                            LayerBytes.uniform(LAYERS, 0),
+                            true,
+                            0,
+                            0));
+
+    private static final Span WHOLE = new Span(0, LAYERS);
+
+    private int minStages;
+
+    private static PlanWorker worker(String id, long bytes, WorkerTraits traits) {
+        return new PlanWorker(id, bytes, 4000 * MB, LlamaRelease.V0_5)
+                .withMultiStage()
+                .withTraits(traits);
+    }
+
+    private static long needed(KvMode mode) {
+        return FOOTPRINT.memoryBytes(WHOLE, SESSION_POSITIONS, mode);
+    }
+
+    /** Plans until nothing changes. A model that is served stays served at every step. */
+    private Placement settle(Placement first, PlanWorker... workers) {
+        PlanModel model =
+                new PlanModel(
+                        "m@" + "0".repeat(64),
+                        "m",
+                        FOOTPRINT,
+                        new Cuts(LAYERS, 1),
+                        LlamaRelease.B4916,
+                        minStages,
+                        true,
+                        1,
+                        SESSION_POSITIONS,
+                        0);
+        Placement current = first;
+        for (int step = 0; step < 8; step++) {
+            Placement served = current;
+            List<PlanWorker> serving =
+                    Stream.of(workers).map(w -> w.serving(served.of(w.id()))).toList();
+            Plan plan =
+                    Planner.plan(
+                            new PlanInput(
+                                    serving, List.of(model), current, SESSION_POSITIONS, 256));
+            assertThat(plan.shortfalls()).isEmpty();
+            if (plan.assignments().equals(current.assignments())) {
+                return current;
+            }
+            current =
+                    new Placement(
+                            current.generation() + 1, current.generation(), plan.assignments());
+        }
+        throw new AssertionError("the placement does not converge: " + current);
+    }
+
+    private static boolean isServedWithout(Placement placement, String absent) {
+        SortedSet<Span> spans = new TreeSet<>();
+        placement
+                .assignments()
+                .forEach((id, shards) ->
+                        shards.stream()
+                                .filter(_ -> !id.equals(absent))
+                                .forEach(shard -> spans.add(shard.span())));
+        return Chains.minStages(LAYERS, spans) > 0;
+    }
+
+    @Test
+    void twoLargeDonorsEachHoldEveryLayer() {
+        for (minStages = 0; minStages <= 2; minStages++) {
+            for (long speed : List.of(500 * MB, 4000 * MB, 40_000 * MB)) {
+                PlanWorker a = worker("a", 8L << 30, CURRENT);
+                PlanWorker b =
+                        new PlanWorker("b", 8L << 30, speed, LlamaRelease.V0_5)
+                                .withMultiStage()
+                                .withTraits(CURRENT);
+                for (Placement placement :
+                        List.of(
+                                settle(Placement.EMPTY, a, b),
+                                settle(settle(Placement.EMPTY, a), a, b))) {
+                    assertThat(List.of("a", "b"))
+                            .as("%s", placement)
+                            .allMatch(lost -> isServedWithout(placement, lost));
+                }
+            }
+        }
+    }
+
+    @Test
+    void othersTakeOverBeforeAWorkersHoursEnd() {
+        // Three of these make a chain with a small KV cache, and none can hold a replica of "a".
+        PlanWorker[] small =
+                Stream.of("b", "c", "d")
+                        .map(id -> worker(id, 140 * MB, CURRENT))
+                        .toArray(PlanWorker[]::new);
+        AssignedShard whole = new AssignedShard("m@" + "0".repeat(64), WHOLE, SESSION_POSITIONS);
+        Placement before = new Placement(1, 0, new TreeMap<>(Map.of("a", List.of(whole))));
+
+        Placement after =
+                settle(
+                        before,
+                        worker("a", needed(KvMode.F16), STOPPING),
+                        small[0],
+                        small[1],
+                        small[2]);
+
+        assertThat(after.of("a")).as("it serves until it goes").containsExactly(whole);
+        assertThat(isServedWithout(after, "a")).as("%s", after).isTrue();
+    }
+
+    @Test
+    void aWorkerThatStopsSoonGetsNoNewShards() {
+        long bytes = needed(KvMode.F16);
+        Placement before =
+                settle(Placement.EMPTY, worker("a", bytes, CURRENT), worker("b", bytes, CURRENT));
+
+        Placement after =
+                settle(
+                        before,
+                        worker("a", bytes, STOPPING),
+                        worker("b", bytes, STOPPING),
+                        worker("c", bytes, CURRENT),
+                        worker("d", bytes, STOPPING));
+
+        assertThat(after.assignments())
+                .as("no download for a worker that is about to go")
+                .containsOnlyKeys("a", "b", "c");
+    }
+
+    @Test
+    void aWorkerThatStopsSoonStillGetsAModelThatNoOtherCanServe() {
+        assertThat(settle(Placement.EMPTY, worker("a", 1000 * MB, STOPPING)).of("a"))
+                .extracting(AssignedShard::span)
+                .containsExactly(WHOLE);
+    }
+
+    @Test
+    void aWorkerThatIsShortOfMemoryKeepsTheFullContextInAnEightBitCache() {
+        assertThat(needed(KvMode.Q8)).isLessThan(needed(KvMode.F16) - 80 * MB);
+
+        Placement placement = settle(Placement.EMPTY, worker("a", needed(KvMode.Q8), CURRENT));
+
+        assertThat(placement.of("a"))
+                .extracting(AssignedShard::kvCells)
+                .containsExactly(SESSION_POSITIONS);
+        assertThat(FOOTPRINT.modeFor(WHOLE, SESSION_POSITIONS, needed(KvMode.Q8)))
+                .isEqualTo(KvMode.Q8);
+        assertThat(FOOTPRINT.modeFor(WHOLE, SESSION_POSITIONS, needed(KvMode.F16)))
+                .isEqualTo(KvMode.F16);
+    }
+
+    @Test
+    void anOlderWorkerIsPlannedByItsOwnFormulaAndDisplacesNoShard() {
+        PlanWorker current = worker("a", needed(KvMode.Q8), CURRENT);
+        Placement before = settle(Placement.EMPTY, current);
+        long olderBytes = needed(KvMode.LEGACY) - 1;
+
+        Placement after = settle(before, current, worker("old", olderBytes, WorkerTraits.NONE));
+
+        assertThat(after.of("a")).isEqualTo(before.of("a"));
+        assertThat(after.of("old"))
+                .isNotEmpty()
+                .allMatch(shard ->
+                        FOOTPRINT.memoryBytes(shard.span(), shard.kvCells(), KvMode.LEGACY)
+                                <= olderBytes);
+    }
+}

@@ -1,0 +1,242 @@
+package coop.sahkar.deploy.cli.worker;
+
+import coop.sahkar.deploy.donor.Controls;
+import coop.sahkar.deploy.donor.Limit;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.ITypeConverter;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Spec;
+import picocli.CommandLine.TypeConversionException;
+
+/** The options that set a donor's limits. Each is checked when parsed, and kept as it was typed. */
+final class LimitOptions {
+    @Spec(Spec.Target.MIXEE)
+    private CommandSpec spec = CommandSpec.create();
+
+    @Option(
+            names = "--memory",
+            paramLabel = "SIZE",
+            converter = Memory.class,
+            description = {
+                "RAM to lend for weights and KV caches, such as 8G. GPU memory is lent in addition.",
+                "Default: what this machine can spare."
+            })
+    private @Nullable String memory;
+
+    @Option(
+            names = "--vram",
+            paramLabel = "SIZE",
+            converter = Vram.class,
+            description = {
+                "The most GPU memory to use, such as 6G. Default: most of what is free."
+            })
+    private @Nullable String vram;
+
+    @Option(
+            names = "--gpu",
+            paramLabel = "LAYERS",
+            converter = Gpu.class,
+            description = {
+                "GPU offload: off, auto for as many layers as fit, or a number of layers.",
+                "Default: auto."
+            })
+    private @Nullable String gpu;
+
+    @Option(
+            names = "--threads",
+            paramLabel = "N",
+            converter = Threads.class,
+            description = {"Number of compute threads. Default: one per core."})
+    private @Nullable String threads;
+
+    @Option(
+            names = "--disk",
+            paramLabel = "SIZE",
+            converter = Disk.class,
+            description = {"Disk space to lend for downloaded layers. Default: 46.6 GiB."})
+    private @Nullable String disk;
+
+    @Option(
+            names = "--log-disk",
+            paramLabel = "SIZE",
+            converter = LogDisk.class,
+            description = {
+                "Disk space for hidden states of running generations that do not fit in memory, so that a repair need not recompute them. Other users cannot read the files, and they are deleted when the generation ends. 0 disables it.",
+                "Default: 1G."
+            })
+    private @Nullable String logDisk;
+
+    @Option(
+            names = "--upload",
+            paramLabel = "RATE",
+            converter = Upload.class,
+            description = {
+                "The highest upload rate, such as 10Mbit/s or 500KB/s. Default: no limit."
+            })
+    private @Nullable String upload;
+
+    @Option(
+            names = "--monthly-traffic",
+            paramLabel = "SIZE",
+            converter = MonthlyTraffic.class,
+            description = {
+                "Pause for the rest of the month after sending and receiving this much, such as 200G. Default: no limit."
+            })
+    private @Nullable String monthlyTraffic;
+
+    @Option(
+            names = "--hours",
+            paramLabel = "HOURS",
+            converter = Hours.class,
+            description = {
+                "Run only in these hours, in local time: 22:00-7:00, 10pm-7am or 'Mon-Fri 18-8; Sat, Sun'. Default: always."
+            })
+    private @Nullable String hours;
+
+    @Option(
+            names = "--when-idle",
+            paramLabel = "TIME",
+            converter = WhenIdle.class,
+            description = {
+                "Run only after this long without input and without load from other programs, such as 10m. Default: off."
+            })
+    private @Nullable String whenIdle;
+
+    @Option(
+            names = "--on-battery",
+            paramLabel = "ACTION",
+            converter = OnBattery.class,
+            description = {
+                "What to do while this machine is on battery: pause or run. Default: run."
+            })
+    private @Nullable String onBattery;
+
+    /** The value of an option from any source; empty if it has none. */
+    private String value(Limit limit) {
+        String value =
+                switch (limit) {
+                    case MEMORY -> memory;
+                    case VRAM -> vram;
+                    case GPU -> gpu;
+                    case THREADS -> threads;
+                    case DISK -> disk;
+                    case LOG_DISK -> logDisk;
+                    case UPLOAD -> upload;
+                    case MONTHLY_TRAFFIC -> monthlyTraffic;
+                    case HOURS -> hours;
+                    case WHEN_IDLE -> whenIdle;
+                    case ON_BATTERY -> onBattery;
+                };
+        return value == null ? "" : value;
+    }
+
+    private boolean isOnCommandLine(Limit limit) {
+        return spec.commandLine().getParseResult().hasMatchedOption("--" + limit.key());
+    }
+
+    /** Applies the options on the command line. */
+    Controls applyTo(Controls saved) {
+        Controls controls = saved;
+        for (Limit limit : Limit.values()) {
+            controls = isOnCommandLine(limit) ? controls.with(limit, value(limit)) : controls;
+        }
+        return controls;
+    }
+
+    /** Applies the options from the settings file and the environment, then the command line. */
+    Controls applyWithSettingsTo(Controls saved) {
+        Controls controls = saved;
+        for (Limit limit : Limit.values()) {
+            controls =
+                    isOnCommandLine(limit)
+                            ? controls
+                            : controls.withConfigured(limit, value(limit));
+        }
+        return applyTo(controls);
+    }
+
+    private abstract static class Checked implements ITypeConverter<String> {
+        private final Limit limit;
+
+        Checked(Limit limit) {
+            this.limit = limit;
+        }
+
+        @Override
+        public String convert(String text) {
+            try {
+                String _ = limit.describe(text);
+                return text;
+            } catch (IllegalArgumentException e) {
+                throw new TypeConversionException(String.valueOf(e.getMessage()));
+            }
+        }
+    }
+
+    private static final class Memory extends Checked {
+        Memory() {
+            super(Limit.MEMORY);
+        }
+    }
+
+    private static final class Vram extends Checked {
+        Vram() {
+            super(Limit.VRAM);
+        }
+    }
+
+    private static final class Gpu extends Checked {
+        Gpu() {
+            super(Limit.GPU);
+        }
+    }
+
+    private static final class Threads extends Checked {
+        Threads() {
+            super(Limit.THREADS);
+        }
+    }
+
+    private static final class Disk extends Checked {
+        Disk() {
+            super(Limit.DISK);
+        }
+    }
+
+    private static final class LogDisk extends Checked {
+        LogDisk() {
+            super(Limit.LOG_DISK);
+        }
+    }
+
+    private static final class Upload extends Checked {
+        Upload() {
+            super(Limit.UPLOAD);
+        }
+    }
+
+    private static final class MonthlyTraffic extends Checked {
+        MonthlyTraffic() {
+            super(Limit.MONTHLY_TRAFFIC);
+        }
+    }
+
+    private static final class Hours extends Checked {
+        Hours() {
+            super(Limit.HOURS);
+        }
+    }
+
+    private static final class WhenIdle extends Checked {
+        WhenIdle() {
+            super(Limit.WHEN_IDLE);
+        }
+    }
+
+    private static final class OnBattery extends Checked {
+        OnBattery() {
+            super(Limit.ON_BATTERY);
+        }
+    }
+}

@@ -1,0 +1,72 @@
+package coop.sahkar.deploy.cli.worker;
+
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.DataOptions;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.deploy.donor.Controls;
+import coop.sahkar.deploy.donor.Durations;
+import java.time.Instant;
+import java.util.List;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Parameters;
+
+/** {@code sahkar pause}. */
+@Command(
+        name = "pause",
+        description = {
+            "Pause this machine's worker and free its memory.",
+            "",
+            "Running generations move to other workers. Downloaded layers stay on disk, and the pause outlasts a restart of the worker.",
+            ""
+        },
+        footer = {
+            "",
+            "Examples:",
+            "  sahkar pause            until 'sahkar resume'",
+            "  sahkar pause 2h",
+            "",
+            "Next steps: 'sahkar resume' ends the pause; 'sahkar limits' sets regular hours."
+        })
+public final class PauseCommand extends Subcommand {
+    @Mixin private DataOptions data = new DataOptions();
+
+    @Parameters(
+            paramLabel = "DURATION",
+            arity = "0..*",
+            description =
+                    "How long to pause, such as 30m, 2h or 1h30m. Default: until 'sahkar resume'.")
+    private List<String> duration = List.of();
+
+    @Override
+    public Integer call() throws InterruptedException {
+        Instant end = end();
+        WorkerFolder folder = new WorkerFolder(data.createFolder("worker"));
+        Controls controls = folder.update(saved -> saved.withPauseUntil(end));
+        if (folder.workerPid().isPresent()) {
+            note("Pausing ...");
+        }
+        out().println(
+                        folder.awaitApplied(controls)
+                                .map(state ->
+                                        state.pauseReason().isEmpty()
+                                                ? "The pause is over already."
+                                                : state.pauseReason() + ". Its memory is free.")
+                                .orElse(
+                                        "No worker is running with the data folder %s. One that starts there is paused."
+                                                .formatted(folder.path())));
+        out().flush();
+        return ExitCode.OK;
+    }
+
+    private Instant end() {
+        try {
+            return duration.isEmpty()
+                    ? Controls.FOREVER
+                    : Instant.now().plus(Durations.parse(String.join(" ", duration), false));
+        } catch (IllegalArgumentException e) {
+            throw new CommandFailure(ExitCode.USAGE, e.getMessage() + ".", e);
+        }
+    }
+}

@@ -1,0 +1,208 @@
+package coop.sahkar.deploy.cli.worker;
+
+import coop.sahkar.deploy.cli.connect.NodeMembership;
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.Endpoint;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.deploy.donor.Controls;
+import coop.sahkar.deploy.donor.Supervisor;
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.worker.agent.WorkerNode;
+import coop.sahkar.worker.agent.config.WorkerCertificate;
+import coop.sahkar.worker.agent.config.WorkerException;
+import coop.sahkar.worker.agent.config.WorkerIdentity;
+import coop.sahkar.worker.agent.config.WorkerOptions;
+import coop.sahkar.worker.agent.reconcile.ShardPhase;
+import coop.sahkar.worker.agent.reconcile.ShardStatus;
+import coop.sahkar.worker.store.piece.ShardKey;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.security.SecureRandom;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.function.Function;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The worker of this process across pauses. It keeps the data folder locked, and notices changes of
+ * the machine that need a restart. Only {@link #node} and {@link #close} may be called from other
+ * threads than the supervisor's.
+ */
+final class RestartableWorker implements Supervisor.Worker, AutoCloseable {
+    /** With the supervisor's poll and the unloading, this frees memory within five seconds. */
+    private static final long HANDOVER_MILLIS = 2_500;
+
+    private static final long MACHINE_CHECK_MILLIS = 5_000;
+
+    private final Path folder;
+    private final Function<Controls, WorkerOptions> options;
+    private final Supplier<Endpoint> listenAddress;
+    private final WorkerConsole console;
+    private final Time time;
+    private final boolean encrypted;
+    private final Map<ShardKey, Long> countedRows = new HashMap<>();
+    private volatile WorkerIdentity identity;
+    private volatile @Nullable WorkerNode node;
+    private @Nullable Endpoint boundTo;
+    private long checkedAtMillis;
+    private long tokens;
+    private long earlierTrafficBytes;
+
+    /**
+     * Locks the data folder and joins the pool if there is a token, even if the worker will pause.
+     *
+     * @param options builds the options for each start
+     * @param listenAddress the address that a start would listen on now
+     */
+    RestartableWorker(
+            WorkerOptions first,
+            Function<Controls, WorkerOptions> options,
+            Supplier<Endpoint> listenAddress,
+            WorkerConsole console,
+            Time time)
+            throws WorkerException, IOException {
+        this.folder = first.data();
+        this.options = options;
+        this.listenAddress = listenAddress;
+        this.console = console;
+        this.time = time;
+        this.identity = WorkerIdentity.open(folder, first.name(), new SecureRandom());
+        try {
+            if (first.joinToken() != null) {
+                WorkerCertificate.open(first, identity.workerId(), time).close();
+            }
+        } catch (WorkerException e) {
+            identity.close();
+            throw e;
+        }
+        this.encrypted = NodeMembership.load(folder).hasCertificate();
+        this.checkedAtMillis = time.monotonicMillis();
+    }
+
+    /** The running worker; empty during a pause. */
+    Optional<WorkerNode> node() {
+        return Optional.ofNullable(node);
+    }
+
+    @Override
+    public void start(Controls controls) throws WorkerException {
+        var _ = restoreFolder();
+        if (encrypted && !NodeMembership.load(folder).hasCertificate()) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "The worker's certificate in %s was deleted, so it has stopped. Join the pool again with a new token: sahkar worker --join FILE --id NEW-NAME"
+                            .formatted(folder));
+        }
+        boundTo = listenAddress.get();
+        WorkerNode started = WorkerNode.start(options.apply(controls), identity, console, time);
+        node = started;
+        started.metricsUrl().ifPresent(url -> console.print("Metrics at " + url));
+    }
+
+    @Override
+    public void stop() throws InterruptedException {
+        WorkerNode running = Objects.requireNonNull(node);
+        long _ = tokens();
+        try {
+            var _ = running.leave(HANDOVER_MILLIS, _ -> {});
+        } finally {
+            running.abortDrain();
+            running.close();
+            earlierTrafficBytes += running.trafficBytes();
+            countedRows.clear();
+            node = null;
+            console.onStopped();
+        }
+    }
+
+    @Override
+    public boolean needsRestart() {
+        if (time.monotonicMillis() - checkedAtMillis < MACHINE_CHECK_MILLIS) {
+            return false;
+        }
+        checkedAtMillis = time.monotonicMillis();
+        return restoreFolder() || (node != null && !listenAddress.get().equals(boundTo));
+    }
+
+    /**
+     * Creates the data folder again if it was cleaned up; returns whether that was necessary.
+     *
+     * @throws CommandFailure if the worker cannot go on
+     */
+    private boolean restoreFolder() {
+        boolean intact = identity.isIntact();
+        try {
+            if (!intact) {
+                identity.close();
+                identity = WorkerIdentity.open(folder, identity.workerId(), new SecureRandom());
+                console.print(
+                        "Files in %s were deleted; the worker restores them".formatted(folder));
+            }
+        } catch (WorkerException | IOException e) {
+            throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
+        }
+
+        return !intact;
+    }
+
+    @Override
+    public void announceStop(long inSeconds) {
+        node().ifPresent(running -> running.announceStop(inSeconds));
+    }
+
+    private List<ShardStatus> shards() {
+        return node().map(WorkerNode::shards).orElse(List.of());
+    }
+
+    @Override
+    public long tokens() {
+        Map<ShardKey, Long> before = new HashMap<>(countedRows);
+        countedRows.clear();
+        for (ShardStatus shard : shards()) {
+            long rows = shard.stats() == null ? 0 : shard.stats().rowsComputed();
+            long counted = before.getOrDefault(shard.key(), 0L);
+            tokens += rows >= counted ? rows - counted : rows; // fewer after a reload
+            countedRows.put(shard.key(), rows);
+        }
+        return tokens;
+    }
+
+    @Override
+    public long trafficBytes() {
+        return earlierTrafficBytes + node().map(WorkerNode::trafficBytes).orElse(0L);
+    }
+
+    @Override
+    public String activity() {
+        List<ShardStatus> shards = shards();
+        long layers =
+                shards.stream()
+                        .filter(shard -> shard.phase() == ShardPhase.SERVING)
+                        .mapToLong(shard -> shard.key().span().length())
+                        .sum();
+        if (!node().map(WorkerNode::isAttached).orElse(false)) {
+            return "Connecting to the pool";
+        }
+        if (layers == 0) {
+            return shards.isEmpty() ? "Waiting for layers to serve" : "Preparing layers";
+        }
+        int sessions = node().map(WorkerNode::sessions).orElse(0);
+        return "Serving %d layer%s, %s"
+                .formatted(
+                        layers,
+                        layers == 1 ? "" : "s",
+                        sessions == 0
+                                ? "idle"
+                                : sessions == 1 ? "1 session" : sessions + " sessions");
+    }
+
+    @Override
+    public void close() throws IOException {
+        node().ifPresent(WorkerNode::close);
+        identity.close();
+    }
+}

@@ -1,0 +1,53 @@
+package coop.sahkar.deploy.cli.worker;
+
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.DataOptions;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.deploy.donor.Controls;
+import coop.sahkar.deploy.donor.Problems;
+import coop.sahkar.deploy.donor.WorkerState;
+import java.util.Optional;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+
+/** {@code sahkar resume}. */
+@Command(
+        name = "resume",
+        description = {
+            "End the pause of this machine's worker.",
+            "",
+            "It loads its layers from disk again, unless its hours or another limit keep it paused.",
+            ""
+        },
+        footer = {
+            "",
+            "Examples:",
+            "  sahkar resume",
+            "",
+            "Next steps: 'sahkar limits' shows what else can pause the worker."
+        })
+public final class ResumeCommand extends Subcommand {
+    @Mixin private DataOptions data = new DataOptions();
+
+    @Override
+    public Integer call() throws InterruptedException {
+        WorkerFolder folder = new WorkerFolder(data.createFolder("worker"));
+        Optional<WorkerState> state = folder.awaitApplied(folder.update(Controls::withoutPause));
+        String failure = state.map(one -> one.problems().get(Problems.Kind.STOPPED)).orElse("");
+        if (!failure.isEmpty()) {
+            throw new CommandFailure(ExitCode.FAILED, failure);
+        }
+        out().println(
+                        state.map(one ->
+                                        one.pauseReason().isEmpty()
+                                                ? "The worker is running."
+                                                : one.pauseReason()
+                                                        + ". 'sahkar limits' changes that.")
+                                .orElse(
+                                        "No worker is running with the data folder %s; 'sahkar worker' starts one."
+                                                .formatted(folder.path())));
+        out().flush();
+        return ExitCode.OK;
+    }
+}

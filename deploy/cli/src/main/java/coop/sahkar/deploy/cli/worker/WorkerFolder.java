@@ -1,0 +1,86 @@
+package coop.sahkar.deploy.cli.worker;
+
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.deploy.cli.support.FileErrors;
+import coop.sahkar.deploy.donor.Controls;
+import coop.sahkar.deploy.donor.WorkerState;
+import coop.sahkar.worker.agent.config.WorkerException;
+import coop.sahkar.worker.agent.config.WorkerIdentity;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Optional;
+import java.util.concurrent.TimeUnit;
+import java.util.function.UnaryOperator;
+
+/** A worker's data folder as commands see it: its controls, and the worker that may run there. */
+record WorkerFolder(Path path) {
+    private static final long POLL_MILLIS = 50;
+
+    /** A worker that is starting or loading a large shard reads its controls late. */
+    private static final Duration RESPONSE_TIMEOUT = Duration.ofMinutes(2);
+
+    /** The saved controls with a change applied; nothing is written. */
+    Controls controls(UnaryOperator<Controls> change) {
+        try {
+            return change.apply(Controls.read(path).orElse(Controls.NONE)).validate();
+        } catch (IllegalArgumentException e) {
+            throw new CommandFailure(ExitCode.USAGE, String.valueOf(e.getMessage()), e);
+        } catch (IOException e) {
+            throw failure("read", e);
+        }
+    }
+
+    /** Changes and saves the controls. */
+    Controls update(UnaryOperator<Controls> change) {
+        Controls controls = controls(change);
+        try {
+            controls.write(path);
+        } catch (IOException e) {
+            throw failure("saved", e);
+        }
+        return controls;
+    }
+
+    private CommandFailure failure(String action, IOException cause) {
+        return new CommandFailure(
+                ExitCode.FAILED,
+                "The worker's limits in %s cannot be %s (%s)."
+                        .formatted(path, action, FileErrors.reason(cause)),
+                cause);
+    }
+
+    /** The process id of the worker that runs here. */
+    Optional<Long> workerPid() {
+        try {
+            return WorkerIdentity.lockHolderPid(path);
+        } catch (WorkerException e) {
+            throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
+        }
+    }
+
+    /** Waits until the worker has applied a pause or its end; empty if no worker is running. */
+    Optional<WorkerState> awaitApplied(Controls controls) throws InterruptedException {
+        long deadline = System.nanoTime() + RESPONSE_TIMEOUT.toNanos();
+        while (workerPid().isPresent()) {
+            try {
+                Optional<WorkerState> state =
+                        WorkerState.read(path)
+                                .filter(one -> one.appliedPause().equals(controls.pausedUntil()));
+                if (state.isPresent()) {
+                    return state;
+                }
+            } catch (IOException e) {
+                throw failure("read", e);
+            }
+            if (System.nanoTime() - deadline > 0) {
+                throw new CommandFailure(
+                        ExitCode.FAILED,
+                        "The change is saved, but the worker has not applied it. If it is of an older version, stop it with 'sahkar drain' and start it again.");
+            }
+            TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
+        }
+        return Optional.empty();
+    }
+}

@@ -1,0 +1,146 @@
+package coop.sahkar.deploy.donor;
+
+import java.time.Duration;
+import java.time.Instant;
+import java.time.ZoneOffset;
+import java.time.ZonedDateTime;
+import java.time.format.DateTimeFormatter;
+import java.time.temporal.ChronoUnit;
+import java.util.Locale;
+import java.util.Optional;
+import org.jspecify.annotations.Nullable;
+
+/** Decides whether the donor's controls allow the worker to run now. Confined to one thread. */
+final class Conditions {
+    /** The machine is in use if other programs take more than this share of its CPU or GPU. */
+    static final double BUSY_LOAD = 0.25;
+
+    static final long SAMPLE_MILLIS = 2_000;
+
+    /** Load counts only if it lasts this many samples, so that a brief background job does not. */
+    static final int BUSY_SAMPLES = 3;
+
+    /** A GPU's reported utilization lags behind the work, including this worker's own. */
+    private static final long OWN_GPU_LOAD_MILLIS = 5_000;
+
+    private static final long NEVER = Long.MIN_VALUE / 2;
+    private static final DateTimeFormatter WHEN =
+            DateTimeFormatter.ofPattern("EEE d MMM HH:mm", Locale.ENGLISH);
+
+    private final Sensors sensors;
+    private final Problems problems;
+    private Controls controls = Controls.NONE;
+    private @Nullable Schedule hours;
+    private ZonedDateTime hoursCheckedAt = Instant.EPOCH.atZone(ZoneOffset.UTC);
+    private Optional<ZonedDateTime> hoursChangeAt = Optional.empty();
+    private long sampledAtMillis = NEVER;
+    private long computedAtMillis = NEVER;
+    private long inUseAtMillis = NEVER;
+    private int busySamples;
+    private boolean onBattery;
+
+    Conditions(Sensors sensors, Problems problems) {
+        this.sensors = sensors;
+        this.problems = problems;
+    }
+
+    void setControls(Controls next) {
+        controls = next;
+        hours = next.isSet(Limit.HOURS) ? Schedule.parse(next.text(Limit.HOURS)) : null;
+        hoursCheckedAt = Instant.EPOCH.atZone(ZoneOffset.UTC);
+        sampledAtMillis = NEVER;
+    }
+
+    /** Records that the worker has just computed, so that GPU load may be its own. */
+    void onComputed(long monotonicMillis) {
+        computedAtMillis = monotonicMillis;
+    }
+
+    /** Returns why the worker must not run, as a line for the donor; empty if it may. */
+    Optional<String> pauseReason(ZonedDateTime now, long monotonicMillis, long trafficBytes) {
+        if (monotonicMillis - sampledAtMillis >= SAMPLE_MILLIS) {
+            sample(monotonicMillis);
+        }
+        Instant pausedUntil = controls.pausedUntil();
+        if (pausedUntil.isAfter(now.toInstant())) {
+            return Optional.of(
+                    pausedUntil.equals(Controls.FOREVER)
+                            ? "Paused until you resume"
+                            : "Paused until " + WHEN.format(pausedUntil.atZone(now.getZone())));
+        }
+        if (hours != null && !hours.isOpen(now)) {
+            return Optional.of(
+                    "Paused outside its hours"
+                            + nextChangeOfHours(now)
+                                    .map(start -> ", until " + WHEN.format(start))
+                                    .orElse(""));
+        }
+        if (trafficBytes >= controls.number(Limit.MONTHLY_TRAFFIC).orElse(Long.MAX_VALUE)) {
+            return Optional.of(
+                    "Paused until next month: its %s of traffic are used up"
+                            .formatted(controls.describe(Limit.MONTHLY_TRAFFIC)));
+        }
+        if (onBattery) {
+            return Optional.of("Paused while this machine is on battery");
+        }
+        if (monotonicMillis - inUseAtMillis < controls.number(Limit.WHEN_IDLE).orElse(0)) {
+            return Optional.of(
+                    "Paused until this machine has been idle for "
+                            + controls.describe(Limit.WHEN_IDLE));
+        }
+        return Optional.empty();
+    }
+
+    /** The seconds until the hours end, at least 1; 0 if they never do. */
+    long secondsUntilHoursEnd(ZonedDateTime now) {
+        return nextChangeOfHours(now)
+                .map(end -> Math.max(1, Duration.between(now, end).toSeconds()))
+                .orElse(0L);
+    }
+
+    private Optional<ZonedDateTime> nextChangeOfHours(ZonedDateTime now) {
+        ZonedDateTime minute = now.truncatedTo(ChronoUnit.MINUTES);
+        if (!minute.equals(hoursCheckedAt)) {
+            hoursCheckedAt = minute;
+            hoursChangeAt = hours == null ? Optional.empty() : hours.nextChange(now);
+        }
+        return hoursChangeAt;
+    }
+
+    private void sample(long nowMillis) {
+        sampledAtMillis = nowMillis;
+        try {
+            onBattery = controls.number(Limit.ON_BATTERY).orElse(0) == 1 && sensors.isOnBattery();
+            if (controls.isSet(Limit.WHEN_IDLE)) {
+                sampleUse(nowMillis);
+            } else {
+                problems.resolve(Problems.Kind.SENSORS);
+            }
+        } catch (LinkageError | UnsupportedOperationException e) {
+            problems.report(
+                    Problems.Kind.SENSORS,
+                    "This machine's load and battery cannot be read (%s), so they do not pause the worker; use --hours instead"
+                            .formatted(e));
+        }
+    }
+
+    private void sampleUse(long nowMillis) {
+        Optional<Duration> input = sensors.inputIdleTime();
+        if (input.isPresent()) {
+            inUseAtMillis = Math.max(inUseAtMillis, nowMillis - input.get().toMillis());
+            problems.resolve(Problems.Kind.SENSORS);
+        } else {
+            problems.report(
+                    Problems.Kind.SENSORS,
+                    "Keyboard and mouse input cannot be seen on this desktop, so only load counts as use; on X11, install xprintidle");
+        }
+        boolean busy =
+                sensors.otherCpuLoad() > BUSY_LOAD
+                        || (nowMillis - computedAtMillis > OWN_GPU_LOAD_MILLIS
+                                && sensors.gpuLoad() > BUSY_LOAD);
+        busySamples = busy ? busySamples + 1 : 0;
+        if (busySamples >= BUSY_SAMPLES) {
+            inUseAtMillis = nowMillis;
+        }
+    }
+}

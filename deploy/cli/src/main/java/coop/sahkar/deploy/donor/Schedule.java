@@ -1,0 +1,236 @@
+package coop.sahkar.deploy.donor;
+
+import java.time.DayOfWeek;
+import java.time.ZonedDateTime;
+import java.time.format.TextStyle;
+import java.time.temporal.ChronoUnit;
+import java.util.ArrayList;
+import java.util.BitSet;
+import java.util.EnumSet;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The hours of the week in which a worker may run, by the local wall clock. Hours that pass
+ * midnight belong to the day on which they begin.
+ */
+public final class Schedule {
+    private static final int DAY_MINUTES = 24 * 60;
+    private static final int WEEK_MINUTES = 7 * DAY_MINUTES;
+    private static final int NOON_HOUR = 12;
+
+    /** A week, and the hour by which a change to winter time lengthens it. */
+    private static final int MAX_LOOKAHEAD_MINUTES = WEEK_MINUTES + 60;
+
+    private static final String TIME =
+            "(\\d{1,2})(?:[:.h]?(\\d\\d))?(?:h\\b)?\\s*(?:([ap])\\.?m\\b\\.?)?";
+    private static final String DAY =
+            "(mon|tue|wed|thu|fri|sat|sun)(?:s|r|rs|days?|sdays?|nesdays?|rsdays?|urdays?)?\\b\\.?";
+    private static final Pattern TIMES = Pattern.compile(TIME + "\\s*-\\s*" + TIME);
+    private static final Pattern DAYS = Pattern.compile(DAY + "(?:\\s*-\\s*" + DAY + ")?");
+    private static final Pattern FILLER = Pattern.compile("[\\s,:=&+]+|(?:and|on|from)\\b");
+    private static final Map<String, String> SYNONYMS =
+            Map.of(
+                    "\\p{Pd}|\\b(to|until|till|through)\\b", "-",
+                    "\\h", " ",
+                    "\\bweekdays?\\b", "mon-fri",
+                    "\\bweekends?\\b", "sat-sun",
+                    "\\b(daily|every ?day|always)\\b", "mon-sun",
+                    "\\ball ?day\\b", "0-24",
+                    "\\bnoon\\b", "12pm",
+                    "\\bmidnight\\b", "12am");
+
+    /** Some days, and the hours on each. Without days, every day; without hours, the whole day. */
+    private static final class Rule {
+        final Set<DayOfWeek> days = EnumSet.noneOf(DayOfWeek.class);
+        final List<Hours> hours = new ArrayList<>();
+
+        @Override
+        public String toString() {
+            String times =
+                    hours.isEmpty() || hours.equals(List.of(new Hours(0, DAY_MINUTES)))
+                            ? "all day"
+                            : hours.stream().map(Hours::toString).collect(Collectors.joining(", "));
+            String names =
+                    days.stream()
+                            .map(day -> day.getDisplayName(TextStyle.SHORT, Locale.ENGLISH))
+                            .collect(Collectors.joining(","));
+            return (days.isEmpty() || days.size() == DayOfWeek.values().length ? "daily" : names)
+                    + " "
+                    + times;
+        }
+    }
+
+    /** Minutes since midnight; {@code end} is on the next day if it is not after {@code first}. */
+    private record Hours(int first, int end) {
+        int length() {
+            return end > first ? end - first : end + DAY_MINUTES - first;
+        }
+
+        @Override
+        public String toString() {
+            return String.format(
+                    Locale.ROOT, "%02d:%02d-%02d:%02d", first / 60, first % 60, end / 60, end % 60);
+        }
+    }
+
+    private final List<Rule> rules;
+    private final BitSet openMinutes = new BitSet(WEEK_MINUTES);
+
+    private Schedule(List<Rule> rules) {
+        this.rules = rules;
+        for (Rule rule : rules) {
+            for (DayOfWeek day : rule.days.isEmpty() ? EnumSet.allOf(DayOfWeek.class) : rule.days) {
+                for (Hours hours :
+                        rule.hours.isEmpty() ? List.of(new Hours(0, DAY_MINUTES)) : rule.hours) {
+                    int first = (day.getValue() - 1) * DAY_MINUTES + hours.first;
+                    IntStream.range(first, first + hours.length())
+                            .forEach(minute -> openMinutes.set(minute % WEEK_MINUTES));
+                }
+            }
+        }
+    }
+
+    /**
+     * Parses {@code 22:00-7:00}, {@code 10pm-7am} or {@code Mon-Fri 22-7; Sat, Sun}.
+     *
+     * @throws IllegalArgumentException naming the part that is not understood
+     */
+    public static Schedule parse(String text) {
+        String normalized = text.toLowerCase(Locale.ROOT);
+        for (Map.Entry<String, String> synonym : new TreeMap<>(SYNONYMS).entrySet()) {
+            normalized = normalized.replaceAll(synonym.getKey(), synonym.getValue());
+        }
+        List<Rule> rules = new ArrayList<>();
+        for (String part : normalized.split("[;\\n]", -1)) {
+            rules.addAll(parseRules(part));
+        }
+        if (rules.isEmpty()) {
+            throw invalid(text);
+        }
+        return new Schedule(rules);
+    }
+
+    private static List<Rule> parseRules(String text) {
+        List<Rule> rules = new ArrayList<>(List.of(new Rule()));
+        boolean commaAfterHours = false;
+        for (int at = 0; at < text.length(); ) {
+            Matcher times = TIMES.matcher(text).region(at, text.length());
+            Matcher days = DAYS.matcher(text).region(at, text.length());
+            Matcher filler = FILLER.matcher(text).region(at, text.length());
+            if (times.lookingAt()) {
+                rules.getLast().hours.add(hours(times));
+                at = times.end();
+                commaAfterHours = text.startsWith(",", at);
+            } else if (days.lookingAt()) {
+                // In "22-7 on weekdays", the days belong to the hours before them.
+                boolean trailing =
+                        rules.size() == 1
+                                && !commaAfterHours
+                                && !DAYS.matcher(text).region(0, firstDigit(text)).find()
+                                && !TIMES.matcher(text).find(at);
+                if (!rules.getLast().hours.isEmpty() && !trailing) {
+                    rules.add(new Rule());
+                }
+                addDays(rules.getLast().days, days);
+                at = days.end();
+            } else if (filler.lookingAt()) {
+                at = filler.end();
+            } else {
+                throw invalid(text.substring(at).strip());
+            }
+        }
+        rules.removeIf(rule -> rule.days.isEmpty() && rule.hours.isEmpty());
+        return rules;
+    }
+
+    private static int firstDigit(String text) {
+        return text.replaceFirst("\\d.*", "").length();
+    }
+
+    private static void addDays(Set<DayOfWeek> days, Matcher range) {
+        DayOfWeek day = day(range.group(1));
+        DayOfWeek last = range.group(2) == null ? day : day(range.group(2));
+        for (days.add(day); day != last; days.add(day)) {
+            day = day.plus(1);
+        }
+    }
+
+    private static DayOfWeek day(String abbreviation) {
+        return Stream.of(DayOfWeek.values())
+                .filter(day -> day.name().startsWith(abbreviation.toUpperCase(Locale.ROOT)))
+                .findFirst()
+                .orElseThrow();
+    }
+
+    private static Hours hours(Matcher times) {
+        String firstHalf = times.group(3);
+        String endHalf = times.group(6);
+        int firstHour = Integer.parseInt(times.group(1));
+        if (firstHalf == null && endHalf != null && firstHour >= 1 && firstHour <= NOON_HOUR) {
+            // "1-5pm" lies within the afternoon, and "9-5pm" begins in the morning.
+            boolean sameHalf =
+                    firstHour % NOON_HOUR <= Integer.parseInt(times.group(4)) % NOON_HOUR;
+            firstHalf = sameHalf == endHalf.equals("p") ? "p" : "a";
+        }
+        int first = minutes(times, 1, firstHalf) % DAY_MINUTES;
+        int end = minutes(times, 4, endHalf);
+        if (first == end) {
+            throw new IllegalArgumentException(
+                    "'%s' begins and ends at the same time; write 'all day' for a whole day"
+                            .formatted(times.group().strip()));
+        }
+        return new Hours(first, end);
+    }
+
+    private static int minutes(Matcher times, int group, @Nullable String half) {
+        int hour = Integer.parseInt(times.group(group));
+        int minute = times.group(group + 1) == null ? 0 : Integer.parseInt(times.group(group + 1));
+        if (minute >= 60
+                || hour * 60 + minute > DAY_MINUTES
+                || (half != null && (hour < 1 || hour > NOON_HOUR))) {
+            throw invalid(times.group().strip());
+        }
+        return (half == null ? hour : hour % NOON_HOUR + (half.equals("p") ? NOON_HOUR : 0)) * 60
+                + minute;
+    }
+
+    private static IllegalArgumentException invalid(String part) {
+        return new IllegalArgumentException(
+                "'%s' is not understood; write hours such as 22:00-7:00, 10pm-7am or 'Mon-Fri 18-8; Sat, Sun'"
+                        .formatted(part));
+    }
+
+    public boolean isOpen(ZonedDateTime time) {
+        return openMinutes.get(
+                (time.getDayOfWeek().getValue() - 1) * DAY_MINUTES
+                        + time.getHour() * 60
+                        + time.getMinute());
+    }
+
+    /** When the hours next begin or end; empty if they never end. */
+    public Optional<ZonedDateTime> nextChange(ZonedDateTime now) {
+        boolean open = isOpen(now);
+        // Steps are in elapsed time, so a change to or from summer time is taken into account.
+        return Stream.iterate(now.truncatedTo(ChronoUnit.MINUTES), time -> time.plusMinutes(1))
+                .limit(openMinutes.cardinality() == WEEK_MINUTES ? 0 : MAX_LOOKAHEAD_MINUTES)
+                .filter(time -> isOpen(time) != open)
+                .findFirst();
+    }
+
+    /** The hours in one standard notation, which {@link #parse} accepts. */
+    @Override
+    public String toString() {
+        return rules.stream().map(Rule::toString).collect(Collectors.joining("; "));
+    }
+}

@@ -1,0 +1,289 @@
+package coop.sahkar.deploy.donor;
+
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.worker.agent.config.WorkerException;
+import java.io.IOException;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+import java.time.Instant;
+import java.time.LocalDate;
+import java.time.ZoneId;
+import java.time.ZonedDateTime;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.function.Consumer;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Starts and stops a worker as its donor's controls demand. A pause stops the whole worker in an
+ * orderly way, so it frees all memory and needs nothing from the coordinators but a leave.
+ *
+ * <p>One thread calls {@link #tick}; any thread may read the {@link #status}.
+ */
+public final class Supervisor implements AutoCloseable {
+    private static final Logger LOG = LoggerFactory.getLogger(Supervisor.class);
+
+    /** The delay before a worker that failed to resume is started again. */
+    static final long RETRY_MILLIS = 30_000;
+
+    /** A crash loses at most this much of the counts. */
+    private static final long SAVE_MILLIS = 5 * 60_000;
+
+    /** The supervised worker, which can be started any number of times. */
+    public interface Worker {
+        /** Starts it with these limits. */
+        void start(Controls controls) throws WorkerException;
+
+        /** Hands its sessions over, and returns when its memory is free. */
+        void stop() throws InterruptedException;
+
+        /** True if the machine has changed so that the worker must be restarted. */
+        boolean needsRestart();
+
+        /** Tells the pool when the donor's hours end; 0 for never. */
+        void announceStop(long inSeconds);
+
+        /** The tokens that it has computed since this process started. */
+        long tokens();
+
+        /** The bytes that it has sent and received since this process started. */
+        long trafficBytes();
+
+        /** What it is doing, as a line for the donor. */
+        String activity();
+    }
+
+    /** What the donor sees. */
+    public record Status(String activity, Contribution given, Controls controls) {}
+
+    private final Path folder;
+    private final Worker worker;
+    private final Conditions conditions;
+    private final Problems problems;
+    private final Time time;
+    private final ZoneId zone;
+    private final Consumer<String> output;
+    private Controls controls;
+    private Contribution given;
+    private long countedTokens;
+    private long countedBytes;
+    private boolean running;
+    private boolean released;
+    private String pauseReason = "";
+    private long retryAtMillis;
+    private long savedAtMillis;
+    private long tickedAtMillis;
+    private long controlsReadAt;
+    private @Nullable WorkerState savedState;
+    private volatile Status status;
+
+    /**
+     * Creates a supervisor; {@link #start} starts the worker.
+     *
+     * @param folder the worker's data folder
+     * @param controls valid controls, which are saved there
+     * @param output prints a line for the donor
+     */
+    public Supervisor(
+            Path folder,
+            Controls controls,
+            Worker worker,
+            Sensors sensors,
+            Problems problems,
+            Time time,
+            ZoneId zone,
+            Consumer<String> output) {
+        this.folder = folder;
+        this.controls = controls;
+        this.worker = worker;
+        this.conditions = new Conditions(sensors, problems);
+        this.problems = problems;
+        this.time = time;
+        this.zone = zone;
+        this.output = output;
+        this.given = readContribution();
+        this.status = new Status("Starting", given, controls);
+        this.retryAtMillis = time.monotonicMillis();
+        this.savedAtMillis = retryAtMillis;
+        this.tickedAtMillis = retryAtMillis;
+        conditions.setControls(controls);
+    }
+
+    private Contribution readContribution() {
+        try {
+            return Contribution.read(folder);
+        } catch (IOException e) {
+            LOG.warn("The counts of tokens and traffic start from zero: {}", e.toString());
+            return new Contribution(LocalDate.EPOCH, 0, 0, 0);
+        }
+    }
+
+    /**
+     * Starts the worker, unless it must pause.
+     *
+     * @throws WorkerException if it cannot start; only later attempts are retried
+     */
+    public synchronized void start() throws WorkerException, InterruptedException {
+        apply(false);
+        publish();
+    }
+
+    /** A cheap check whether a {@link #tick} is due, so that an idle worker does little. */
+    public synchronized boolean isDue() {
+        return time.monotonicMillis() - tickedAtMillis >= Conditions.SAMPLE_MILLIS
+                || controlsModifiedAt() != controlsReadAt;
+    }
+
+    private long controlsModifiedAt() {
+        return folder.resolve(Controls.FILE).toFile().lastModified();
+    }
+
+    /** Applies changes of the controls, the clock and the machine. */
+    public synchronized void tick() throws InterruptedException {
+        if (released) {
+            return;
+        }
+        tickedAtMillis = time.monotonicMillis();
+        controlsReadAt = controlsModifiedAt();
+        boolean restart = worker.needsRestart();
+        restart |= reloadControls();
+        try {
+            apply(restart);
+        } catch (WorkerException e) {
+            retryAtMillis = time.monotonicMillis() + RETRY_MILLIS;
+            problems.report(
+                    Problems.Kind.STOPPED,
+                    "The worker cannot resume, and keeps trying: " + e.getMessage());
+        }
+        publish();
+    }
+
+    /** Stops supervising, so that the caller can shut the worker down. */
+    public synchronized void release() {
+        released = true;
+    }
+
+    public Status status() {
+        return status;
+    }
+
+    /** Returns true if the new controls need a restart. */
+    private boolean reloadControls() {
+        try {
+            Optional<Controls> saved = Controls.read(folder);
+            if (saved.isEmpty()) {
+                controls.write(folder); // deleting the file must not lift the limits
+                savedState = null;
+            }
+            Controls before = controls;
+            if (!saved.orElse(before).equals(before)) {
+                controls = saved.orElseThrow().validate();
+                conditions.setControls(controls);
+                retryAtMillis = time.monotonicMillis();
+                Stream.of(Limit.values())
+                        .filter(limit -> !before.text(limit).equals(controls.text(limit)))
+                        .forEach(limit ->
+                                output.accept(limit.label() + ": now " + controls.describe(limit)));
+            }
+            problems.resolve(Problems.Kind.CONTROLS);
+            return before.needsRestartFor(controls);
+        } catch (NoSuchFileException e) {
+            LOG.debug("the data folder is gone; the worker restores it");
+        } catch (IOException | IllegalArgumentException e) {
+            problems.report(
+                    Problems.Kind.CONTROLS,
+                    "The worker keeps its previous limits. " + e.getMessage());
+        }
+        return false;
+    }
+
+    private void apply(boolean restart) throws WorkerException, InterruptedException {
+        ZonedDateTime now = time.now().atZone(zone);
+        count(now);
+        String reason =
+                conditions
+                        .pauseReason(now, time.monotonicMillis(), given.trafficBytes())
+                        .orElse("");
+        if (running && (restart || !reason.isEmpty())) {
+            running = false;
+            worker.stop();
+            count(now);
+            saveContribution();
+            problems.resolve(Problems.Kind.CONNECTION);
+            problems.resolve(Problems.Kind.SHARD);
+        }
+        if (!reason.equals(pauseReason)) {
+            pauseReason = reason;
+            output.accept(reason.isEmpty() ? "Resuming" : reason);
+        }
+        if (!running && reason.isEmpty() && time.monotonicMillis() >= retryAtMillis) {
+            problems.resolve(Problems.Kind.GPU);
+            worker.start(controls);
+            running = true;
+            problems.resolve(Problems.Kind.STOPPED);
+        }
+        if (running) {
+            worker.announceStop(conditions.secondsUntilHoursEnd(now));
+        }
+    }
+
+    private void count(ZonedDateTime now) {
+        long tokens = worker.tokens();
+        long bytes = worker.trafficBytes();
+        if (tokens > countedTokens) {
+            conditions.onComputed(time.monotonicMillis());
+        }
+        given = given.plus(now.toLocalDate(), tokens - countedTokens, bytes - countedBytes);
+        countedTokens = tokens;
+        countedBytes = bytes;
+    }
+
+    private void publish() {
+        status =
+                new Status(
+                        running
+                                ? worker.activity()
+                                : pauseReason.isEmpty() ? "Stopped by a problem" : pauseReason,
+                        given,
+                        controls);
+        saveState(new WorkerState(pauseReason, controls.pausedUntil(), problems.current()));
+        if (time.monotonicMillis() - savedAtMillis >= SAVE_MILLIS) {
+            saveContribution();
+        }
+    }
+
+    private void saveState(WorkerState state) {
+        if (!state.equals(savedState)) {
+            savedState = state;
+            try {
+                state.write(folder);
+            } catch (IOException e) {
+                LOG.info("The worker's state cannot be saved: {}", e.toString());
+            }
+        }
+    }
+
+    private void saveContribution() {
+        savedAtMillis = time.monotonicMillis();
+        try {
+            given.write(folder);
+        } catch (IOException e) {
+            LOG.info("The counts of tokens and traffic cannot be saved: {}", e.toString());
+        }
+    }
+
+    /** Saves the counts, and the reason if the worker had to stop. The caller closes the worker. */
+    @Override
+    public synchronized void close() {
+        released = true;
+        count(time.now().atZone(zone));
+        saveContribution();
+        Map<Problems.Kind, String> lasting = problems.current();
+        lasting.keySet().retainAll(Set.of(Problems.Kind.STOPPED));
+        saveState(new WorkerState("", Instant.EPOCH, lasting));
+    }
+}

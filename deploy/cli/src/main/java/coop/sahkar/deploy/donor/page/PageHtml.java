@@ -1,0 +1,144 @@
+package coop.sahkar.deploy.donor.page;
+
+import coop.sahkar.deploy.donor.Contribution;
+import coop.sahkar.deploy.donor.Controls;
+import coop.sahkar.deploy.donor.Limit;
+import coop.sahkar.deploy.donor.Problems;
+import coop.sahkar.deploy.donor.Supervisor;
+import coop.sahkar.proto.ByteSizes;
+import java.time.ZoneId;
+import java.time.format.DateTimeFormatter;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Optional;
+import java.util.function.Function;
+
+/** Renders the worker's page. It has no scripts: the status is a frame that reloads itself. */
+final class PageHtml {
+    private static final DateTimeFormatter WHEN =
+            DateTimeFormatter.ofPattern("d MMM HH:mm", Locale.ENGLISH);
+
+    private static final String DOCUMENT =
+            """
+            <!doctype html>
+            <html lang="en">
+            <meta charset="utf-8">
+            <meta name="viewport" content="width=device-width, initial-scale=1">
+            <title>Sahkar worker</title>
+            <style>
+            :root { color-scheme: light dark; font: 16px/1.4 system-ui, sans-serif; }
+            body { margin: 0; }
+            main { max-width: 42rem; margin: 0 auto; padding: 0 1rem 2rem; }
+            iframe { width: 100%%; height: 13rem; border: 0; }
+            input, select, button { font: inherit; padding: .3rem .6rem; }
+            label { font-weight: 600; }
+            dl { display: flex; flex-wrap: wrap; gap: .5rem 2.5rem; }
+            dd { margin: 0; font-size: 1.5rem; }
+            small { display: block; }
+            .limit { display: flex; flex-wrap: wrap; gap: .2rem 1rem; margin: .7rem 0; }
+            .limit label { flex: 0 0 15rem; padding-top: .35rem; }
+            .limit div { flex: 1 1 15rem; }
+            .limit input { width: 100%%; box-sizing: border-box; }
+            .error { color: light-dark(#a30000, #ff9c94); overflow-wrap: anywhere; }
+            </style>
+            %s
+            </html>
+            """;
+
+    private PageHtml() {}
+
+    /**
+     * The whole page.
+     *
+     * @param typed the text of each field
+     * @param errors the fields that were refused, and why
+     */
+    static String page(Function<Limit, String> typed, Map<Limit, String> errors, Controls saved) {
+        StringBuilder fields = new StringBuilder();
+        for (Limit limit : Limit.values()) {
+            String note =
+                    saved.isSet(limit)
+                            ? "Now: " + saved.describe(limit)
+                            : "Default: %s. Example: %s"
+                                    .formatted(limit.byDefault(), limit.example());
+            fields.append(
+                    """
+                    <div class="limit"><label for="%1$s">%2$s</label><div>
+                    <input id="%1$s" name="%1$s" value="%3$s" aria-describedby="%1$s-note">
+                    <small id="%1$s-note" class="%4$s">%5$s</small></div></div>
+                    """
+                            .formatted(
+                                    limit.key(),
+                                    limit.label(),
+                                    escape(typed.apply(limit)),
+                                    errors.containsKey(limit) ? "error" : "",
+                                    escape(errors.getOrDefault(limit, note))));
+        }
+        String introduction =
+                errors.isEmpty()
+                        ? "<p>Changes apply at once, and are remembered. An empty field means the default.</p>"
+                        : "<p class=\"error\" role=\"alert\">Nothing was saved. Correct the marked fields.</p>";
+        return DOCUMENT.formatted(
+                """
+                <main>
+                <h1>Your Sahkar worker</h1>
+                <iframe src="status" title="Status"></iframe>
+                <form method="post" action="pause">
+                <button>Pause</button>
+                <select name="duration" aria-label="Length of the pause">
+                <option value="">until I resume</option>
+                <option value="1h">for 1 hour</option>
+                <option value="2h">for 2 hours</option>
+                <option value="8h">for 8 hours</option>
+                </select>
+                <button formaction="resume">Resume</button>
+                </form>
+                <h2>Limits</h2>
+                %s
+                <form method="post" action="limits">
+                %s
+                <button>Save limits</button>
+                </form>
+                </main>
+                """
+                        .formatted(introduction, fields));
+    }
+
+    static String status(Supervisor.Status status, Optional<Problems.Problem> last, ZoneId zone) {
+        String problem =
+                last.map(one ->
+                                "<p class=\"error\">Last problem, %s: %s</p>"
+                                        .formatted(
+                                                WHEN.format(one.since().atZone(zone)),
+                                                escape(one.message())))
+                        .orElse("<p>No problems since the worker started.</p>");
+        Contribution given = status.given();
+        return DOCUMENT.formatted(
+                String.format(
+                        Locale.ENGLISH,
+                        """
+                        <meta http-equiv="refresh" content="2">
+                        <p><strong>%s</strong></p>
+                        <dl><div><dt>Tokens today</dt><dd>%,d</dd></div>
+                        <div><dt>Tokens in total</dt><dd>%,d</dd></div>
+                        <div><dt>Traffic this month</dt><dd>%s</dd></div></dl>
+                        %s
+                        """,
+                        escape(status.activity()),
+                        given.tokensToday(),
+                        given.tokensInTotal(),
+                        ByteSizes.format(given.trafficBytes()),
+                        problem));
+    }
+
+    static String message(String text) {
+        return DOCUMENT.formatted("<main><p>" + escape(text) + "</p></main>");
+    }
+
+    private static String escape(String text) {
+        return text.replace("&", "&amp;")
+                .replace("<", "&lt;")
+                .replace(">", "&gt;")
+                .replace("\"", "&quot;");
+    }
+}

@@ -1,0 +1,258 @@
+package coop.sahkar.deploy.lab.distance;
+
+import coop.sahkar.deploy.lab.common.BenchException;
+import coop.sahkar.worker.draft.Candidate;
+import coop.sahkar.worker.gguf.GgufFile;
+import coop.sahkar.worker.llama.LlamaLibrary;
+import coop.sahkar.worker.llama.LlamaModel;
+import coop.sahkar.worker.llama.LlamaStage;
+import coop.sahkar.worker.llama.StageOptions;
+import coop.sahkar.worker.prompt.ChatTemplate;
+import coop.sahkar.worker.prompt.ChatTurn;
+import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.StageException;
+import coop.sahkar.worker.stage.TokenSampler;
+import coop.sahkar.worker.stage.Vocabulary;
+import coop.sahkar.worker.store.publish.ChatTemplates;
+import java.io.IOException;
+import java.lang.foreign.Arena;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.LocalDateTime;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
+import java.util.function.Consumer;
+import java.util.function.IntConsumer;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/** Runs the real models in this process, to record what an emulation replays. */
+public final class Recorder {
+    private static final int BATCH_ROWS = 128;
+
+    /** An upper bound on a prompt of {@link TextKind} with its chat template. */
+    private static final int MAX_PROMPT_TOKENS = 384;
+
+    private final LlamaLibrary library;
+    private final Consumer<String> progress;
+
+    /** The recorded texts, and the width of the target model's hidden states. */
+    public record Recording(int width, List<RecordedText> texts) {}
+
+    public Recorder(LlamaLibrary library, Consumer<String> progress) {
+        this.library = library;
+        this.progress = progress;
+    }
+
+    /**
+     * Records all texts.
+     *
+     * @param cache a file that keeps the target model's completions for later runs; may be null
+     * @throws BenchException if that file belongs to another model or length
+     */
+    public Recording record(Path target, Path draft, int maxTokens, @Nullable Path cache)
+            throws IOException, StageException {
+        String header =
+                "Sahkar recording of %s, %d bytes, %d tokens"
+                        .formatted(target.getFileName(), Files.size(target), maxTokens);
+        List<RecordedText> texts = new ArrayList<>();
+        int width;
+        try (LlamaModel model = LlamaModel.load(library, target, 0);
+                GgufFile file = GgufFile.open(target)) {
+            width = model.width();
+            if (cache != null && Files.exists(cache)) {
+                texts.addAll(read(cache, header));
+            } else {
+                for (TextKind kind : TextKind.values()) {
+                    progress.accept("generating " + kind.label());
+                    texts.addAll(
+                            generate(model, ChatTemplates.of(file.metadata()), kind, maxTokens));
+                }
+                if (cache != null) {
+                    Files.write(
+                            cache,
+                            Stream.concat(
+                                            Stream.of(header),
+                                            texts.stream().map(RecordedText::format))
+                                    .toList());
+                }
+            }
+        }
+        progress.accept("running the draft model");
+        try (LlamaModel model = LlamaModel.load(library, draft, 0);
+                LlamaStage stage = open(model, 1, maxTokens);
+                Arena arena = Arena.ofConfined()) {
+            BatchInput rows = new BatchInput(arena, BATCH_ROWS, model.width());
+            List<RecordedText> drafted = new ArrayList<>();
+            for (RecordedText text : texts) {
+                if (text.completionLength() > 1) {
+                    drafted.add(withCandidates(text, stage, rows));
+                }
+            }
+            return new Recording(width, drafted);
+        }
+    }
+
+    private static List<RecordedText> read(Path cache, String header) throws IOException {
+        List<String> lines = Files.readAllLines(cache);
+        String error =
+                cache
+                        + " is not a recording of this model with this many tokens; delete it, or name another file.";
+        if (lines.isEmpty() || !lines.getFirst().equals(header)) {
+            throw new BenchException(error);
+        }
+        try {
+            return lines.stream()
+                    .skip(1)
+                    .filter(line -> !line.isBlank())
+                    .map(RecordedText::parse)
+                    .toList();
+        } catch (IllegalArgumentException e) {
+            throw new BenchException(error, e);
+        }
+    }
+
+    private static LlamaStage open(LlamaModel model, int sequences, int maxTokens)
+            throws StageException {
+        int threads = Runtime.getRuntime().availableProcessors();
+        return model.openUnsplit(
+                new StageOptions(
+                        threads,
+                        sequences * (MAX_PROMPT_TOKENS + maxTokens),
+                        sequences,
+                        BATCH_ROWS,
+                        StageOptions.KvType.F16));
+    }
+
+    /** Generates all completions of one kind side by side, one sequence each. */
+    private static List<RecordedText> generate(
+            LlamaModel model, ChatTemplate template, TextKind kind, int maxTokens)
+            throws StageException {
+        List<RecordedText> texts = new ArrayList<>();
+        for (String question : kind.prompts()) {
+            String prompt =
+                    template.render(
+                                            List.of(new ChatTurn("user", question)),
+                                            true,
+                                            LocalDateTime.of(2026, 1, 1, 0, 0))
+                                    instanceof ChatTemplate.Rendered chat
+                            ? chat.text()
+                            : question;
+            int[] tokens = model.vocabulary().tokenize(prompt, false, true);
+            DistanceRow.TEMPERATURES.forEach(temperature ->
+                    texts.add(
+                            new RecordedText(
+                                    kind,
+                                    temperature,
+                                    texts.size() + 1,
+                                    tokens.length,
+                                    tokens,
+                                    List.of())));
+        }
+        try (LlamaStage stage = open(model, texts.size(), maxTokens);
+                Arena arena = Arena.ofConfined()) {
+            BatchInput rows = new BatchInput(arena, BATCH_ROWS, model.width());
+            for (int i = 0; i < texts.size(); i++) {
+                if (i % DistanceRow.TEMPERATURES.size() == 0) {
+                    computeAllButLast(stage, rows, i, texts.get(i), _ -> {});
+                } else {
+                    stage.branch(i - 1, i, 0, texts.get(i).promptLength() - 1);
+                }
+            }
+            List<Integer> running =
+                    new ArrayList<>(IntStream.range(0, texts.size()).boxed().toList());
+            for (int step = 0; step < maxTokens && !running.isEmpty(); step++) {
+                running = decode(stage, rows, model.vocabulary(), texts, running);
+            }
+        }
+        return texts;
+    }
+
+    /** Appends one token to each running text, and returns those that continue. */
+    private static List<Integer> decode(
+            LlamaStage stage,
+            BatchInput rows,
+            Vocabulary vocabulary,
+            List<RecordedText> texts,
+            List<Integer> running)
+            throws StageException {
+        rows.clear();
+        for (int sequence : running) {
+            int[] tokens = texts.get(sequence).tokens();
+            rows.add(tokens[tokens.length - 1], tokens.length - 1, sequence, true);
+        }
+        stage.compute(rows);
+        List<Integer> continuing = new ArrayList<>();
+        for (int row = 0; row < running.size(); row++) {
+            RecordedText text = texts.get(running.get(row));
+            int length = text.tokens().length;
+            int[] longer = Arrays.copyOf(text.tokens(), length + 1);
+            try (TokenSampler sampler = stage.newSampler(text.sampling())) {
+                longer[length] = sampler.sample(stage.logits(row), length, longer);
+            }
+            if (!vocabulary.isEndOfGeneration(longer[length])) {
+                texts.set(
+                        running.get(row),
+                        new RecordedText(
+                                text.kind(),
+                                text.temperature(),
+                                text.seed(),
+                                text.promptLength(),
+                                longer,
+                                List.of()));
+                continuing.add(running.get(row));
+            }
+        }
+        return continuing;
+    }
+
+    private static RecordedText withCandidates(RecordedText text, LlamaStage stage, BatchInput rows)
+            throws StageException {
+        List<List<Candidate>> candidates = new ArrayList<>();
+        stage.truncate(0, 0);
+        computeAllButLast(
+                stage,
+                rows,
+                0,
+                text,
+                row ->
+                        candidates.add(
+                                Candidate.of(
+                                        stage.logits(row),
+                                        stage.shape().vocabularySize(),
+                                        text.sampling(),
+                                        rows.position[row] + 1)));
+        return new RecordedText(
+                text.kind(),
+                text.temperature(),
+                text.seed(),
+                text.promptLength(),
+                text.tokens(),
+                candidates);
+    }
+
+    /** Computes a text, and passes on the rows whose logits predict a token of the completion. */
+    private static void computeAllButLast(
+            LlamaStage stage,
+            BatchInput rows,
+            int sequence,
+            RecordedText text,
+            IntConsumer onLogits)
+            throws StageException {
+        int end = text.tokens().length - 1;
+        for (int first = 0; first < end; first += BATCH_ROWS) {
+            rows.clear();
+            for (int position = first; position < Math.min(end, first + BATCH_ROWS); position++) {
+                rows.add(
+                        text.tokens()[position],
+                        position,
+                        sequence,
+                        position >= text.promptLength() - 1);
+            }
+            stage.compute(rows);
+            IntStream.range(0, rows.count()).filter(row -> rows.wantLogits[row]).forEach(onLogits);
+        }
+    }
+}

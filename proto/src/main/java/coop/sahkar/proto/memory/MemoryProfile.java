@@ -1,0 +1,76 @@
+package coop.sahkar.proto.memory;
+
+import coop.sahkar.proto.v1.MemoryProfileMessage;
+import java.util.List;
+import java.util.Optional;
+import java.util.stream.Stream;
+
+/**
+ * The memory needs of a model that follow from its metadata and not from its tensors. The publisher
+ * puts them in the manifest, because coordinators do not read GGUF metadata.
+ *
+ * @param kvBytesPerPosition for each layer, the bytes per position of an F16 KV cache
+ * @param stateBytes for each layer, the size of one recurrent state; 0 if it has none
+ * @param quantizableKv whether the KV cache can be stored as Q8_0
+ * @param placeholderBytes the zero-filled matrix that a head holds in place of the output matrix,
+ *     and a tail in place of the embedding, if llama.cpp requires both
+ * @param activationsPerRow the floats that are live at once while a row passes through a layer; 0
+ *     if unknown
+ */
+public record MemoryProfile(
+        LayerBytes kvBytesPerPosition,
+        LayerBytes stateBytes,
+        boolean quantizableKv,
+        long placeholderBytes,
+        int activationsPerRow) {
+    /** No size in a profile is larger, so that sums and products cannot overflow. */
+    private static final long MAX_BYTES = 1L << 32;
+
+    /** The profile of a model whose layers all have the same KV cache. */
+    public static MemoryProfile uniform(int layers, long kvBytesPerPosition) {
+        return new MemoryProfile(
+                LayerBytes.uniform(layers, kvBytesPerPosition),
+                LayerBytes.uniform(layers, 0),
+                false,
+                0,
+                0);
+    }
+
+    /** Reads a profile; empty if the manifest has none, or one that is out of range. */
+    public static Optional<MemoryProfile> fromWire(MemoryProfileMessage wire, int layers) {
+        List<Long> kv = wire.getKvBytesPerPositionList();
+        List<Long> states = wire.getStateBytesList();
+        boolean valid =
+                layers > 0
+                        && kv.size() == layers
+                        && states.size() == layers
+                        && wire.getActivationsPerRow() >= 0
+                        && Stream.of(kv, states, List.of(wire.getPlaceholderBytes()))
+                                .flatMap(List::stream)
+                                .allMatch(bytes -> bytes >= 0 && bytes <= MAX_BYTES);
+        return valid
+                ? Optional.of(
+                        new MemoryProfile(
+                                new LayerBytes(kv),
+                                new LayerBytes(states),
+                                wire.getQuantizableKv(),
+                                wire.getPlaceholderBytes(),
+                                wire.getActivationsPerRow()))
+                : Optional.empty();
+    }
+
+    public MemoryProfileMessage toWire() {
+        return MemoryProfileMessage.newBuilder()
+                .addAllKvBytesPerPosition(kvBytesPerPosition.toList())
+                .addAllStateBytes(stateBytes.toList())
+                .setQuantizableKv(quantizableKv)
+                .setPlaceholderBytes(placeholderBytes)
+                .setActivationsPerRow(activationsPerRow)
+                .build();
+    }
+
+    /** True if some layers keep a recurrent state instead of a KV cache. */
+    public boolean isHybrid() {
+        return stateBytes.max() > 0;
+    }
+}

@@ -1,0 +1,215 @@
+package coop.sahkar.proto.memory;
+
+import coop.sahkar.proto.ShardBuffers;
+import coop.sahkar.proto.Span;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.Map;
+import java.util.OptionalInt;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+
+/**
+ * The memory that a shard of a model needs. The planner, the worker and its GPU placement all use
+ * this one formula, so a worker has room for what it is assigned. It is an upper bound for a shard
+ * that computes full batches on the CPU.
+ *
+ * @param blockBytes the weight bytes of each layer
+ * @param embeddingBytes the extra weights of a head
+ * @param outputBytes the extra weights of a tail
+ * @param tied whether those two are one matrix, which an unsplit model holds once
+ * @param sharedBytes the weights that every shard needs (RoPE factors, norms)
+ * @param keyValueBytes the size of the GGUF metadata, which is mostly the tokenizer
+ * @param buffers the dimensions that determine llama.cpp's buffers
+ * @param profile the sizes of caches and placeholders
+ */
+public record ModelFootprint(
+        LayerBytes blockBytes,
+        long embeddingBytes,
+        long outputBytes,
+        boolean tied,
+        long sharedBytes,
+        long keyValueBytes,
+        ShardBuffers buffers,
+        MemoryProfile profile) {
+    /** The most sessions in one shard. */
+    public static final int MAX_SEQUENCES = 64;
+
+    /** Rows per batch on a GPU, as in llama.cpp's own programs. */
+    public static final int GPU_ROWS = 512;
+
+    private static final String EMBEDDING = "token_embd.weight";
+    private static final String OUTPUT = "output.weight";
+    private static final Pattern BLOCK = Pattern.compile("blk\\.([0-9]{1,4})\\..+");
+
+    /** Recurrent states per sequence: the current one and two rollback checkpoints. */
+    private static final int STATES_PER_SEQUENCE = 3;
+
+    /** Flash attention has no scores, only masks: floats per row and KV cell. */
+    private static final int MASK_FLOATS = 2;
+
+    /** llama.cpp's lookup tables are up to this many times the size of the tokenizer's data. */
+    private static final int TOKENIZER_EXPANSION = 10;
+
+    private static final int Q8_BLOCK_BYTES = 34;
+    private static final int F16_BLOCK_BYTES = 64;
+
+    /** The footprint of a model without a tokenizer whose layers all have the same KV cache. */
+    public ModelFootprint(
+            List<Long> blockBytes,
+            long embeddingBytes,
+            long outputBytes,
+            boolean tied,
+            long sharedBytes,
+            long kvBytesPerPosition,
+            ShardBuffers buffers) {
+        this(
+                new LayerBytes(blockBytes),
+                embeddingBytes,
+                outputBytes,
+                tied,
+                sharedBytes,
+                0,
+                buffers,
+                MemoryProfile.uniform(blockBytes.size(), kvBytesPerPosition));
+    }
+
+    /** Computes the footprint from the size of each tensor, by name. */
+    public static ModelFootprint of(
+            Map<String, Long> tensors,
+            long keyValueBytes,
+            ShardBuffers buffers,
+            MemoryProfile profile) {
+        List<Long> blocks =
+                new ArrayList<>(Collections.nCopies(profile.kvBytesPerPosition().size(), 0L));
+        long shared = 0;
+        for (Map.Entry<String, Long> tensor : tensors.entrySet()) {
+            int block = blockIndex(tensor.getKey()).orElse(-1);
+            // Layers beyond the last are for multi-token prediction and are never loaded.
+            if (block >= 0 && block < blocks.size()) {
+                blocks.set(block, blocks.get(block) + tensor.getValue());
+            } else if (block < 0 && !List.of(EMBEDDING, OUTPUT).contains(tensor.getKey())) {
+                shared += tensor.getValue();
+            }
+        }
+        long embedding = tensors.getOrDefault(EMBEDDING, 0L);
+        return new ModelFootprint(
+                new LayerBytes(blocks),
+                embedding,
+                tensors.getOrDefault(OUTPUT, embedding),
+                !tensors.containsKey(OUTPUT),
+                shared,
+                keyValueBytes,
+                buffers,
+                profile);
+    }
+
+    /** Returns the index of the layer that a tensor belongs to; empty for other tensors. */
+    public static OptionalInt blockIndex(String tensorName) {
+        Matcher matcher = BLOCK.matcher(tensorName);
+        return matcher.matches()
+                ? OptionalInt.of(Integer.parseInt(matcher.group(1)))
+                : OptionalInt.empty();
+    }
+
+    public int blockCount() {
+        return blockBytes.size();
+    }
+
+    /** The weights of a shard, which is what a worker downloads. */
+    public long weightBytes(Span span) {
+        boolean head = span.isHead();
+        boolean ownOutput = span.isTail(blockCount()) && !(head && tied);
+        return sharedBytes
+                + blockBytes.sum(span)
+                + (head ? embeddingBytes : 0)
+                + (ownOutput ? outputBytes : 0);
+    }
+
+    /** The weight bytes read to decode one token. Of the embedding, only one row is read. */
+    public long decodeBytes(Span span) {
+        return blockBytes.sum(span) + (span.isTail(blockCount()) ? outputBytes : 0);
+    }
+
+    /**
+     * The mode in which a worker with flash attention holds a shard: 8-bit only if F16 exceeds all
+     * that it lends. That does not depend on its other shards, so planner and worker always agree.
+     */
+    public KvMode modeFor(Span span, int kvCells, long lentBytes) {
+        return profile.quantizableKv() && memoryBytes(span, kvCells, KvMode.F16) > lentBytes
+                ? KvMode.Q8
+                : KvMode.F16;
+    }
+
+    /** The total memory of a shard with a KV cache of {@code kvCells} positions. */
+    public long memoryBytes(Span span, int kvCells, KvMode mode) {
+        return memoryBytes(span, kvCells, mode, ShardBuffers.MAX_ROWS);
+    }
+
+    /** The total memory of a shard that computes batches of at most {@code rows} rows. */
+    public long memoryBytes(Span span, int kvCells, KvMode mode, int rows) {
+        long stored = weightBytes(span) + cacheBytes(span, kvCells, mode);
+        return mode == KvMode.LEGACY
+                ? stored + buffers.bytes(span.isTail(blockCount()), kvCells, rows)
+                : stored + computeBytes(span, kvCells, rows) + hostOnlyBytes(span, kvCells, rows);
+    }
+
+    /** The KV cache and the recurrent states of a span. */
+    public long cacheBytes(Span span, int kvCells, KvMode mode) {
+        LayerBytes kv = profile.kvBytesPerPosition();
+        if (mode == KvMode.LEGACY && profile.isHybrid()) {
+            return kv.max() * span.length() * kvCells;
+        }
+        long f16 = kv.sum(span) * kvCells;
+        return (mode == KvMode.Q8
+                        ? (f16 + F16_BLOCK_BYTES - 1) / F16_BLOCK_BYTES * Q8_BLOCK_BYTES
+                        : f16)
+                + profile.stateBytes().sum(span) * STATES_PER_SEQUENCE * maxSequences(kvCells);
+    }
+
+    /**
+     * The most sessions in a shard. A recurrent layer gets about as much memory for its states as
+     * an attention layer for its KV cache.
+     */
+    public int maxSequences(int kvCells) {
+        if (!profile.isHybrid()) {
+            return MAX_SEQUENCES;
+        }
+        long budgetBytes = kvCells * profile.kvBytesPerPosition().max();
+        long sequences = budgetBytes / (STATES_PER_SEQUENCE * profile.stateBytes().max());
+        return (int) Math.max(1, Math.min(sequences, MAX_SEQUENCES));
+    }
+
+    /** The buffers of the device that computes a shard with flash attention. */
+    public long computeBytes(Span span, int kvCells, int rows) {
+        long extraActivations =
+                Math.max(
+                        0,
+                        profile.activationsPerRow()
+                                - ShardBuffers.WIDTHS_PER_ROW * buffers.width());
+        return new ShardBuffers(buffers.width(), buffers.vocabulary(), MASK_FLOATS)
+                        .bytes(span.isTail(blockCount()), kvCells, rows)
+                + Math.min(rows, kvCells) * extraActivations * Float.BYTES;
+    }
+
+    /**
+     * What stays in host memory even with a GPU: the tokenizer, a placeholder matrix, and the copy
+     * of a batch's logits. llama.cpp makes that copy in the head of a hybrid model too.
+     */
+    public long hostOnlyBytes(Span span, int kvCells, int rows) {
+        boolean head = span.isHead();
+        boolean tail = span.isTail(blockCount());
+        if (!head && !tail) {
+            return 0;
+        }
+        // A context reserves a row of logits per sequence, even if it never computes any.
+        long sequences =
+                1 + maxSequences(kvCells) * (profile.isHybrid() ? STATES_PER_SEQUENCE : 1L);
+        long logitRows =
+                Math.max(sequences, tail || profile.isHybrid() ? Math.min(rows, kvCells) : 0);
+        return TOKENIZER_EXPANSION * keyValueBytes
+                + (head && tail ? 0 : profile.placeholderBytes())
+                + logitRows * buffers.vocabulary() * Float.BYTES;
+    }
+}

@@ -1,0 +1,136 @@
+package coop.sahkar.worker.ring;
+
+import com.google.protobuf.UnsafeByteOperations;
+import coop.sahkar.proto.HiddenCodec;
+import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.Wire;
+import coop.sahkar.proto.v1.CostSurvey;
+import coop.sahkar.proto.v1.DraftFrame;
+import coop.sahkar.proto.v1.DraftFrames;
+import coop.sahkar.proto.v1.DraftsLost;
+import coop.sahkar.worker.stage.RouteCost;
+import coop.sahkar.worker.stage.StageMessage;
+
+/** Converts the messages of pipelined speculation to and from protobuf. */
+final class DraftAdapter {
+    private DraftAdapter() {}
+
+    /** True for the messages that only a worker with pipelining understands. */
+    static boolean needsPipelining(StageMessage message) {
+        return message instanceof StageMessage.DraftFrames
+                || message instanceof StageMessage.CostSurvey
+                || message instanceof StageMessage.DraftsLost;
+    }
+
+    static DraftFrames toWire(StageMessage.DraftFrames frames) {
+        DraftFrames.Builder wire = DraftFrames.newBuilder();
+        for (StageMessage.DraftFrame frame : frames.frames()) {
+            DraftFrame.Builder one =
+                    wire.addFramesBuilder()
+                            .setSessionHigh(frame.session().high())
+                            .setSessionLow(frame.session().low())
+                            .setEpoch(frame.epoch())
+                            .setLine(frame.line())
+                            .setBase(frame.base())
+                            .setAccepted(frame.accepted())
+                            .setCodec(Wire.toWire(frame.codec()))
+                            .setHidden(UnsafeByteOperations.unsafeWrap(frame.hidden()));
+            frame.drafts()
+                    .forEach(draft ->
+                            one.addDraftsBuilder()
+                                    .setId(draft.id())
+                                    .setParent(draft.parent())
+                                    .setToken(draft.token()));
+        }
+        return wire.build();
+    }
+
+    /** Checks the frame's size; its stage checks each row that it can attach to its tree. */
+    static StageMessage.DraftFrame fromWire(DraftFrame wire, RingSession session, String sender)
+            throws LinkViolation {
+        session.requirePrevious(sender, "drafts");
+        HiddenCodec codec = Wire.fromWire(wire.getCodec()).orElse(null);
+        int rows = wire.getDraftsCount();
+        if (codec == null
+                || rows > Limits.MAX_DRAFT_FRAME_ROWS
+                || wire.getHidden().size() != codec.bytes((long) rows * session.shape.width())) {
+            throw new LinkViolation(
+                    "Worker %s sent %d drafts in %d bytes of %s, at width %d."
+                            .formatted(
+                                    sender,
+                                    rows,
+                                    wire.getHidden().size(),
+                                    wire.getCodec(),
+                                    session.shape.width()));
+        }
+        return new StageMessage.DraftFrame(
+                session.ticket.session(),
+                wire.getEpoch(),
+                wire.getLine(),
+                wire.getBase(),
+                wire.getAccepted(),
+                wire.getDraftsList().stream()
+                        .map(draft ->
+                                new StageMessage.Draft(
+                                        draft.getId(), draft.getParent(), draft.getToken()))
+                        .toList(),
+                codec,
+                wire.getHidden().asReadOnlyByteBuffer());
+    }
+
+    static CostSurvey toWire(StageMessage.CostSurvey survey) {
+        RouteCost cost = survey.cost();
+        return CostSurvey.newBuilder()
+                .setSessionHigh(survey.session().high())
+                .setSessionLow(survey.session().low())
+                .setEpoch(survey.epoch())
+                .setRound(survey.round())
+                .setBranches(cost.branches())
+                .setBatchMicros(cost.batchMicros())
+                .setRowMicros(cost.rowMicros())
+                .setMaxBatchMicros(cost.maxBatchMicros())
+                .setMaxComputeRowMicros(cost.maxComputeRowMicros())
+                .setMaxLinkRowMicros(cost.maxLinkRowMicros())
+                .setWaitedMicros(survey.waitedMicros())
+                .build();
+    }
+
+    static StageMessage.CostSurvey fromWire(CostSurvey wire, RingSession session, String sender)
+            throws LinkViolation {
+        if (session.stage == 0) {
+            session.requireTail(sender, "a cost survey");
+        } else {
+            session.requirePrevious(sender, "a cost survey");
+        }
+        RouteCost cost =
+                new RouteCost(
+                        Math.max(0, wire.getBranches()),
+                        Math.max(0, wire.getBatchMicros()),
+                        Math.max(0, wire.getRowMicros()),
+                        Math.max(0, wire.getMaxBatchMicros()),
+                        Math.max(0, wire.getMaxComputeRowMicros()),
+                        Math.max(0, wire.getMaxLinkRowMicros()));
+        return new StageMessage.CostSurvey(
+                session.ticket.session(),
+                wire.getEpoch(),
+                wire.getRound(),
+                cost,
+                Math.max(0, wire.getWaitedMicros()));
+    }
+
+    static DraftsLost toWire(StageMessage.DraftsLost lost) {
+        return DraftsLost.newBuilder()
+                .setSessionHigh(lost.session().high())
+                .setSessionLow(lost.session().low())
+                .setEpoch(lost.epoch())
+                .setLine(lost.line())
+                .build();
+    }
+
+    static StageMessage.DraftsLost fromWire(DraftsLost wire, RingSession session, String sender)
+            throws LinkViolation {
+        session.requireOnRoute(sender, "lost drafts");
+        return new StageMessage.DraftsLost(
+                session.ticket.session(), wire.getEpoch(), wire.getLine());
+    }
+}

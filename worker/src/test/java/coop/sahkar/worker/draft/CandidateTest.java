@@ -1,0 +1,55 @@
+package coop.sahkar.worker.draft;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import coop.sahkar.worker.stage.PositionRandom;
+import coop.sahkar.worker.stage.Sampling;
+import java.lang.foreign.MemorySegment;
+import org.junit.jupiter.api.Test;
+
+class CandidateTest {
+    private static final MemorySegment LOGITS =
+            MemorySegment.ofArray(new float[] {1, 0.5f, -40, 1.2f});
+
+    @Test
+    void aGreedyRequestRanksByLogitAndOmitsNegligibleTokens() {
+        assertThat(Candidate.of(LOGITS, 4, Sampling.builder().build(), 0))
+                .extracting(Candidate::token)
+                .containsExactly(3, 0, 1);
+        assertThat(Candidate.of(LOGITS, 2, Sampling.builder().build(), 0))
+                .as("a smaller vocabulary")
+                .extracting(Candidate::token)
+                .containsExactly(0, 1);
+    }
+
+    @Test
+    void theFavouriteFollowsTheRandomNumberOfTheTail() {
+        Sampling sampling = Sampling.builder().temperature(1).seed(5).build();
+        for (int position = 0; position < 200; position++) {
+            double uniform = PositionRandom.uniform(5, position);
+            int favourite = Candidate.of(LOGITS, 4, sampling, position).getFirst().token();
+            if (uniform < 0.3 || uniform > 0.65) {
+                assertThat(favourite).isEqualTo(uniform < 0.3 ? 0 : 3);
+            }
+        }
+    }
+
+    @Test
+    void filtersRemoveCandidates() {
+        Sampling sampling = Sampling.builder().temperature(1).topK(2).build();
+        assertThat(Candidate.of(LOGITS, 4, sampling, 0))
+                .extracting(Candidate::token)
+                .containsExactlyInAnyOrder(0, 3);
+    }
+
+    @Test
+    void brokenLogitsGiveNoCandidates() {
+        assertThat(
+                        Candidate.of(
+                                MemorySegment.ofArray(new float[] {Float.NaN, Float.NaN}),
+                                2,
+                                Sampling.builder().temperature(1).topK(2).build(),
+                                0))
+                .isEmpty();
+    }
+}

@@ -1,0 +1,195 @@
+package coop.sahkar.worker.llama;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import coop.sahkar.proto.RouteStage;
+import coop.sahkar.proto.SealedTicket;
+import coop.sahkar.proto.SessionId;
+import coop.sahkar.proto.Span;
+import coop.sahkar.proto.Ticket;
+import coop.sahkar.worker.boundarylog.LogStorage;
+import coop.sahkar.worker.draft.Drafter;
+import coop.sahkar.worker.engine.RecordingSink;
+import coop.sahkar.worker.engine.SteppedEngine;
+import coop.sahkar.worker.engine.batch.BatchPolicy;
+import coop.sahkar.worker.gguf.Architecture;
+import coop.sahkar.worker.gguf.GgufFile;
+import coop.sahkar.worker.gguf.ManifestBuilder;
+import coop.sahkar.worker.gguf.ModelManifest;
+import coop.sahkar.worker.gguf.ProgressListener;
+import coop.sahkar.worker.gguf.ShardAssembler;
+import coop.sahkar.worker.gguf.ShardPlan;
+import coop.sahkar.worker.gguf.TensorSource;
+import coop.sahkar.worker.gguf.TensorType;
+import coop.sahkar.worker.gguf.synthetic.RandomModel;
+import coop.sahkar.worker.head.GenerationStart;
+import coop.sahkar.worker.head.RouteProvider;
+import coop.sahkar.worker.prompt.TextAssembler;
+import coop.sahkar.worker.stage.EngineLimits;
+import coop.sahkar.worker.stage.LoadedStage;
+import coop.sahkar.worker.stage.Sampling;
+import coop.sahkar.worker.stage.StageMessage;
+import coop.sahkar.worker.stage.Vocabulary;
+import java.nio.file.Path;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Assumptions;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+
+/** Pipelined drafts through real shards, in an order that is the same in every run. */
+class PipelinedRingTest {
+    private static final int TOKENS = 60;
+    private static final int[] PROMPT = IntStream.range(0, 20).map(TestModels::token).toArray();
+    private static final long BATCH_NANOS = TimeUnit.MILLISECONDS.toNanos(10);
+    private static final long DELAY_NANOS = TimeUnit.MILLISECONDS.toNanos(60);
+
+    @TempDir private Path folder = Path.of("");
+    private final List<AutoCloseable> opened = new ArrayList<>();
+    private final List<RouteStage> route = new ArrayList<>();
+    private final Map<RouteStage, SteppedEngine> engines = new LinkedHashMap<>();
+    private final List<Vocabulary> vocabularies = new ArrayList<>();
+    private final ArrayDeque<InFlight> network = new ArrayDeque<>();
+    private long nowNanos = 1;
+    private int draftFrames;
+
+    private record InFlight(long dueNanos, RouteStage to, StageMessage message) {}
+
+    @AfterEach
+    void close() throws Exception {
+        for (AutoCloseable resource : opened.reversed()) {
+            resource.close();
+        }
+    }
+
+    @ParameterizedTest
+    @EnumSource(
+            names = {
+                "LLAMA",
+                "GEMMA3",
+                "QWEN35",
+                "QWEN3NEXT",
+                "LFM2",
+                "GRANITEHYBRID",
+                "NEMOTRON_H"
+            })
+    void draftsChangeNoTokenUnderPenaltiesAndAGrammar(Architecture architecture) throws Exception {
+        Assumptions.assumeTrue(
+                TestModels.preferred().hasFlashAttention(), "needs llama.cpp v0.5 or later");
+        Path model = folder.resolve("model.gguf");
+        RandomModel.small(architecture, TensorType.F32, 1).write(model, ProgressListener.NONE);
+        load(model);
+        List<Integer> plain = generate(1, new Drafter(PROMPT, new int[0], true)).tokens;
+        int[] prediction =
+                IntStream.range(0, plain.size())
+                        .map(i -> i % 20 == 19 ? PROMPT[0] : plain.get(i))
+                        .toArray();
+
+        RecordingSink drafted = generate(2, new Drafter(PROMPT, prediction, false));
+
+        assertThat(drafted.tokens).hasSize(TOKENS).isEqualTo(plain);
+        assertThat(draftFrames).isPositive();
+        assertThat(Objects.requireNonNull(drafted.end).draftsAccepted()).isGreaterThan(TOKENS / 2);
+    }
+
+    private void load(Path model) throws Exception {
+        try (GgufFile file = GgufFile.open(model)) {
+            ModelManifest manifest =
+                    ManifestBuilder.build(file, "random", 1, ProgressListener.NONE);
+            int cut = manifest.granularity();
+            for (Span span : List.of(new Span(0, cut), new Span(cut, manifest.blockCount()))) {
+                Path path = folder.resolve(span.first() + ".gguf");
+                ShardAssembler.assemble(
+                        ShardPlan.of(manifest, span, file.metadata()),
+                        TensorSource.of(file),
+                        path,
+                        ProgressListener.NONE);
+                LlamaModel shard = LlamaModel.load(TestModels.preferred(), path, 0);
+                LlamaStage stage =
+                        shard.openStage(
+                                span, manifest.blockCount(), TestModels.options(512, 4, 64));
+                opened.addAll(List.of(shard, stage));
+                vocabularies.add(shard.vocabulary());
+                route.add(new RouteStage("w" + route.size(), "", span));
+                engines.put(
+                        route.getLast(),
+                        new SteppedEngine(
+                                new LoadedStage(stage, shard.vocabulary()),
+                                (to, message) ->
+                                        network.add(
+                                                new InFlight(nowNanos + DELAY_NANOS, to, message)),
+                                EngineLimits.DEFAULT,
+                                LogStorage.inMemory(LogStorage.MEMORY_BYTES),
+                                BatchPolicy.DEFAULT,
+                                RouteProvider.NONE,
+                                () -> nowNanos));
+            }
+        }
+    }
+
+    private RecordingSink generate(int session, Drafter drafter) {
+        Ticket ticket =
+                new Ticket(
+                        new SessionId(0, session),
+                        1,
+                        "random@0",
+                        route.getLast().span().end(),
+                        route,
+                        "",
+                        100,
+                        Long.MAX_VALUE,
+                        1);
+        Sampling sampling =
+                Sampling.builder()
+                        .repetitionPenalty(1.3f)
+                        .presencePenalty(0.5f)
+                        .grammar("root ::= [a-z ]{200}")
+                        .grammarFrom(PROMPT.length)
+                        .build();
+        RecordingSink sink = new RecordingSink();
+        engines.values()
+                .iterator()
+                .next()
+                .start(
+                        new GenerationStart(
+                                new SealedTicket(ticket, new byte[0], new byte[0], ""),
+                                sampling,
+                                PROMPT,
+                                new int[0],
+                                0,
+                                TOKENS,
+                                new TextAssembler(vocabularies.getFirst(), List.of(), 0),
+                                sink,
+                                1,
+                                0,
+                                drafter));
+        while (!sink.hasEnded()) {
+            step();
+        }
+        assertThat(sink.problem).isNull();
+        return sink;
+    }
+
+    private void step() {
+        while (!network.isEmpty() && network.peek().dueNanos <= nowNanos) {
+            InFlight next = network.remove();
+            draftFrames += next.message instanceof StageMessage.DraftFrames ? 1 : 0;
+            assertThat(Objects.requireNonNull(engines.get(next.to)).offer(next.message)).isTrue();
+        }
+        for (SteppedEngine engine : engines.values()) {
+            if (engine.processMailbox()) {
+                engine.schedule();
+                engine.compute(BATCH_NANOS);
+            }
+        }
+        nowNanos += BATCH_NANOS;
+    }
+}
