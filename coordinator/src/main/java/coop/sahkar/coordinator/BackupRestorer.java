@@ -11,6 +11,7 @@ import coop.sahkar.coordinator.state.CommandId;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.LogBrokenException;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
+import coop.sahkar.coordinator.state.rules.RecordRules;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Role;
 import java.io.IOException;
@@ -43,7 +44,9 @@ public final class BackupRestorer {
         RaftNodeResolver.checkId(id);
         Path staging = target.resolveSibling(target.getFileName() + ".restoring");
         try {
-            PoolState state = withoutCoordinators(PoolBackup.read(backup));
+            PoolState state =
+                    RecordRules.restored(
+                            withoutCoordinators(PoolBackup.read(backup)), time.unixMillis());
             requireEmpty(target);
             FileTrees.delete(staging);
             populateOrCleanUp(staging, id, state, time);
@@ -75,6 +78,7 @@ public final class BackupRestorer {
                 new Cluster(new TreeMap<>(), old.cluster().level()),
                 old.members().without(Role.COORDINATOR),
                 old.assembly(),
+                old.governance(),
                 old.recent());
     }
 

@@ -14,6 +14,7 @@ import coop.sahkar.coordinator.control.LimitsManager;
 import coop.sahkar.coordinator.control.ModelsService;
 import coop.sahkar.coordinator.control.PoolService;
 import coop.sahkar.coordinator.control.PoolStatusView;
+import coop.sahkar.coordinator.control.RecordService;
 import coop.sahkar.coordinator.control.RoutesService;
 import coop.sahkar.coordinator.control.TicketSigner;
 import coop.sahkar.coordinator.control.TicketVerifier;
@@ -45,11 +46,13 @@ import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolView;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.coordinator.usage.UsageService;
+import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.proto.PoolClock;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Tickets;
+import coop.sahkar.proto.record.Checkpoint;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.tls.Transport;
@@ -99,6 +102,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     private final LimitsManager limits;
     private final AccessControl accessControl;
     private final LedgerComponents ledger;
+    private final RecordService publicRecord;
     private final ClusterService cluster;
     private final ClusterMonitor clusterMonitor;
     private final String ticketKeyId;
@@ -165,6 +169,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         this.models = new ModelsService(log, statusView, unixMillis);
         this.withdrawals = new WithdrawalLoop(log, liveness, unixMillis, time);
         this.votes = new VoteLoop(log, unixMillis, time);
+        this.publicRecord = new RecordService(log, signer);
         this.cluster = new ClusterService(id, log, leases::attached);
         this.leaderMonitor =
                 new LeaderTransferMonitor(id, log, identity.transport(), leases::attached, time);
@@ -395,8 +400,8 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     }
 
     /**
-     * WorkerControl, Models, Pool, Relay, Publishers, Routes, Limits, Ledger, Cluster and Identity,
-     * to be mounted on the gateway's port.
+     * WorkerControl, Models, Pool, Relay, Publishers, Routes, Limits, Ledger, PublicRecord, Cluster
+     * and Identity, to be mounted on the gateway's port.
      */
     @Override
     public List<BindableService> services() {
@@ -410,8 +415,14 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
                 routesService,
                 limits.service(),
                 ledger.service(),
+                publicRecord,
                 cluster,
                 members);
+    }
+
+    @Override
+    public Optional<Checkpoint> checkpoint(MerkleLog record) {
+        return publicRecord.checkpoint(record);
     }
 
     /** Creates a single-line token with which one worker can join the co-operative. */

@@ -73,7 +73,9 @@ class AccessControlTest extends TlsCoordinatorTest {
         "Identity/Renew",
         "Ledger/Read",
         "Models/List",
-        "Pool/Status"
+        "Pool/Status",
+        "PublicRecord/GetCheckpoint",
+        "PublicRecord/GetEntries"
     };
 
     private static final MethodDescriptor.Marshaller<byte[]> BYTES =

@@ -18,6 +18,10 @@ public record Account(
     /** The reserved name of the co-operative's own account. */
     public static final String COMMONS = "commons";
 
+    public Account withRole(Role other) {
+        return new Account(id, name, other, tier, createdAtMillis, signedUp);
+    }
+
     /** Creates an account on an operator's request. */
     public Account(String id, String name, Role role, String tier, long createdAtMillis) {
         this(id, name, role, tier, createdAtMillis, false);

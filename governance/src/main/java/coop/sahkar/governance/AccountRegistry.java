@@ -5,7 +5,10 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import java.util.SortedMap;
+import java.util.SortedSet;
 import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.stream.Collectors;
 
 /**
  * The pool's accounts, API keys and rate limits. Immutable.
@@ -52,6 +55,20 @@ public record AccountRegistry(
     public boolean hasActiveKey(String accountId, Role role) {
         return keys.values().stream()
                 .anyMatch(key -> key.accountId().equals(accountId) && grants(key, role));
+    }
+
+    /** The ids of the accounts that have an active operator key. */
+    public SortedSet<String> operators() {
+        return keys.values().stream()
+                .filter(key -> grants(key, Role.OPERATOR))
+                .map(ApiKey::accountId)
+                .collect(Collectors.toCollection(TreeSet::new));
+    }
+
+    /** Returns an account's name, or the id itself if there is no such account. */
+    public String nameOf(String accountId) {
+        Account account = accounts.get(accountId);
+        return account == null ? accountId : account.name();
     }
 
     /** Whether any account has an active operator key. */

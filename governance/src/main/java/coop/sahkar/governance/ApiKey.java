@@ -1,5 +1,6 @@
 package coop.sahkar.governance;
 
+import java.util.List;
 import java.util.Optional;
 
 /**
@@ -14,6 +15,10 @@ import java.util.Optional;
  * @param revokedAtMillis Unix time of revocation; 0 while the key is active
  * @param role the key's role; empty to inherit the account's, as keys from releases without key
  *     roles do
+ * @param issuedBy the account that issued this key for somebody else's existing account; empty for
+ *     the holder's own keys. Keys created with such a key inherit it
+ * @param servedBy the names of the accounts whose workers may serve this key's requests; empty for
+ *     any worker
  */
 public record ApiKey(
         String id,
@@ -22,8 +27,36 @@ public record ApiKey(
         String label,
         long createdAtMillis,
         long revokedAtMillis,
-        Optional<Role> role) {
+        Optional<Role> role,
+        String issuedBy,
+        List<String> servedBy) {
     public static final int MAX_LABEL_CHARS = 80;
+
+    public ApiKey {
+        servedBy = List.copyOf(servedBy);
+    }
+
+    /** Creates a key whose requests any worker may serve. */
+    public ApiKey(
+            String id,
+            String hash,
+            String accountId,
+            String label,
+            long createdAtMillis,
+            long revokedAtMillis,
+            Optional<Role> role,
+            String issuedBy) {
+        this(
+                id,
+                hash,
+                accountId,
+                label,
+                createdAtMillis,
+                revokedAtMillis,
+                role,
+                issuedBy,
+                List.of());
+    }
 
     /** Creates a key that inherits its account's role. */
     public ApiKey(
@@ -33,7 +66,7 @@ public record ApiKey(
             String label,
             long createdAtMillis,
             long revokedAtMillis) {
-        this(id, hash, accountId, label, createdAtMillis, revokedAtMillis, Optional.empty());
+        this(id, hash, accountId, label, createdAtMillis, revokedAtMillis, Optional.empty(), "");
     }
 
     /** The key's effective role. */
@@ -48,6 +81,28 @@ public record ApiKey(
 
     /** Returns a revoked copy. */
     public ApiKey revoked(long atMillis) {
-        return new ApiKey(id, hash, accountId, label, createdAtMillis, atMillis, role);
+        return new ApiKey(
+                id, hash, accountId, label, createdAtMillis, atMillis, role, issuedBy, servedBy);
+    }
+
+    /** Returns a copy with another role. */
+    public ApiKey withRole(Role other) {
+        return new ApiKey(
+                id,
+                hash,
+                accountId,
+                label,
+                createdAtMillis,
+                revokedAtMillis,
+                Optional.of(other),
+                issuedBy,
+                servedBy);
+    }
+
+    /**
+     * Whether the account's holder obtained this key; only such a key acts for a member in votes.
+     */
+    public boolean isOwn() {
+        return issuedBy.isEmpty();
     }
 }

@@ -175,13 +175,15 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
                 membersDecide,
                 get(numbers, "open_minutes"),
                 get(numbers, "quorum_percent"),
-                get(numbers, "approval_percent"));
+                get(numbers, "approval_percent"),
+                get(numbers, "quorum_scale"));
     }
 
     private static Map<String, Integer> toMap(VotingRules v) {
         Map<String, Integer> numbers = new LinkedHashMap<>();
         numbers.put("open_minutes", v.openMinutes());
         numbers.put("quorum_percent", v.quorumPercent());
+        numbers.put("quorum_scale", v.quorumScale());
         numbers.put("approval_percent", v.approvalPercent());
         return numbers;
     }

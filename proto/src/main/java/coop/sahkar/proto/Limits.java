@@ -157,5 +157,8 @@ public final class Limits {
     /** The oldest supported protocol version. Version 2 tails do not support draft tokens. */
     public static final int OLDEST_PROTOCOL_VERSION = 3;
 
+    /** The most accounts that a key, request or ticket may list in {@code served_by}. */
+    public static final int MAX_SERVED_BY = 32;
+
     private Limits() {}
 }

@@ -44,6 +44,7 @@ public final class AccountService extends AdminServiceBase {
     public static final int MAX_GUEST_KEYS_PER_HOUR = 10;
 
     private final AssemblyService assembly;
+    private final MemberService members;
     private final AttemptLimiter guestKeys;
 
     /** The reason for a refusal. */
@@ -90,7 +91,8 @@ public final class AccountService extends AdminServiceBase {
 
     public AccountService(ReplicatedLog log, RandomGenerator random, LongSupplier unixMillis) {
         super(log, random, unixMillis);
-        this.assembly = new AssemblyService(log, random, unixMillis);
+        this.members = new MemberService(log, random, unixMillis);
+        this.assembly = new AssemblyService(members);
         this.guestKeys =
                 new AttemptLimiter(
                         MAX_GUEST_KEYS_PER_HOUR,
@@ -99,9 +101,20 @@ public final class AccountService extends AdminServiceBase {
                         unixMillis);
     }
 
+    /** Returns the service for signing keys and signed statements. */
+    public MemberService members() {
+        return members;
+    }
+
     /** Returns the service for member votes and worker exclusion. */
     public AssemblyService assembly() {
         return assembly;
+    }
+
+    /** Creates an API key with no {@code served_by} list other than an inherited one. */
+    public CreatedKey createKey(
+            Caller caller, String name, String role, String tier, String label) {
+        return createKey(caller, name, role, tier, label, Optional.empty());
     }
 
     /**
@@ -111,9 +124,16 @@ public final class AccountService extends AdminServiceBase {
      * @param role the key's role; empty for the account's role or, if the caller is not an
      *     operator, the caller's role
      * @param tier the account's new tier; empty to leave it unchanged
+     * @param servedBy the accounts whose workers may serve the key. A further key of the caller's
+     *     own account inherits the caller's list, which this can only narrow
      */
     public CreatedKey createKey(
-            Caller caller, String name, String role, String tier, String label) {
+            Caller caller,
+            String name,
+            String role,
+            String tier,
+            String label,
+            Optional<List<String>> servedBy) {
         boolean isOwn = name.isEmpty() || name.equals(caller.name());
         if (!caller.isOperator()
                 && !(isOwn && caller.canManageOwnKeys() && role.isEmpty() && tier.isEmpty())) {
@@ -127,11 +147,17 @@ public final class AccountService extends AdminServiceBase {
                     Reason.INVALID,
                     "A label is at most %d characters.".formatted(ApiKey.MAX_LABEL_CHARS));
         }
+        List<String> inherited =
+                isOwn ? caller.key().map(ApiKey::servedBy).orElse(List.of()) : List.of();
+        List<String> owners =
+                servedBy.map(names -> ServedBy.narrow(log.latest(), inherited, names))
+                        .orElse(inherited);
         if (caller.role() == Role.GUEST) {
             guestKeys.acquire(caller.account());
         }
         Optional<Role> requestedRole =
                 role.isEmpty() ? Optional.empty() : Optional.of(parseRole(role));
+        boolean existed = isOwn || hasHolder(name);
         Account account = ensureAccount(caller, name, requestedRole, tier);
         Role keyRole = requestedRole.orElse(caller.isOperator() ? account.role() : caller.role());
         String secret = ApiKeyFormat.generate(random);
@@ -143,9 +169,27 @@ public final class AccountService extends AdminServiceBase {
                         label,
                         unixMillis.getAsLong(),
                         0,
-                        keyRoleOverride(keyRole, account));
-        propose(new AddKey(key));
+                        keyRoleOverride(keyRole, account),
+                        existed ? issuer(caller, account) : "",
+                        owners);
+        act(caller, new AddKey(key));
         return new CreatedKey(secret, new KeyListing(key, account));
+    }
+
+    /** Whether the account has ever had a key. Its first key is handed to its holder. */
+    private boolean hasHolder(String name) {
+        AccountRegistry latest = log.latest().accounts();
+        return latest.findByName(name).filter(a -> !latest.keysOf(a.id()).isEmpty()).isPresent();
+    }
+
+    /** Returns the value of {@link ApiKey#issuedBy} for a further key of an account. */
+    private String issuer(Caller caller, Account account) {
+        if (log.state().cluster().level() < FeatureLevel.RECORD) {
+            return "";
+        }
+        return caller.account().equals(account.id())
+                ? caller.key().map(ApiKey::issuedBy).orElse("")
+                : caller.account();
     }
 
     /**
@@ -184,7 +228,8 @@ public final class AccountService extends AdminServiceBase {
                             tier,
                             unixMillis.getAsLong());
             // Older releases can only replace a whole account.
-            propose(
+            act(
+                    caller,
                     supportsPartialUpdates()
                             ? change
                             : new PutAccount(change.applyTo(accounts().findByName(change.name()))));
@@ -239,7 +284,7 @@ public final class AccountService extends AdminServiceBase {
                     "Only an operator revokes other accounts' keys; %s."
                             .formatted(describeCaller(caller)));
         }
-        propose(new RevokeKey(keyId, unixMillis.getAsLong()));
+        act(caller, new RevokeKey(keyId, unixMillis.getAsLong()));
         // The key may already have been evicted from its account's bounded list of revoked keys.
         ApiKey revoked =
                 accounts()
@@ -275,7 +320,7 @@ public final class AccountService extends AdminServiceBase {
         settings.forEach(
                 setting -> requireFeatureLevel(FeatureLevel.requiredForSetting(setting.name())));
         if (supportsPartialUpdates()) {
-            propose(new ChangePolicy(settings, normalize(expected)));
+            act(caller, new ChangePolicy(settings, normalize(expected)));
         } else {
             replacePolicy(settings, expected);
         }
@@ -325,12 +370,12 @@ public final class AccountService extends AdminServiceBase {
         long noticeMillis = log.state().policy().withdrawalNoticeSeconds() * 1_000L;
         long now = unixMillis.getAsLong();
         long effectiveDelay = Math.clamp(delayMillis.orElse(noticeMillis), 0, MAX_NOTICE_MILLIS);
-        return setWithdrawalTime(name, now, now + effectiveDelay);
+        return setWithdrawalTime(caller, name, now, now + effectiveDelay);
     }
 
     public ModelRecord cancelWithdrawal(Caller caller, String name) {
         requireOperator(caller, "withdraws a model");
-        return setWithdrawalTime(name, unixMillis.getAsLong(), 0);
+        return setWithdrawalTime(caller, name, unixMillis.getAsLong(), 0);
     }
 
     /**
@@ -345,7 +390,7 @@ public final class AccountService extends AdminServiceBase {
         requireFeatureLevel(FeatureLevel.DRAFT_MODELS);
         ModelRecord model = resolveModel(name);
         String draftId = draft.isEmpty() ? "" : resolveModel(draft).id();
-        propose(new SetDraftModel(model.id(), draftId));
+        act(caller, new SetDraftModel(model.id(), draftId));
         return log.state().models().getOrDefault(model.id(), model.withDraftModel(draftId));
     }
 
@@ -362,14 +407,15 @@ public final class AccountService extends AdminServiceBase {
         }
     }
 
-    private ModelRecord setWithdrawalTime(String name, long nowMillis, long withdrawAtMillis) {
+    private ModelRecord setWithdrawalTime(
+            Caller caller, String name, long nowMillis, long withdrawAtMillis) {
         if (log.state().cluster().level() < FeatureLevel.NOTICES) {
             throw new RefusedException(
                     Reason.INVALID,
                     "Not every coordinator of the pool supports withdrawing a model with notice; upgrade them to this release first, and wait a moment.");
         }
         ModelRecord model = resolveModel(name);
-        propose(new ScheduleWithdrawal(model.id(), nowMillis, withdrawAtMillis));
+        act(caller, new ScheduleWithdrawal(model.id(), nowMillis, withdrawAtMillis));
         return log.state()
                 .models()
                 .getOrDefault(model.id(), model.withWithdrawalAt(withdrawAtMillis));
@@ -420,10 +466,14 @@ public final class AccountService extends AdminServiceBase {
         return log.state();
     }
 
+    /** Returns the replicated state with a linearizable read. */
+    public PoolState latestState() {
+        return log.latest();
+    }
+
     /** Returns an account's name, or the id itself if there is no such account. */
     public String nameOf(String accountId) {
-        Account account = accounts().accounts().get(accountId);
-        return account == null ? accountId : account.name();
+        return accounts().nameOf(accountId);
     }
 
     /** Returns an account's tier, or the tier for callers without an account. */

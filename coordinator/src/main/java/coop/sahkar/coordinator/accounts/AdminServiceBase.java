@@ -1,9 +1,12 @@
 package coop.sahkar.coordinator.accounts;
 
 import coop.sahkar.coordinator.state.Refusal;
+import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
+import coop.sahkar.governance.ApiKey;
 import java.util.HexFormat;
+import java.util.Optional;
 import java.util.function.LongSupplier;
 import java.util.random.RandomGenerator;
 
@@ -12,7 +15,12 @@ import java.util.random.RandomGenerator;
  * log.
  */
 public abstract sealed class AdminServiceBase
-        permits AccountService, AssemblyService, InvitationService, MachineService, SignupService {
+        permits AccountService,
+                AssemblyService,
+                InvitationService,
+                MachineService,
+                MemberService,
+                SignupService {
     private static final int ID_BYTES = 8;
 
     final ReplicatedLog log;
@@ -43,14 +51,32 @@ public abstract sealed class AdminServiceBase
 
     /** Blocks until the command is applied; throws if the state machine refuses it. */
     final void propose(Command command) {
-        log.propose(command)
-                .ifPresent(refusal -> {
-                    throw new AccountService.RefusedException(
-                            refusal.reason() == Refusal.Reason.STALE
-                                    ? AccountService.Reason.CONFLICT
-                                    : AccountService.Reason.INVALID,
-                            refusal.message() + ".");
-                });
+        throwIfRefused(log.propose(command));
+    }
+
+    static void throwIfRefused(Optional<Refusal> refusal) {
+        if (refusal.isPresent()) {
+            throw new AccountService.RefusedException(
+                    refusal.get().reason() == Refusal.Reason.STALE
+                            ? AccountService.Reason.CONFLICT
+                            : AccountService.Reason.INVALID,
+                    refusal.get().message() + ".");
+        }
+    }
+
+    /** Proposes a command in the caller's name, for the public record. */
+    final void act(Caller caller, Command command) {
+        propose(
+                log.state().governance().hasRecord()
+                        ? new Command.Act(
+                                new Actor(
+                                        caller.account(),
+                                        caller.reason(),
+                                        "",
+                                        unixMillis.getAsLong(),
+                                        caller.key().map(ApiKey::issuedBy).orElse("")),
+                                command)
+                        : command);
     }
 
     /** Returns sixteen random hex digits. */

@@ -105,8 +105,7 @@ public final class ApiKeyAuthenticator {
         if (!stored.isActive() || account == null) {
             return refused("This API key was revoked; ask for a new one.");
         }
-        return new Result.Accepted(
-                Caller.of(account, stored.roleFor(account), accounts.tierOf(account.id())));
+        return new Result.Accepted(Caller.of(account, stored, accounts.tierOf(account.id())));
     }
 
     private static Result staleStateRefusal() {

@@ -5,7 +5,9 @@ import coop.sahkar.coordinator.accounts.AccountService.RefusedException;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Exclusion;
 import coop.sahkar.coordinator.state.FeatureLevel;
+import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.Placement;
+import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal;
 import coop.sahkar.coordinator.state.command.Command.AdoptPlacement;
 import coop.sahkar.coordinator.state.command.Command.CastVote;
@@ -13,11 +15,12 @@ import coop.sahkar.coordinator.state.command.Command.ExcludeWorker;
 import coop.sahkar.coordinator.state.command.Command.ForgetWorker;
 import coop.sahkar.coordinator.state.command.Command.OpenProposal;
 import coop.sahkar.coordinator.state.command.Command.ReadmitWorker;
-import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.coordinator.state.rules.VoteRules;
 import coop.sahkar.governance.PolicySettings;
+import coop.sahkar.governance.vote.Motion;
 import coop.sahkar.governance.vote.Proposal;
 import coop.sahkar.governance.vote.Proposal.Change;
+import java.util.Arrays;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Objects;
@@ -25,8 +28,7 @@ import java.util.Optional;
 import java.util.SortedMap;
 import java.util.SortedSet;
 import java.util.TreeMap;
-import java.util.function.LongSupplier;
-import java.util.random.RandomGenerator;
+import java.util.stream.Collectors;
 
 /**
  * Handles members' proposals and votes, and operators' worker exclusions. Throws and blocks like
@@ -38,8 +40,11 @@ public final class AssemblyService extends AdminServiceBase {
     /** Retries are needed because the leader may adopt another placement concurrently. */
     private static final int MAX_PLACEMENT_ATTEMPTS = 8;
 
-    AssemblyService(ReplicatedLog log, RandomGenerator random, LongSupplier unixMillis) {
-        super(log, random, unixMillis);
+    private final MemberService members;
+
+    AssemblyService(MemberService members) {
+        super(members.log, members.random, members.unixMillis);
+        this.members = members;
     }
 
     /**
@@ -49,13 +54,13 @@ public final class AssemblyService extends AdminServiceBase {
      */
     public void exclude(Caller caller, String workerId, String reason) {
         requireWorkerAdmin(caller);
-        propose(new ExcludeWorker(new Exclusion(workerId, reason, unixMillis.getAsLong())));
+        act(caller, new ExcludeWorker(new Exclusion(workerId, reason, unixMillis.getAsLong())));
     }
 
     /** Readmits an excluded worker. */
     public void readmit(Caller caller, String workerId) {
         requireWorkerAdmin(caller);
-        propose(new ReadmitWorker(workerId));
+        act(caller, new ReadmitWorker(workerId));
     }
 
     /**
@@ -82,7 +87,7 @@ public final class AssemblyService extends AdminServiceBase {
                 throw new RefusedException(Reason.CONFLICT, refusal.get().message() + ".");
             }
         }
-        propose(new ForgetWorker(workerId));
+        act(caller, new ForgetWorker(workerId));
     }
 
     private static boolean isStale(Refusal refusal) {
@@ -100,13 +105,15 @@ public final class AssemblyService extends AdminServiceBase {
     }
 
     /**
-     * Proposes a policy change to the members.
+     * Opens a proposal.
      *
      * @param rationale a short rationale
-     * @param requested the new values, in user syntax
+     * @param requested for a change of the policy, the new values in user syntax
      */
-    public Proposal propose(Caller caller, String rationale, List<Change> requested) {
-        requireFeatureLevel(FeatureLevel.VOTES);
+    public Proposal propose(
+            Caller caller, String rationale, Motion motion, List<Change> requested) {
+        requireFeatureLevel(
+                motion.equals(Motion.POLICY) ? FeatureLevel.VOTES : FeatureLevel.RECORD);
         requireVoter(caller);
         requested.forEach(
                 change -> requireFeatureLevel(FeatureLevel.requiredForSetting(change.name())));
@@ -126,15 +133,44 @@ public final class AssemblyService extends AdminServiceBase {
                         unixMillis.getAsLong(),
                         log.state().assembly().rules(),
                         new TreeMap<>(),
+                        Optional.empty(),
+                        normalize(motion),
                         Optional.empty());
+        members.countWrite(caller.account());
         propose(new OpenProposal(proposal));
-        return proposal;
+        return log.state().assembly().proposals().getOrDefault(proposal.id(), proposal);
     }
 
-    /** Casts a vote, replacing the caller's earlier one. */
+    /** Accepts subjects as people type them: lists with spaces, a model's name, an entry as #12. */
+    private Motion normalize(Motion motion) {
+        String subject = motion.subject().strip();
+        List<ModelRecord> models = log.state().modelsNamed(subject);
+        return new Motion(
+                motion.kind(),
+                switch (motion.kind()) {
+                    case ADMIT ->
+                            Arrays.stream(subject.split("[,;\\s]+", -1))
+                                    .filter(name -> !name.isEmpty())
+                                    .map(this::accountName)
+                                    .collect(Collectors.joining(","));
+                    case EXPEL, APPOINT, RECALL -> accountName(subject);
+                    case PUBLISH, WITHDRAW -> models.size() == 1 ? models.getFirst().id() : subject;
+                    case OVERTURN -> subject.replaceFirst("^#", "");
+                    case POLICY -> subject;
+                });
+    }
+
+    private String accountName(String typed) {
+        return log.state().accounts().findByName(typed).isPresent()
+                ? typed
+                : AccountNames.normalize(typed);
+    }
+
+    /** Casts the vote of a member who has no signing key, replacing their earlier one. */
     public Proposal vote(Caller caller, String proposalId, boolean inFavour) {
         requireFeatureLevel(FeatureLevel.VOTES);
         requireVoter(caller);
+        members.countWrite(caller.account());
         propose(new CastVote(proposalId, caller.account(), inFavour, unixMillis.getAsLong()));
         return Objects.requireNonNull(log.state().assembly().proposals().get(proposalId));
     }
@@ -146,6 +182,12 @@ public final class AssemblyService extends AdminServiceBase {
                     "Only members can vote, each with their own key (SAHKAR_API_KEY); %s."
                             .formatted(describeCaller(caller)));
         }
+        if (!caller.hasOwnKey()) {
+            throw new RefusedException(
+                    Reason.FORBIDDEN,
+                    "Somebody else issued this API key for %s, so it neither votes nor proposes. Use a key of your own; 'sahkar member --help' says how to replace lost ones."
+                            .formatted(caller.name()));
+        }
     }
 
     /** Lists open and recently decided proposals, newest first. */
@@ -155,8 +197,18 @@ public final class AssemblyService extends AdminServiceBase {
                 .toList();
     }
 
-    /** Returns the accounts that are currently eligible to vote on a proposal. */
+    /** Returns the accounts whose votes count for an open proposal. */
     public SortedSet<String> voters(Proposal proposal) {
-        return VoteRules.eligibleVoters(log.state(), proposal.openedAtMillis());
+        return VoteRules.electorate(log.state(), proposal);
+    }
+
+    /** Whether the caller can vote on a proposal: with a signing key, or else with this API key. */
+    public boolean mayVote(Caller caller, Proposal proposal) {
+        PoolState state = log.state();
+        return proposal.isOpen()
+                && caller.canVote()
+                && VoteRules.mayVote(state, proposal, caller.account())
+                && (caller.hasOwnKey()
+                        || !state.governance().member(caller.account()).devices().isEmpty());
     }
 }

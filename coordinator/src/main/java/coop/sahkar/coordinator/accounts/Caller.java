@@ -1,9 +1,13 @@
 package coop.sahkar.coordinator.accounts;
 
+import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Account;
+import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.Role;
 import coop.sahkar.governance.Tier;
+import java.util.List;
+import java.util.Optional;
 
 /**
  * The identity behind a request.
@@ -15,16 +19,51 @@ import coop.sahkar.governance.Tier;
  * @param authenticated whether the request carried an API key
  * @param role what the caller may do besides inference
  * @param tier the rate limits that apply
+ * @param key the request's API key; empty for anonymous callers and the host key
+ * @param reason why the caller makes this request, for the public record; may be empty
+ * @param servedBy the names of the accounts whose workers may serve this request: the key's list,
+ *     narrowed by the request; empty for any worker
  */
-public record Caller(String account, String name, boolean authenticated, Role role, Tier tier) {
+public record Caller(
+        String account,
+        String name,
+        boolean authenticated,
+        Role role,
+        Tier tier,
+        Optional<ApiKey> key,
+        String reason,
+        List<String> servedBy) {
+
     /**
      * The pseudo-account of a caller with the {@link HostKey} from the coordinator's data
      * directory.
      */
-    static final String HOST_OPERATOR = "operator-of-the-host";
+    static final String HOST_OPERATOR = Actor.HOST;
 
-    static Caller of(Account account, Role role, Tier tier) {
-        return new Caller(account.id(), account.name(), true, role, tier);
+    /** Creates a caller without a stored API key. */
+    public Caller(String account, String name, boolean authenticated, Role role, Tier tier) {
+        this(account, name, authenticated, role, tier, Optional.empty(), "", List.of());
+    }
+
+    static Caller of(Account account, ApiKey key, Tier tier) {
+        return new Caller(
+                account.id(),
+                account.name(),
+                true,
+                key.roleFor(account),
+                tier,
+                Optional.of(key),
+                "",
+                key.servedBy());
+    }
+
+    /** Returns this caller with the reason that the public record will show for its action. */
+    public Caller withReason(String text) {
+        return new Caller(account, name, authenticated, role, tier, key, text.strip(), servedBy);
+    }
+
+    Caller withServedBy(List<String> accounts) {
+        return new Caller(account, name, authenticated, role, tier, key, reason, accounts);
     }
 
     static Caller anonymous(String address, Tier tier) {
@@ -52,6 +91,11 @@ public record Caller(String account, String name, boolean authenticated, Role ro
     /** Returns whether the caller is a member or operator with an account. */
     public boolean canVote() {
         return canManageOwnKeys() && role.votes();
+    }
+
+    /** Returns false if somebody other than the account's holder issued the request's API key. */
+    public boolean hasOwnKey() {
+        return key.map(ApiKey::isOwn).orElse(true);
     }
 
     boolean isHost() {

@@ -103,7 +103,8 @@ public final class MachineService extends AdminServiceBase {
             AccountService.requireOperator(
                     caller, "removes machines while so many certificates are revoked");
         }
-        propose(
+        act(
+                caller,
                 new RevokeNode(
                         Role.WORKER,
                         workerId,

@@ -8,6 +8,7 @@ import coop.sahkar.coordinator.state.rules.SignupRules;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.Invitation;
+import coop.sahkar.governance.vote.SigningKey;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.InvitationLink;
 import java.net.InetAddress;
@@ -88,8 +89,9 @@ public final class SignupService extends AdminServiceBase {
      *
      * @param name as the person typed it
      * @param secret the link's fragment; empty for open sign-up
+     * @param signingKey the public key with which a new member will sign ballots; may be empty
      */
-    public SignedUp signUp(String name, String secret, InetAddress address) {
+    public SignedUp signUp(String name, String secret, String signingKey, InetAddress address) {
         String network = ApiKeyAuthenticator.network(address);
         boolean invited = !secret.isBlank();
         String key = ApiKeyFormat.generate(random);
@@ -100,7 +102,10 @@ public final class SignupService extends AdminServiceBase {
                         AccountNames.normalize(name),
                         "key-" + randomId(),
                         ApiKeyFormat.hash(key),
-                        unixMillis.getAsLong());
+                        unixMillis.getAsLong(),
+                        Optional.of(signingKey)
+                                .filter(text -> !text.isEmpty())
+                                .map(SigningKey::new));
         Optional<SignupProblem> problem =
                 SignupRules.validate(stateFor(command.invitationHash(), network), command);
         if (!invited) {

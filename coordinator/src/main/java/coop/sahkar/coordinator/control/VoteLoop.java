@@ -1,8 +1,10 @@
 package coop.sahkar.coordinator.control;
 
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.CloseProposal;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
+import coop.sahkar.coordinator.state.rules.RecordRules;
 import coop.sahkar.coordinator.state.rules.VoteRules;
 import coop.sahkar.governance.vote.Proposal;
 import coop.sahkar.proto.time.Time;
@@ -10,7 +12,10 @@ import java.util.function.LongSupplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Closes proposals as soon as their outcome is final, while this coordinator is the leader. */
+/**
+ * Closes proposals as soon as their outcome is final, and keeps the public record up to date, while
+ * this coordinator is the leader.
+ */
 public final class VoteLoop implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(VoteLoop.class);
 
@@ -26,14 +31,14 @@ public final class VoteLoop implements AutoCloseable {
     public VoteLoop(ReplicatedLog log, LongSupplier unixMillis, Time time) {
         this.log = log;
         this.unixMillis = unixMillis;
-        this.loop = new LeaderLoop(log, "votes", this::closeDecidedProposals, time);
+        this.loop = new LeaderLoop(log, "votes", this::tick, time);
     }
 
     public void start() {
         loop.start();
     }
 
-    private void closeDecidedProposals() {
+    private void tick() {
         PoolState state = log.state();
         long now = unixMillis.getAsLong();
         for (Proposal proposal : state.assembly().openProposals()) {
@@ -42,6 +47,9 @@ public final class VoteLoop implements AutoCloseable {
                         var _ = log.propose(new CloseProposal(proposal.id(), now));
                         LOG.info("the vote on {} is over: {}", proposal.id(), result);
                     });
+        }
+        if (RecordRules.isDue(state, now)) {
+            var _ = log.propose(new Command.AdvanceRecord(now));
         }
     }
 

@@ -23,11 +23,13 @@ import coop.sahkar.coordinator.gateway.admin.BrowserPages;
 import coop.sahkar.coordinator.gateway.admin.InvitationRoutes;
 import coop.sahkar.coordinator.gateway.admin.LedgerRoute;
 import coop.sahkar.coordinator.gateway.admin.MachineRoutes;
+import coop.sahkar.coordinator.gateway.admin.MemberRoutes;
 import coop.sahkar.coordinator.gateway.admin.OperatorRoutes;
 import coop.sahkar.coordinator.gateway.admin.PolicyPage;
 import coop.sahkar.coordinator.gateway.admin.PoolMonitor;
 import coop.sahkar.coordinator.gateway.admin.PoolPages;
 import coop.sahkar.coordinator.gateway.admin.PoolRoutes;
+import coop.sahkar.coordinator.gateway.admin.RecordRoute;
 import coop.sahkar.coordinator.gateway.anthropic.AnthropicService;
 import coop.sahkar.coordinator.gateway.completion.CompletionDispatcher;
 import coop.sahkar.coordinator.gateway.completion.CompletionHeaders;
@@ -426,12 +428,14 @@ public final class Gateway implements AutoCloseable {
             VisibilityPolicy visibility) {
         AccountService accounts = pool.accessControl().accounts();
         new AssemblyRoutes(accounts, pool::createJoinToken).services().forEach(builder::service);
+        new MemberRoutes(accounts).services().forEach(builder::service);
         new OperatorRoutes(accounts, pool::status).services().forEach(builder::service);
         new InvitationRoutes(pool, options).services().forEach(builder::service);
         new AccountRoutes(pool).services().forEach(builder::service);
         MachineRoutes machine = new MachineRoutes(pool, tools);
         machine.services().forEach(builder::service);
         builder.serverListener(ServerListener.builder().whenStopping(_ -> machine.close()).build());
+        builder.service(RecordRoute.PATH, new RecordRoute(pool, visibility).service());
         builder.service(LedgerRoute.PATH, new LedgerRoute(accounts, visibility).service());
     }
 

@@ -22,6 +22,7 @@ import coop.sahkar.proto.v1.LedgerGrpc;
 import coop.sahkar.proto.v1.LimitsGrpc;
 import coop.sahkar.proto.v1.ModelsGrpc;
 import coop.sahkar.proto.v1.PoolGrpc;
+import coop.sahkar.proto.v1.PublicRecordGrpc;
 import coop.sahkar.proto.v1.PublishersGrpc;
 import coop.sahkar.proto.v1.RelayGrpc;
 import coop.sahkar.proto.v1.RoutesGrpc;
@@ -51,6 +52,7 @@ final class GatewayTls {
                     GenerationGrpc.SERVICE_NAME,
                     PoolGrpc.SERVICE_NAME,
                     LedgerGrpc.SERVICE_NAME,
+                    PublicRecordGrpc.SERVICE_NAME,
                     AccountsGrpc.SERVICE_NAME, // checks for an operator key itself
                     ClusterGrpc.getGroupMethod().getFullMethodName(),
                     ModelsGrpc.getListMethod().getFullMethodName(),

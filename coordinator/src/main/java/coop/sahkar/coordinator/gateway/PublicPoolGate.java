@@ -21,6 +21,7 @@ import coop.sahkar.proto.v1.LedgerGrpc;
 import coop.sahkar.proto.v1.ModelsGrpc;
 import coop.sahkar.proto.v1.PoolGrpc;
 import coop.sahkar.proto.v1.PoolStatus;
+import coop.sahkar.proto.v1.PublicRecordGrpc;
 import io.grpc.ForwardingServerCall.SimpleForwardingServerCall;
 import io.grpc.Metadata;
 import io.grpc.ServerCall;
@@ -42,6 +43,7 @@ final class PublicPoolGate implements ServerInterceptor {
     private static final Set<String> NAMING_METHODS =
             Set.of(
                     LedgerGrpc.getReadMethod().getFullMethodName(),
+                    PublicRecordGrpc.getGetEntriesMethod().getFullMethodName(),
                     ClusterGrpc.getGroupMethod().getFullMethodName());
 
     private final GatewayPool pool;

@@ -126,6 +126,8 @@ final class AccountAdapter {
                 .setCreatedAtMillis(k.createdAtMillis())
                 .setRevokedAtMillis(k.revokedAtMillis())
                 .setRole(k.role().map(AccountAdapter::write).orElse(0))
+                .setIssuedBy(k.issuedBy())
+                .addAllServedBy(k.servedBy())
                 .build();
     }
 
@@ -137,7 +139,9 @@ final class AccountAdapter {
                 k.getLabel(),
                 k.getCreatedAtMillis(),
                 k.getRevokedAtMillis(),
-                k.getRole() == 0 ? Optional.empty() : Optional.of(role(k.getRole())));
+                k.getRole() == 0 ? Optional.empty() : Optional.of(role(k.getRole())),
+                k.getIssuedBy(),
+                k.getServedByList());
     }
 
     static RevocationEntry write(RevokeKey c) {

@@ -3,9 +3,11 @@ package coop.sahkar.coordinator.log;
 import com.google.protobuf.InvalidProtocolBufferException;
 import coop.sahkar.coordinator.state.CommandId;
 import coop.sahkar.coordinator.state.command.Command;
+import coop.sahkar.coordinator.state.command.Command.Act;
 import coop.sahkar.coordinator.state.command.Command.AddKey;
 import coop.sahkar.coordinator.state.command.Command.AddTicketKey;
 import coop.sahkar.coordinator.state.command.Command.AdoptPlacement;
+import coop.sahkar.coordinator.state.command.Command.AdvanceRecord;
 import coop.sahkar.coordinator.state.command.Command.AnnounceCoordinator;
 import coop.sahkar.coordinator.state.command.Command.Barrier;
 import coop.sahkar.coordinator.state.command.Command.CastVote;
@@ -25,6 +27,7 @@ import coop.sahkar.coordinator.state.command.Command.PutAccount;
 import coop.sahkar.coordinator.state.command.Command.RaiseLevel;
 import coop.sahkar.coordinator.state.command.Command.ReadmitWorker;
 import coop.sahkar.coordinator.state.command.Command.RecordDayUsage;
+import coop.sahkar.coordinator.state.command.Command.RegisterSigningKey;
 import coop.sahkar.coordinator.state.command.Command.RegisterWorker;
 import coop.sahkar.coordinator.state.command.Command.RevokeInvitation;
 import coop.sahkar.coordinator.state.command.Command.RevokeKey;
@@ -34,6 +37,7 @@ import coop.sahkar.coordinator.state.command.Command.SetAccess;
 import coop.sahkar.coordinator.state.command.Command.SetDraftModel;
 import coop.sahkar.coordinator.state.command.Command.SetPolicy;
 import coop.sahkar.coordinator.state.command.Command.SignUp;
+import coop.sahkar.coordinator.state.command.Command.SubmitStatement;
 import coop.sahkar.coordinator.state.command.Command.WithdrawModel;
 import coop.sahkar.coordinator.state.command.LoggedCommand;
 import coop.sahkar.proto.v1.BarrierEntry;
@@ -51,8 +55,18 @@ public final class CommandCodec {
                 LogEntry.newBuilder()
                         .setFormat(FORMAT)
                         .setIdHigh(logged.id().high())
-                        .setIdLow(logged.id().low());
-        switch (logged.command()) {
+                        .setIdLow(logged.id().low())
+                        .setAtMillis(logged.atMillis());
+        write(logged.command(), entry);
+        return entry.build().toByteArray();
+    }
+
+    private static void write(Command command, LogEntry.Builder entry) {
+        switch (command) {
+            case Act c -> write(c.command(), entry.setActor(GovernanceAdapter.write(c.actor())));
+            case SubmitStatement c -> entry.setSubmitStatement(GovernanceAdapter.write(c));
+            case RegisterSigningKey c -> entry.setRegisterSigningKey(GovernanceAdapter.write(c));
+            case AdvanceRecord c -> entry.setAdvanceRecord(c.atMillis());
             case RegisterWorker c -> entry.setRegisterWorker(EntryAdapter.write(c.worker()));
             case ForgetWorker c -> entry.setForgetWorker(c.workerId());
             case PublishModel c -> entry.setPublishModel(EntryAdapter.write(c));
@@ -88,7 +102,6 @@ public final class CommandCodec {
             case ForgetCoordinator c -> entry.setForgetCoordinator(c.id());
             case RaiseLevel c -> entry.setRaiseLevel(c.level());
         }
-        return entry.build().toByteArray();
     }
 
     /**
@@ -105,7 +118,11 @@ public final class CommandCodec {
                                 .formatted(entry.getFormat(), FORMAT));
             }
             CommandId id = new CommandId(entry.getIdHigh(), entry.getIdLow());
-            return new LoggedCommand(id, command(entry));
+            Command command =
+                    entry.hasActor()
+                            ? new Act(GovernanceAdapter.read(entry.getActor()), command(entry))
+                            : command(entry);
+            return new LoggedCommand(id, command, 0, entry.getAtMillis());
         } catch (InvalidProtocolBufferException | IllegalArgumentException e) {
             throw new LogFormatException("a log entry is garbled: " + e.getMessage());
         }
@@ -133,6 +150,9 @@ public final class CommandCodec {
             case OPEN_PROPOSAL -> new OpenProposal(VoteAdapter.read(entry.getOpenProposal()));
             case CAST_VOTE -> VoteAdapter.read(entry.getCastVote());
             case CLOSE_PROPOSAL -> VoteAdapter.read(entry.getCloseProposal());
+            case SUBMIT_STATEMENT -> GovernanceAdapter.read(entry.getSubmitStatement());
+            case REGISTER_SIGNING_KEY -> GovernanceAdapter.read(entry.getRegisterSigningKey());
+            case ADVANCE_RECORD -> new AdvanceRecord(entry.getAdvanceRecord());
             case PUT_ACCOUNT -> new PutAccount(AccountAdapter.read(entry.getPutAccount()));
             case CHANGE_ACCOUNT -> AccountAdapter.read(entry.getChangeAccount());
             case CHANGE_POLICY -> AccountAdapter.read(entry.getChangePolicy());

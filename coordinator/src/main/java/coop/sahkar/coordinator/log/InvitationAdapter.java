@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.log;
 import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.state.command.Command.SignUp;
 import coop.sahkar.governance.Invitation;
+import coop.sahkar.governance.vote.SigningKey;
 import coop.sahkar.proto.v1.InvitationEntry;
 import coop.sahkar.proto.v1.SignUpEntry;
 import java.util.HexFormat;
@@ -43,6 +44,7 @@ final class InvitationAdapter {
                 .setName(signUp.name())
                 .setKeyId(signUp.keyId())
                 .setKeyHash(hash(signUp.keyHash()))
+                .setSigningKey(signUp.signingKey().map(SigningKey::encoded).orElse(""))
                 .setAtMillis(signUp.atMillis())
                 .build();
     }
@@ -54,7 +56,8 @@ final class InvitationAdapter {
                 entry.getName(),
                 entry.getKeyId(),
                 hash(entry.getKeyHash()),
-                entry.getAtMillis());
+                entry.getAtMillis(),
+                GovernanceAdapter.optionalKey(entry.getSigningKey()));
     }
 
     private static ByteString hash(String hex) {

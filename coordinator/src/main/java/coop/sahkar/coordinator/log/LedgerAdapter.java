@@ -127,7 +127,7 @@ final class LedgerAdapter {
                 .build();
     }
 
-    private static PostingEntry write(Posting posting) {
+    static PostingEntry write(Posting posting) {
         PostingEntry.Builder entry =
                 PostingEntry.newBuilder()
                         .setCoordinator(posting.coordinator())
@@ -173,7 +173,7 @@ final class LedgerAdapter {
                 account.getFadedAtMillis());
     }
 
-    private static Posting read(PostingEntry posting) {
+    static Posting read(PostingEntry posting) {
         return new Posting(
                 posting.getCoordinator(),
                 posting.getSequence(),

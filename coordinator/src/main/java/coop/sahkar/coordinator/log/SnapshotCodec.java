@@ -42,6 +42,7 @@ public final class SnapshotCodec {
         state.recent().forEach(a -> snapshot.addRecent(write(a)));
         MembershipAdapter.write(state.members(), snapshot);
         VoteAdapter.write(state.assembly(), snapshot);
+        GovernanceAdapter.write(state.governance(), snapshot);
         snapshot.setLedger(LedgerAdapter.write(state.ledger()));
         state.cluster()
                 .coordinators()
@@ -107,6 +108,7 @@ public final class SnapshotCodec {
                 cluster(snapshot),
                 MembershipAdapter.read(snapshot),
                 VoteAdapter.read(snapshot),
+                GovernanceAdapter.read(snapshot.getGovernance()),
                 recent);
     }
 

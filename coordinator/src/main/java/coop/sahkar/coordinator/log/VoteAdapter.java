@@ -2,14 +2,17 @@ package coop.sahkar.coordinator.log;
 
 import coop.sahkar.coordinator.state.command.Command.CastVote;
 import coop.sahkar.coordinator.state.command.Command.CloseProposal;
+import coop.sahkar.governance.vote.Motion;
 import coop.sahkar.governance.vote.Proposal;
 import coop.sahkar.governance.vote.Proposal.Change;
+import coop.sahkar.governance.vote.Proposal.Filing;
 import coop.sahkar.governance.vote.Proposal.Outcome;
 import coop.sahkar.governance.vote.Proposal.Result;
 import coop.sahkar.governance.vote.ProposalRegistry;
 import coop.sahkar.governance.vote.VotingRules;
 import coop.sahkar.proto.v1.BallotEntry;
 import coop.sahkar.proto.v1.CountEntry;
+import coop.sahkar.proto.v1.FilingEntry;
 import coop.sahkar.proto.v1.PoolSnapshot;
 import coop.sahkar.proto.v1.ProposalEntry;
 import coop.sahkar.proto.v1.SettingEntry;
@@ -19,6 +22,7 @@ import coop.sahkar.proto.v1.VotingRulesEntry;
 import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.TreeSet;
 
 /** Converts proposals and votes to and from protobuf. */
 final class VoteAdapter {
@@ -40,6 +44,10 @@ final class VoteAdapter {
                                         .setValue(change.value())));
         p.votes().forEach((account, inFavour) -> entry.addVotes(vote(account, inFavour)));
         p.result().ifPresent(result -> entry.setResult(write(result)));
+        if (!p.motion().equals(Motion.POLICY)) {
+            entry.setKind(p.motion().kind().label()).setSubject(p.motion().subject());
+        }
+        p.filing().ifPresent(filing -> entry.setFiling(write(filing)));
         return entry.build();
     }
 
@@ -56,7 +64,28 @@ final class VoteAdapter {
                 p.getOpenedAtMillis(),
                 read(p.getRules()),
                 votes,
-                p.hasResult() ? Optional.of(read(p.getResult())) : Optional.empty());
+                p.hasResult() ? Optional.of(read(p.getResult())) : Optional.empty(),
+                p.getKind().isEmpty()
+                        ? Motion.POLICY
+                        : new Motion(Motion.Kind.fromLabel(p.getKind()), p.getSubject()),
+                p.hasFiling() ? Optional.of(read(p.getFiling())) : Optional.empty());
+    }
+
+    private static FilingEntry write(Filing filing) {
+        return FilingEntry.newBuilder()
+                .setEntry(filing.entry())
+                .addAllElectorate(filing.electorate())
+                .setSecret(filing.secret())
+                .setOverriddenAtEntry(filing.overriddenAtEntry())
+                .build();
+    }
+
+    private static Filing read(FilingEntry entry) {
+        return new Filing(
+                entry.getEntry(),
+                new TreeSet<>(entry.getElectorateList()),
+                entry.getSecret(),
+                entry.getOverriddenAtEntry());
     }
 
     private static VotingRulesEntry write(VotingRules r) {
@@ -65,6 +94,7 @@ final class VoteAdapter {
                 .setOpenMinutes(r.openMinutes())
                 .setQuorumPercent(r.quorumPercent())
                 .setApprovalPercent(r.approvalPercent())
+                .setQuorumScale(r.quorumScale())
                 .build();
     }
 
@@ -73,7 +103,8 @@ final class VoteAdapter {
                 r.getMembersDecide(),
                 r.getOpenMinutes(),
                 r.getQuorumPercent(),
-                r.getApprovalPercent());
+                r.getApprovalPercent(),
+                r.getQuorumScale());
     }
 
     private static VoteResultEntry write(Result r) {

@@ -253,7 +253,12 @@ final class PoolStateMachine extends BaseStateMachine {
         LoggedCommand logged = read(data);
         Outcome outcome =
                 Transition.apply(
-                        state, new LoggedCommand(logged.id(), logged.command(), entry.getIndex()));
+                        state,
+                        new LoggedCommand(
+                                logged.id(),
+                                logged.command(),
+                                entry.getIndex(),
+                                logged.atMillis()));
         state = outcome.state();
         updateLastAppliedTermIndex(entry.getTerm(), entry.getIndex());
         signalProgress();

@@ -409,7 +409,8 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
     @Override
     public Optional<Refusal> propose(Command command) {
         long startNanos = time.nanoTime();
-        RaftClientReply reply = submitter.send(new LoggedCommand(ids.get(), command));
+        RaftClientReply reply =
+                submitter.send(new LoggedCommand(ids.get(), command, 0, time.unixMillis()));
         staleness.confirm(startNanos);
         return Optional.ofNullable(
                 OutcomeCodec.read(PoolStateMachine.bytes(reply.getMessage().getContent())));

@@ -54,15 +54,21 @@ public final class FeatureLevel {
      */
     public static final int SIGNUP = 13;
 
+    /**
+     * Adds the public record, signed ballots, proposals beyond the policy, and API keys that name
+     * their issuer or restrict the workers that serve them.
+     */
+    public static final int RECORD = 14;
+
     /** The highest level that this release supports. */
-    public static final int SUPPORTED = SIGNUP;
+    public static final int SUPPORTED = RECORD;
 
     private FeatureLevel() {}
 
     /** Returns the level that the pool needs before a policy setting can be changed. */
     public static int requiredForSetting(String name) {
         if (name.startsWith("votes.")) {
-            return VOTES;
+            return name.equals("votes.quorum_scale") ? RECORD : VOTES;
         }
         if (name.startsWith("signup.") || name.startsWith("about.")) {
             return SIGNUP;

@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.state;
 
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;
+import coop.sahkar.governance.Governance;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.governance.PolicySettings;
 import coop.sahkar.governance.ledger.AccountName;
@@ -31,6 +32,7 @@ import org.jspecify.annotations.Nullable;
  * @param cluster the coordinators and the feature level
  * @param members enrolled nodes and join tokens
  * @param assembly proposals and voting rules
+ * @param governance the public record and the members
  * @param recent the last {@code Transition.MAX_RECENT} applied commands at most, oldest first; a
  *     duplicate gets its result from here and is not applied again
  */
@@ -45,6 +47,7 @@ public record PoolState(
         Cluster cluster,
         Membership members,
         ProposalRegistry assembly,
+        Governance governance,
         List<AppliedCommand> recent) {
 
     /** The state of a new pool. */
@@ -60,6 +63,7 @@ public record PoolState(
                     Cluster.EMPTY,
                     Membership.EMPTY,
                     ProposalRegistry.EMPTY,
+                    Governance.EMPTY,
                     List.of());
 
     /**
@@ -83,6 +87,7 @@ public record PoolState(
                 Cluster.EMPTY,
                 Membership.EMPTY,
                 ProposalRegistry.EMPTY,
+                Governance.EMPTY,
                 recent);
     }
 
@@ -91,6 +96,11 @@ public record PoolState(
         models = Collections.unmodifiableSortedMap(new TreeMap<>(models));
         ticketKeys = Collections.unmodifiableSortedMap(new TreeMap<>(ticketKeys));
         recent = List.copyOf(recent);
+    }
+
+    /** Whether only votes admit members, appoint operators, and publish or withdraw models. */
+    public boolean membersGovern() {
+        return governance.hasRecord() && assembly.rules().membersDecide();
     }
 
     /** Returns all configurable settings with their current values. */

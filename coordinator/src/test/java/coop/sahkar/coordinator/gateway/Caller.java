@@ -9,6 +9,7 @@ import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutionException;
@@ -164,5 +165,18 @@ public final class Caller implements AutoCloseable {
     @Override
     public void close() {
         http.shutdownNow();
+    }
+
+    /** Sends a JSON object, or no body if it is empty, with an API key. */
+    public Reply send(String method, String path, String key, Map<String, Object> body) {
+        return send(
+                request(path)
+                        .header("authorization", "Bearer " + key)
+                        .header("content-type", "application/json")
+                        .method(
+                                method,
+                                HttpRequest.BodyPublishers.ofString(
+                                        body.isEmpty() ? "" : JSON.writeValueAsString(body)))
+                        .build());
     }
 }

@@ -12,7 +12,6 @@ import coop.sahkar.coordinator.state.command.Command.RegisterWorker;
 import coop.sahkar.coordinator.state.rules.SignupRules;
 import coop.sahkar.coordinator.state.rules.VoteRules;
 import coop.sahkar.proto.tls.InvitationLink;
-import java.net.http.HttpRequest.BodyPublishers;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.List;
@@ -136,7 +135,7 @@ class InvitationRoutesTest {
         String second = text(ok("POST", "/v1/account/keys", first, Map.of()), "key");
         assertThat(send("POST", INVITATIONS, second, Map.of()).status()).isEqualTo(403);
         assertThat(send("POST", "/v1/join-tokens", second, Map.of()).status()).isEqualTo(403);
-        assertThat(VoteRules.eligibleVoters(fixture.pool.log.state(), Long.MAX_VALUE)).isEmpty();
+        assertThat(VoteRules.members(fixture.pool.log.state())).isEmpty();
         for (int i = 1; i < SignupService.MAX_GUESTS_PER_HOUR; i++) {
             assertThat(signUp("bela" + i, "").status()).isEqualTo(200);
         }
@@ -250,15 +249,6 @@ class InvitationRoutesTest {
     }
 
     private Caller.Reply send(String method, String path, String key, Map<String, Object> body) {
-        return fixture.caller.send(
-                fixture.caller
-                        .request(path)
-                        .header("authorization", "Bearer " + key)
-                        .header("content-type", "application/json")
-                        .method(
-                                method,
-                                BodyPublishers.ofString(
-                                        body.isEmpty() ? "" : Caller.JSON.writeValueAsString(body)))
-                        .build());
+        return fixture.caller.send(method, path, key, body);
     }
 }

@@ -6,10 +6,11 @@ import java.util.Optional;
 import java.util.SortedMap;
 import java.util.SortedSet;
 import java.util.TreeMap;
+import java.util.TreeSet;
 
 /**
- * A proposed policy change and its votes. Only accounts that were members when it was opened may
- * vote. Once it is decided, only the vote counts are kept.
+ * A proposal and its votes. Only accounts that were members when it was opened may vote. Once it is
+ * decided, only the vote counts are kept.
  *
  * @param id the proposal's id
  * @param author the proposing account
@@ -19,6 +20,8 @@ import java.util.TreeMap;
  * @param rules the voting rules in force when it was opened
  * @param votes by account id; true is in favour
  * @param result empty while the proposal is open
+ * @param motion what it asks for
+ * @param filing its place in the public record; empty while the pool has no record
  */
 public record Proposal(
         String id,
@@ -28,21 +31,49 @@ public record Proposal(
         long openedAtMillis,
         VotingRules rules,
         SortedMap<String, Boolean> votes,
-        Optional<Result> result) {
+        Optional<Result> result,
+        Motion motion,
+        Optional<Filing> filing) {
+
     private static final long MILLIS_PER_MINUTE = 60_000;
 
     /** A policy setting and its new value, in user-facing form. */
     public record Change(String name, String value) {}
 
+    /**
+     * A proposal's place in the public record.
+     *
+     * @param entry the index of its entry
+     * @param electorate the ids of the accounts that were members when it opened; empty once it is
+     *     decided
+     * @param secret whether it predates the record, so that its ballots are not published
+     * @param overriddenAtEntry the entry at which an operator changed a setting that it adopted; 0
+     *     if none
+     */
+    public record Filing(
+            int entry, SortedSet<String> electorate, boolean secret, int overriddenAtEntry) {
+        public Filing {
+            electorate = Collections.unmodifiableSortedSet(electorate);
+        }
+
+        public Filing overriddenAt(int index) {
+            return new Filing(entry, electorate, secret, index);
+        }
+
+        Filing withoutElectorate() {
+            return new Filing(entry, new TreeSet<>(), secret, overriddenAtEntry);
+        }
+    }
+
     /** The outcome of a vote. */
     public enum Outcome {
-        /** The changes are in force. */
+        /** The proposal was carried out. */
         ADOPTED,
         /** Too few were in favour. */
         REJECTED,
         /** Too few voted. */
         NO_QUORUM,
-        /** The vote passed, but the changes are invalid under the current policy. */
+        /** The vote passed, but the proposal could no longer be carried out. */
         IMPOSSIBLE
     }
 
@@ -57,6 +88,10 @@ public record Proposal(
      */
     public record Result(
             Outcome outcome, int yes, int no, int members, long atMillis, long logIndex) {
+        public Result withOutcome(Outcome other) {
+            return new Result(other, yes, no, members, atMillis, logIndex);
+        }
+
         public Result withLogIndex(long index) {
             return new Result(outcome, yes, no, members, atMillis, index);
         }
@@ -65,6 +100,44 @@ public record Proposal(
     public Proposal {
         changes = List.copyOf(changes);
         votes = Collections.unmodifiableSortedMap(new TreeMap<>(votes));
+    }
+
+    /** Creates a proposal to change the policy that is not in the record. */
+    public Proposal(
+            String id,
+            String author,
+            String reason,
+            List<Change> changes,
+            long openedAtMillis,
+            VotingRules rules,
+            SortedMap<String, Boolean> votes,
+            Optional<Result> result) {
+        this(
+                id,
+                author,
+                reason,
+                changes,
+                openedAtMillis,
+                rules,
+                votes,
+                result,
+                Motion.POLICY,
+                Optional.empty());
+    }
+
+    /** Returns a copy that is filed in the record under these voting rules. */
+    public Proposal filed(Filing place, VotingRules inForce) {
+        return new Proposal(
+                id,
+                author,
+                reason,
+                changes,
+                openedAtMillis,
+                inForce,
+                votes,
+                result,
+                motion,
+                Optional.of(place));
     }
 
     /** The Unix time at which voting ends. */
@@ -80,7 +153,17 @@ public record Proposal(
     public Proposal withVote(String account, boolean inFavour) {
         SortedMap<String, Boolean> updated = new TreeMap<>(votes);
         updated.put(account, inFavour);
-        return new Proposal(id, author, reason, changes, openedAtMillis, rules, updated, result);
+        return new Proposal(
+                id,
+                author,
+                reason,
+                changes,
+                openedAtMillis,
+                rules,
+                updated,
+                result,
+                motion,
+                filing);
     }
 
     /** Returns a decided copy, without the individual votes. */
@@ -93,14 +176,16 @@ public record Proposal(
                 openedAtMillis,
                 rules,
                 new TreeMap<>(),
-                Optional.of(decision));
+                Optional.of(decision),
+                motion,
+                filing.map(Filing::withoutElectorate));
     }
 
     /**
      * Returns the result if it is final: voting has ended, or the remaining voters cannot change
      * it.
      *
-     * @param members the accounts that are currently eligible
+     * @param members the electorate
      */
     public Optional<Result> tally(SortedSet<String> members, long nowMillis) {
         int yes = count(members, true);
@@ -121,7 +206,7 @@ public record Proposal(
 
     /** The number of votes needed for a quorum. */
     public int votesNeeded(int members) {
-        return Math.max(1, Math.ceilDiv(rules.quorumPercent() * members, 100));
+        return rules.votesNeeded(members);
     }
 
     private int count(SortedSet<String> members, boolean inFavour) {

@@ -6,10 +6,12 @@ import com.linecorp.armeria.server.HttpService;
 import coop.sahkar.coordinator.accounts.AccountService;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.accounts.MachineService;
+import coop.sahkar.coordinator.accounts.ServedBy;
 import coop.sahkar.coordinator.gateway.admin.AdminEndpoint.AdminRequest;
 import coop.sahkar.coordinator.gateway.core.GatewayPool;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
+import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.coordinator.state.NodeRecord;
@@ -65,19 +67,23 @@ public final class AccountRoutes {
         ObjectNode json = Json.object().put("object", "list");
         ArrayNode data = json.putArray("data");
         for (ApiKey key : ownKeys(request.caller())) {
-            data.addObject()
-                    .put("id", key.id())
-                    .put("label", key.label())
-                    .put("created_at", key.createdAtMillis() / 1_000)
-                    .put("current", key.hash().equals(currentHash));
+            ObjectNode item =
+                    data.addObject()
+                            .put("id", key.id())
+                            .put("label", key.label())
+                            .put("created_at", key.createdAtMillis() / 1_000)
+                            .put("current", key.hash().equals(currentHash));
+            key.servedBy().forEach(item.putArray(ServedBy.FIELD)::add);
         }
         return Json.response(200, json);
     }
 
     private HttpResponse createKey(AdminRequest request) {
         MachineService.requireOwnAccount(request.caller());
-        String label = request.optionalBody().text("label", "").strip();
-        AccountService.CreatedKey created = accounts.createKey(request.caller(), "", "", "", label);
+        JsonFields body = request.optionalBody();
+        String label = body.text("label", "").strip();
+        AccountService.CreatedKey created =
+                accounts.createKey(request.caller(), "", "", "", label, body.names(ServedBy.FIELD));
         return Json.response(
                 200,
                 Json.object().put("id", created.listing().key().id()).put("key", created.secret()));

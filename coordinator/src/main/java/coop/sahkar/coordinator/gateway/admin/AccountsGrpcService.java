@@ -12,6 +12,7 @@ import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.command.Command.Setting;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.governance.PolicySettings;
+import coop.sahkar.governance.vote.Motion;
 import coop.sahkar.governance.vote.Proposal.Change;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.v1.AccountUsage;
@@ -47,6 +48,7 @@ import coop.sahkar.proto.v1.WorkerStatus;
 import io.grpc.Status;
 import io.grpc.stub.StreamObserver;
 import java.util.List;
+import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.function.Function;
 import java.util.function.Supplier;
@@ -82,7 +84,9 @@ public final class AccountsGrpcService extends AccountsGrpc.AccountsImplBase {
                                             r.getAccount(),
                                             r.getRole(),
                                             r.getTier(),
-                                            r.getLabel());
+                                            r.getLabel(),
+                                            Optional.<List<String>>of(r.getServedByList())
+                                                    .filter(names -> !names.isEmpty()));
                     return CreateKeyReply.newBuilder()
                             .setSecret(created.secret())
                             .setKey(key(created.listing()))
@@ -286,7 +290,16 @@ public final class AccountsGrpcService extends AccountsGrpc.AccountsImplBase {
                                 accessControl
                                         .accounts()
                                         .assembly()
-                                        .propose(caller, r.getWhy(), changes)));
+                                        .propose(
+                                                caller,
+                                                r.getWhy(),
+                                                new Motion(
+                                                        r.getKind().isEmpty()
+                                                                ? Motion.Kind.POLICY
+                                                                : Motion.Kind.fromLabel(
+                                                                        r.getKind()),
+                                                        r.getSubject()),
+                                                changes)));
     }
 
     @Override
@@ -318,6 +331,7 @@ public final class AccountsGrpcService extends AccountsGrpc.AccountsImplBase {
                 .setRole(listing.key().roleFor(listing.account()).label())
                 .setTier(listing.account().tier())
                 .setLabel(listing.key().label())
+                .addAllServedBy(listing.key().servedBy())
                 .setCreatedAtMillis(listing.key().createdAtMillis())
                 .setRevokedAtMillis(listing.key().revokedAtMillis())
                 .build();

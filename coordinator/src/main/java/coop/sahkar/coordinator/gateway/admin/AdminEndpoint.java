@@ -40,9 +40,11 @@ final class AdminEndpoint extends JsonService {
 
     /** A fully received request. */
     record AdminRequest(ServiceRequestContext context, AggregatedHttpRequest request) {
-        /** The authenticated caller; not available on public paths. */
+        /**
+         * The authenticated caller, with the reason in the query; not available on public paths.
+         */
         Caller caller() {
-            return Callers.of(context);
+            return Callers.of(context).withReason(context.queryParams().get("reason", ""));
         }
 
         /** Like {@link #body}, but an empty body has no fields. */

@@ -9,6 +9,8 @@ import coop.sahkar.coordinator.gateway.admin.AdminEndpoint.AdminRequest;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
+import coop.sahkar.coordinator.state.rules.VoteRules;
+import coop.sahkar.governance.vote.Motion;
 import coop.sahkar.governance.vote.Proposal;
 import coop.sahkar.governance.vote.Proposal.Change;
 import coop.sahkar.proto.v1.PolicySetting;
@@ -58,7 +60,10 @@ public final class AssemblyRoutes {
         json.put("account", caller.authenticated() ? caller.name() : null);
         json.put("role", caller.authenticated() ? caller.role().label() : null);
         json.put("tier", caller.tier().name());
-        json.put("votes", caller.canVote());
+        json.put(
+                "votes",
+                caller.canVote()
+                        && VoteRules.members(accounts.localState()).contains(caller.account()));
         json.put("invites", accounts.mayInvite(caller));
         json.put("lends", accounts.mayLend(caller));
         return Json.response(200, json);
@@ -74,6 +79,7 @@ public final class AssemblyRoutes {
     private HttpResponse list(AdminRequest request) {
         ObjectNode json = Json.object().put("object", "list");
         json.put("members_decide", accounts.policy().votes().membersDecide());
+        json.put("pool_id", accounts.localState().governance().poolId());
         ArrayNode data = json.putArray("data");
         accounts.assembly().proposals().forEach(p -> data.add(json(p, request.caller())));
         return Json.response(200, json);
@@ -82,9 +88,16 @@ public final class AssemblyRoutes {
     private HttpResponse propose(AdminRequest request) {
         JsonFields body = request.body();
         List<Change> changes = new ArrayList<>();
-        body.settings("changes").forEach((name, value) -> changes.add(new Change(name, value)));
+        if (body.has("changes") || !body.has("kind")) {
+            body.settings("changes").forEach((name, value) -> changes.add(new Change(name, value)));
+        }
+        Motion motion =
+                new Motion(
+                        Motion.Kind.fromLabel(body.text("kind", Motion.Kind.POLICY.label())),
+                        body.text("subject", ""));
         Proposal created =
-                accounts.assembly().propose(request.caller(), body.text("why", ""), changes);
+                accounts.assembly()
+                        .propose(request.caller(), body.text("why", ""), motion, changes);
         return Json.response(200, json(created, request.caller()));
     }
 
@@ -120,11 +133,20 @@ public final class AssemblyRoutes {
         json.put("members", message.getMembers());
         json.put("votes_needed", message.getVotesNeeded());
         json.put("log_index", message.getLogIndex() == 0 ? null : message.getLogIndex());
+        json.put("may_vote", accounts.assembly().mayVote(caller, proposal));
         json.put(
-                "may_vote",
-                proposal.isOpen()
-                        && accounts.assembly().voters(proposal).contains(caller.account()));
-        json.put("own_vote", proposal.votes().get(caller.account()));
+                "own_vote",
+                (caller.hasOwnKey() || !message.getSecretBallots())
+                        ? proposal.votes().get(caller.account())
+                        : null);
+        json.put("kind", message.getKind()).put("subject", message.getSubject());
+        json.put("secret_ballots", message.getSecretBallots());
+        json.put(
+                "record_index",
+                message.getRecordEntry().isEmpty() ? null : message.getRecordIndex());
+        json.put("record_entry", message.getRecordEntry());
+        json.put(
+                "overridden_at", message.getOverriddenAt() == 0 ? null : message.getOverriddenAt());
         return json;
     }
 }

@@ -59,7 +59,7 @@ public final class InvitationRoutes {
                 smallPost(this::signUp));
     }
 
-    private static HttpService smallPost(AdminEndpoint.Handler handler) {
+    static HttpService smallPost(AdminEndpoint.Handler handler) {
         AdminEndpoint endpoint = new AdminEndpoint(Map.of(HttpMethod.POST, handler));
         return (context, request) -> {
             context.setMaxRequestLength(MAX_SIGNUP_BYTES);
@@ -161,6 +161,7 @@ public final class InvitationRoutes {
                 signups.signUp(
                         body.text("name", ""),
                         body.text("secret", ""),
+                        body.text("signing_key", ""),
                         request.context().clientAddress());
         ObjectNode json = Json.object().put("account", created.account().name());
         return Json.response(

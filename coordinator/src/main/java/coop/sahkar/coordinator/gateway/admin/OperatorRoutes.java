@@ -8,6 +8,7 @@ import com.linecorp.armeria.common.MediaType;
 import com.linecorp.armeria.common.ResponseHeaders;
 import com.linecorp.armeria.server.HttpService;
 import coop.sahkar.coordinator.accounts.AccountService;
+import coop.sahkar.coordinator.accounts.ServedBy;
 import coop.sahkar.coordinator.gateway.admin.AdminEndpoint.AdminRequest;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
@@ -89,7 +90,8 @@ public final class OperatorRoutes {
                         body.text("account", ""),
                         body.text("role", ""),
                         body.text("tier", ""),
-                        body.text("label", ""));
+                        body.text("label", ""),
+                        body.names(ServedBy.FIELD));
         return Json.response(200, key(created.listing()).put("secret", created.secret()));
     }
 
@@ -103,6 +105,7 @@ public final class OperatorRoutes {
         json.put("role", listing.key().roleFor(listing.account()).label());
         json.put("tier", listing.account().tier());
         json.put("label", listing.key().label());
+        listing.key().servedBy().forEach(json.putArray(ServedBy.FIELD)::add);
         json.put("created_at", listing.key().createdAtMillis() / 1_000);
         json.put(
                 "revoked_at",

@@ -19,6 +19,9 @@ final class ProposalMessages {
                         .setId(proposal.id())
                         .setAuthor(accounts.nameOf(proposal.author()))
                         .setWhy(proposal.reason())
+                        .setKind(proposal.motion().kind().label())
+                        .setSubject(proposal.motion().subject())
+                        .setSecretBallots(true)
                         .setOpenedAtMillis(proposal.openedAtMillis());
         proposal.changes()
                 .forEach(change ->
@@ -26,6 +29,16 @@ final class ProposalMessages {
                                 PolicySetting.newBuilder()
                                         .setName(change.name())
                                         .setValue(change.value())));
+        proposal.filing()
+                .ifPresent(filing ->
+                        message.setSecretBallots(filing.secret())
+                                .setRecordIndex(filing.entry())
+                                .setRecordEntry(
+                                        accounts.localState()
+                                                .governance()
+                                                .record()
+                                                .entry(filing.entry()))
+                                .setOverriddenAt(filing.overriddenAtEntry()));
         proposal.result()
                 .ifPresentOrElse(
                         result -> setDecidedTally(message, proposal, result),

@@ -8,8 +8,10 @@ import coop.sahkar.coordinator.routing.RouteRepairer;
 import coop.sahkar.coordinator.routing.RouteSelector;
 import coop.sahkar.coordinator.state.ModelNames;
 import coop.sahkar.coordinator.usage.UsageService;
+import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Ticket;
+import coop.sahkar.proto.record.Checkpoint;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.tls.Transport;
@@ -134,6 +136,13 @@ public interface GatewayPool {
     /** Signs a ticket for resuming its session; null if no signing key is available. */
     default @Nullable SealedTicket signTicket(Ticket ticket) {
         return null;
+    }
+
+    /**
+     * Signs a version of the public record; empty if it has no entries or there is no signing key.
+     */
+    default Optional<Checkpoint> checkpoint(MerkleLog record) {
+        return Optional.empty();
     }
 
     /** The addresses of the pool's coordinators, as {@code host:port}. */

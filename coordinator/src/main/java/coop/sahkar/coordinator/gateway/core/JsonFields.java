@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.gateway.core;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.OptionalDouble;
 import java.util.OptionalLong;
 import org.jspecify.annotations.Nullable;
@@ -68,6 +69,22 @@ public final class JsonFields {
     public String text(String name, String defaultValue) {
         String text = text(name);
         return text == null ? defaultValue : text;
+    }
+
+    /** Returns a list of strings, given as an array or as one comma-separated string. */
+    public Optional<List<String>> names(String name) {
+        JsonNode node = get(name);
+        if (node == null) {
+            return Optional.empty();
+        }
+        if (node.isString()) {
+            return Optional.of(List.of(node.stringValue().split(",", -1)));
+        }
+        if (!node.isArray() || !node.valueStream().allMatch(JsonNode::isString)) {
+            throw new InvalidRequestException(
+                    name, name + " must be an array of names or a comma-separated string.");
+        }
+        return Optional.of(node.valueStream().map(JsonNode::stringValue).toList());
     }
 
     /** Returns an object of policy settings by name; values may be strings or integers. */

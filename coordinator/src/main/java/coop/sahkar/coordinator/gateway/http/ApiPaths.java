@@ -17,6 +17,7 @@ public final class ApiPaths {
     public static final String ABOUT = "/v1/about";
     public static final String SIGNUP = "/v1/signup";
     public static final String SIGNUP_CHECK = "/v1/signup/check";
+    public static final String STATEMENTS = "/v1/statements";
 
     /** The fill-in-the-middle endpoint. */
     public static final String INFILL = "/infill";

@@ -25,7 +25,8 @@ public final class AuthFilter extends SimpleDecoratingHttpService {
                     ApiPaths.EVENTS,
                     ApiPaths.ABOUT,
                     ApiPaths.SIGNUP,
-                    ApiPaths.SIGNUP_CHECK);
+                    ApiPaths.SIGNUP_CHECK,
+                    ApiPaths.STATEMENTS);
 
     private final ApiKeyAuthenticator authenticator;
 

@@ -17,6 +17,7 @@ import coop.sahkar.governance.Policy;
 import coop.sahkar.governance.Role;
 import coop.sahkar.governance.ledger.UsageBatch;
 import coop.sahkar.governance.vote.Proposal;
+import coop.sahkar.governance.vote.SigningKey;
 import java.util.List;
 import java.util.Optional;
 
@@ -105,11 +106,11 @@ public sealed interface Command {
     /** Lifts a worker's exclusion. */
     record ReadmitWorker(String workerId) implements Command {}
 
-    /** Opens a member's proposal to change the policy. */
+    /** Opens a member's proposal. */
     record OpenProposal(Proposal proposal) implements Command {}
 
     /**
-     * Casts or changes a member's vote.
+     * Casts or changes the vote of a member who has no signing key.
      *
      * @param atMillis Unix time
      */
@@ -122,6 +123,38 @@ public sealed interface Command {
      * @param atMillis Unix time
      */
     record CloseProposal(String proposalId, long atMillis) implements Command {}
+
+    /**
+     * Applies a command in somebody's name, which the public record shows.
+     *
+     * @param command never another {@code Act}
+     */
+    record Act(Actor actor, Command command) implements Command {}
+
+    /**
+     * Applies what a member has signed.
+     *
+     * @param statement the exact text of a {@link coop.sahkar.governance.vote.Statement}
+     * @param atMillis Unix time
+     */
+    record SubmitStatement(String statement, String signature, long atMillis) implements Command {}
+
+    /**
+     * Registers a member's first signing key, or starts the waiting time after which it replaces
+     * lost ones.
+     *
+     * @param apiKeyId the API key that asked, which identifies the account
+     * @param atMillis Unix time
+     */
+    record RegisterSigningKey(String apiKeyId, SigningKey key, boolean replace, long atMillis)
+            implements Command {}
+
+    /**
+     * Completes the key replacements and writes the ledger posting that are due.
+     *
+     * @param atMillis Unix time
+     */
+    record AdvanceRecord(long atMillis) implements Command {}
 
     /** Creates an account or replaces its name, role and tier. */
     record PutAccount(Account account) implements Command {}
@@ -166,6 +199,7 @@ public sealed interface Command {
      *
      * @param invitationHash empty for open sign-up
      * @param atMillis Unix time
+     * @param signingKey the key with which the new member will sign ballots
      */
     record SignUp(
             String invitationHash,
@@ -173,8 +207,20 @@ public sealed interface Command {
             String name,
             String keyId,
             String keyHash,
-            long atMillis)
-            implements Command {}
+            long atMillis,
+            Optional<SigningKey> signingKey)
+            implements Command {
+        /** Creates a sign-up without a signing key. */
+        public SignUp(
+                String invitationHash,
+                String accountId,
+                String name,
+                String keyId,
+                String keyHash,
+                long atMillis) {
+            this(invitationHash, accountId, name, keyId, keyHash, atMillis, Optional.empty());
+        }
+    }
 
     /** Adds an API key. */
     record AddKey(ApiKey key) implements Command {}

@@ -17,7 +17,7 @@ final class PolicyRules {
     private static final int MAX_QUOTED_CHARS = 64;
 
     /** Two members could deadlock forever. */
-    private static final int MIN_MEMBERS = 3;
+    static final int MIN_MEMBERS = 3;
 
     private static final String MEMBERS_DECIDE =
             "the members of this pool decide about its policy; propose it to them with 'sahkar vote propose'";
@@ -64,7 +64,7 @@ final class PolicyRules {
         }
         boolean enablesVoting =
                 after.votes().membersDecide() && !state.assembly().rules().membersDecide();
-        if (enablesVoting && VoteRules.eligibleVoters(state, Long.MAX_VALUE).size() < MIN_MEMBERS) {
+        if (enablesVoting && VoteRules.members(state).size() < MIN_MEMBERS) {
             return RuleResult.refuse(
                     state,
                     Reason.INVALID,
@@ -82,8 +82,8 @@ final class PolicyRules {
 
     /** An entry that an older release refused for an unknown setting is refused on replay too. */
     private static boolean exists(PoolState state, Setting setting) {
-        return FeatureLevel.requiredForSetting(setting.name()) < FeatureLevel.SIGNUP
-                || state.cluster().level() >= FeatureLevel.SIGNUP;
+        int required = FeatureLevel.requiredForSetting(setting.name());
+        return required < FeatureLevel.SIGNUP || state.cluster().level() >= required;
     }
 
     /** Refuses an operator's change if the policy is decided by member votes. */

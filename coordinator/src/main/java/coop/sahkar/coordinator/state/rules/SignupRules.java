@@ -12,6 +12,7 @@ import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.Invitation;
 import coop.sahkar.governance.Invitation.State;
 import coop.sahkar.governance.Role;
+import coop.sahkar.governance.vote.SigningKey;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Locale;
@@ -147,7 +148,11 @@ public final class SignupRules {
             return RuleResult.refuse(state, Reason.INVALID, "a new account needs a new id");
         }
         Invitation invitation = registry.invitations().get(signUp.invitationHash());
-        Role role = invitation == null ? Role.GUEST : invitation.role();
+        // Members who decide also appoint the operators, whatever an older invitation promised.
+        Role role =
+                invitation == null
+                        ? Role.GUEST
+                        : state.membersGovern() ? Role.MEMBER : invitation.role();
         boolean guestTier =
                 role == Role.GUEST && registry.access().tiers().containsKey(AccessPolicy.GUEST);
         String tier = guestTier ? AccessPolicy.GUEST : AccessPolicy.MEMBER;
@@ -165,9 +170,18 @@ public final class SignupRules {
                         "sign-up",
                         signUp.atMillis(),
                         0,
-                        Optional.of(role));
+                        Optional.of(role),
+                        "");
         RuleResult result = AccountRules.addKey(StateChange.withAccounts(state, registry), key);
-        return result.refusal() == null ? result : new RuleResult(state, result.refusal());
+        Optional<SigningKey> device =
+                signUp.signingKey().filter(_ -> role.votes() && state.governance().hasRecord());
+        return result.refusal() != null
+                ? new RuleResult(state, result.refusal())
+                : result.then(next ->
+                        device.map(first ->
+                                        SigningKeyRules.addFirstDevice(
+                                                next, account.id(), first, signUp.atMillis()))
+                                .orElse(next));
     }
 
     /** Returns why a sign-up would be refused. Also called before the command is proposed. */

@@ -9,6 +9,7 @@ import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.TicketKeyRecord;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.governance.AccountRegistry;
+import coop.sahkar.governance.Governance;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.governance.ledger.Ledger;
 import coop.sahkar.governance.vote.ProposalRegistry;
@@ -60,6 +61,10 @@ final class StateChange {
         return with(s, builder -> builder.assembly = assembly);
     }
 
+    static PoolState withGovernance(PoolState s, Governance governance) {
+        return with(s, builder -> builder.governance = governance);
+    }
+
     static PoolState withRecent(PoolState s, List<AppliedCommand> recent) {
         return with(s, builder -> builder.recent = recent);
     }
@@ -82,6 +87,7 @@ final class StateChange {
         private Cluster cluster;
         private Membership members;
         private ProposalRegistry assembly;
+        private Governance governance;
         private List<AppliedCommand> recent;
 
         Builder(PoolState s) {
@@ -95,6 +101,7 @@ final class StateChange {
             cluster = s.cluster();
             members = s.members();
             assembly = s.assembly();
+            governance = s.governance();
             recent = s.recent();
         }
 
@@ -110,6 +117,7 @@ final class StateChange {
                     cluster,
                     members,
                     assembly,
+                    governance,
                     recent);
         }
     }

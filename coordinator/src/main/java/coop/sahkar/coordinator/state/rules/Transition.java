@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.state.rules;
 
 import coop.sahkar.coordinator.state.AppliedCommand;
+import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.PoolState;
@@ -8,10 +9,13 @@ import coop.sahkar.coordinator.state.Refusal;
 import coop.sahkar.coordinator.state.Refusal.Reason;
 import coop.sahkar.coordinator.state.TicketKeyRecord;
 import coop.sahkar.coordinator.state.WorkerRecord;
+import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.state.command.Command;
+import coop.sahkar.coordinator.state.command.Command.Act;
 import coop.sahkar.coordinator.state.command.Command.AddKey;
 import coop.sahkar.coordinator.state.command.Command.AddTicketKey;
 import coop.sahkar.coordinator.state.command.Command.AdoptPlacement;
+import coop.sahkar.coordinator.state.command.Command.AdvanceRecord;
 import coop.sahkar.coordinator.state.command.Command.AnnounceCoordinator;
 import coop.sahkar.coordinator.state.command.Command.Barrier;
 import coop.sahkar.coordinator.state.command.Command.CastVote;
@@ -31,6 +35,7 @@ import coop.sahkar.coordinator.state.command.Command.PutAccount;
 import coop.sahkar.coordinator.state.command.Command.RaiseLevel;
 import coop.sahkar.coordinator.state.command.Command.ReadmitWorker;
 import coop.sahkar.coordinator.state.command.Command.RecordDayUsage;
+import coop.sahkar.coordinator.state.command.Command.RegisterSigningKey;
 import coop.sahkar.coordinator.state.command.Command.RegisterWorker;
 import coop.sahkar.coordinator.state.command.Command.RevokeInvitation;
 import coop.sahkar.coordinator.state.command.Command.RevokeKey;
@@ -40,8 +45,10 @@ import coop.sahkar.coordinator.state.command.Command.SetAccess;
 import coop.sahkar.coordinator.state.command.Command.SetDraftModel;
 import coop.sahkar.coordinator.state.command.Command.SetPolicy;
 import coop.sahkar.coordinator.state.command.Command.SignUp;
+import coop.sahkar.coordinator.state.command.Command.SubmitStatement;
 import coop.sahkar.coordinator.state.command.Command.WithdrawModel;
 import coop.sahkar.coordinator.state.command.LoggedCommand;
+import coop.sahkar.governance.vote.Motion;
 import coop.sahkar.proto.Limits;
 import java.util.ArrayList;
 import java.util.List;
@@ -81,13 +88,71 @@ public final class Transition {
                 return new Outcome(state, earlier.refusal());
             }
         }
-        RuleResult result = dispatch(state, logged.command(), logged.index());
+        RuleResult result =
+                state.governance().hasRecord()
+                        ? applyAndRecord(state, logged)
+                        : applyBeforeRecord(state, logged);
         PoolState next =
                 recordApplied(result.state(), new AppliedCommand(logged.id(), result.refusal()));
         return new Outcome(next, result.refusal());
     }
 
-    private static RuleResult dispatch(PoolState state, Command command, long index) {
+    private static RuleResult applyBeforeRecord(PoolState state, LoggedCommand logged) {
+        boolean needsRecord =
+                switch (logged.command()) {
+                    case SubmitStatement _, RegisterSigningKey _, AdvanceRecord _ -> true;
+                    case OpenProposal open -> !open.proposal().motion().equals(Motion.POLICY);
+                    default -> false;
+                };
+        if (needsRecord) {
+            return RuleResult.refuse(state, Reason.INVALID, "the pool has no public record yet");
+        }
+        boolean newPool = state.cluster().level() == FeatureLevel.NONE;
+        return dispatch(state, logged.command(), logged.index())
+                .then(next ->
+                        next.cluster().level() < FeatureLevel.RECORD
+                                ? next
+                                : RecordRules.start(next, logged.id(), newPool, logged.atMillis()));
+    }
+
+    private static RuleResult applyAndRecord(PoolState state, LoggedCommand logged) {
+        Act act =
+                logged.command() instanceof Act given
+                        ? given
+                        : new Act(Actor.system(logged.atMillis()), logged.command());
+        RuleResult result = dispatch(state, act.command(), logged.index());
+        if (result.refusal() != null) {
+            return result;
+        }
+        Optional<Refusal> refusal =
+                AuthorityRules.check(state, result.state(), act.command(), act.actor());
+        if (refusal.isPresent()) {
+            return new RuleResult(state, refusal.get());
+        }
+        PoolState next =
+                new ActionRecorder(state, result.state(), act.actor()).record(act.command());
+        next =
+                switch (act.command()) {
+                    case AddKey _,
+                            RevokeKey _,
+                            SignUp _,
+                            ChangeAccount _,
+                            PutAccount _,
+                            CloseProposal _,
+                            AdvanceRecord _ ->
+                            ElectorateRules.followKeys(next, act.actor().atMillis());
+                    default -> next;
+                };
+        return next.governance().record().bytes() > RecordRules.MAX_BYTES
+                ? RuleResult.refuse(
+                        state,
+                        Reason.FULL,
+                        "the public record has reached its limit of %s MiB"
+                                .formatted(RecordRules.MAX_BYTES >> 20))
+                : RuleResult.accept(next);
+    }
+
+    static RuleResult dispatch(PoolState state, Command command, long index) {
         return switch (command) {
             case RegisterWorker register -> registerWorker(state, register.worker());
             case ForgetWorker forget -> forgetWorker(state, forget.workerId());
@@ -110,6 +175,11 @@ public final class Transition {
             case OpenProposal open -> VoteRules.open(state, open.proposal());
             case CastVote vote -> VoteRules.vote(state, vote);
             case CloseProposal close -> VoteRules.close(state, close, index);
+            case SubmitStatement submit -> SigningKeyRules.submit(state, submit);
+            case RegisterSigningKey register -> SigningKeyRules.register(state, register);
+            case AdvanceRecord advance -> RecordRules.advance(state, advance.atMillis());
+            case Act _ ->
+                    RuleResult.refuse(state, Reason.INVALID, "this command cannot name an actor");
             case PutAccount put -> AccountRules.putAccount(state, put.account());
             case ChangeAccount change -> AccountRules.changeAccount(state, change);
             case CreateInvitation create -> SignupRules.create(state, create.invitation());

@@ -17,6 +17,7 @@ import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.NodeRecord;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.TestDevice;
 import coop.sahkar.coordinator.state.TicketKeyRecord;
 import coop.sahkar.coordinator.state.command.Command.AddKey;
 import coop.sahkar.coordinator.state.command.Command.AddTicketKey;
@@ -66,6 +67,7 @@ import coop.sahkar.governance.ledger.UsageBatch;
 import coop.sahkar.governance.ledger.Work;
 import coop.sahkar.governance.vote.Proposal;
 import coop.sahkar.governance.vote.Proposal.Change;
+import coop.sahkar.governance.vote.Statement;
 import coop.sahkar.proto.Span;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
@@ -163,6 +165,8 @@ public class TransitionPropertyTest {
         assertThat(generation - before.placement().generation()).isBetween(0L, 1L);
         assertThat(after.workers().keySet()).containsAll(after.placement().assignments().keySet());
         assertThat(after.ledger().sumMicros()).isZero();
+        assertThat(after.governance().record().rootHash(before.governance().record().size()))
+                .isEqualTo(before.governance().record().rootHash());
         assertThat(after.models().values())
                 .extracting(ModelRecord::draftModelId)
                 .allMatch(id -> id.isEmpty() || after.models().containsKey(id));
@@ -178,12 +182,16 @@ public class TransitionPropertyTest {
             assertThat(after.cluster()).isEqualTo(before.cluster());
             assertThat(after.members()).isEqualTo(before.members());
             assertThat(after.assembly()).isEqualTo(before.assembly());
+            assertThat(after.governance()).isEqualTo(before.governance());
         }
     }
 
     private static Command command(Random random, PoolState state) {
         String worker = "w" + random.nextInt(5);
         ModelManifest model = model(random);
+        if (random.nextInt(8) == 0) {
+            return governance(random, state);
+        }
         return switch (random.nextInt(40)) {
             case 0, 1 -> new RegisterWorker(Fixtures.worker(worker, random.nextInt(999), 1));
             case 2 -> new ForgetWorker(worker);
@@ -221,6 +229,43 @@ public class TransitionPropertyTest {
             case 37 -> new RevokeInvitation("inv-" + random.nextInt(9));
             case 38, 39 -> signUp(random);
             default -> new AdoptPlacement(placement(random, state, worker, model));
+        };
+    }
+
+    /** Starts the record part of the way through most runs, and then uses its commands. */
+    private static Command governance(Random random, PoolState state) {
+        if (!state.governance().hasRecord() && state.recent().size() > COMMANDS / 4) {
+            return state.cluster().coordinators().values().stream()
+                    .filter(known -> known.supportedLevel() < FeatureLevel.RECORD)
+                    .findFirst()
+                    .<Command>map(old ->
+                            new AnnounceCoordinator(
+                                    new CoordinatorRecord(
+                                            old.id(),
+                                            old.gateway(),
+                                            FeatureLevel.RECORD,
+                                            old.ticketKeyId())))
+                    .orElse(new RaiseLevel(FeatureLevel.RECORD));
+        }
+        List<ApiKey> keys = List.copyOf(state.accounts().keys().values());
+        ApiKey key = keys.isEmpty() ? apiKey(random) : keys.get(random.nextInt(keys.size()));
+        String name = state.accounts().nameOf(key.accountId());
+        TestDevice device = new TestDevice(name);
+        String statement =
+                TestDevice.nextStatement(
+                        state,
+                        name,
+                        new Statement.NewApiKey("%064x".formatted(100 + random.nextInt(9))));
+        return switch (random.nextInt(6)) {
+            case 0, 1 ->
+                    new Command.RegisterSigningKey(
+                            key.id(), device.key(), random.nextInt(4) == 0, 1);
+            case 2, 3 -> new Command.SubmitStatement(statement, device.sign(statement), 1);
+            case 4 ->
+                    new Command.Act(
+                            new Actor(accountId(random), "leaked", "", 5, accountId(random)),
+                            new RevokeKey(key.id(), 5));
+            default -> new Command.AdvanceRecord(random.nextLong(1L << 31));
         };
     }
 
@@ -357,7 +402,7 @@ public class TransitionPropertyTest {
                         ? Optional.empty()
                         : Optional.of(List.of(Role.values()).get(number % 3));
         String hash = "%064x".formatted(number);
-        return new ApiKey("key-" + number, hash, account, "l", number, 0, role);
+        return new ApiKey("key-" + number, hash, account, "l", number, 0, role, "");
     }
 
     private static DailyUsage dayUsage(Random random) {

@@ -110,14 +110,14 @@ class VoteRulesTest {
     void aMemberKeyGrantsAVoteButAServiceKeyDoesNot() {
         accept(new PutAccount(new Account("asha", "asha", Role.MEMBER, AccessPolicy.MEMBER, 1)));
         accept(new AddKey(key("robot", "asha", Role.SERVICE)));
-        assertThat(VoteRules.eligibleVoters(log.state(), OPENED)).isEmpty();
+        assertThat(VoteRules.members(log.state())).isEmpty();
         accept(new AddKey(key("own", "asha", Role.MEMBER)));
-        assertThat(VoteRules.eligibleVoters(log.state(), OPENED)).containsExactly("asha");
+        assertThat(VoteRules.members(log.state())).containsExactly("asha");
     }
 
     private static ApiKey key(String name, String account, Role role) {
         String hash = "%064x".formatted(name.hashCode());
-        return new ApiKey("key-" + name, hash, account, "", 1, 0, Optional.of(role));
+        return new ApiKey("key-" + name, hash, account, "", 1, 0, Optional.of(role), "");
     }
 
     @Test

@@ -1,0 +1,116 @@
+package coop.sahkar.coordinator.gateway.admin;
+
+import com.linecorp.armeria.common.HttpMethod;
+import com.linecorp.armeria.common.HttpResponse;
+import com.linecorp.armeria.server.HttpService;
+import coop.sahkar.coordinator.accounts.AccountService;
+import coop.sahkar.coordinator.accounts.Caller;
+import coop.sahkar.coordinator.accounts.MachineService;
+import coop.sahkar.coordinator.gateway.admin.AdminEndpoint.AdminRequest;
+import coop.sahkar.coordinator.gateway.core.Json;
+import coop.sahkar.coordinator.gateway.core.JsonFields;
+import coop.sahkar.coordinator.gateway.http.ApiPaths;
+import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
+import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.rules.ElectorateRules;
+import coop.sahkar.coordinator.state.rules.VoteRules;
+import coop.sahkar.governance.vote.Member;
+import coop.sahkar.governance.vote.SigningKey;
+import coop.sahkar.proto.Problem;
+import java.util.Collection;
+import java.util.Comparator;
+import java.util.Map;
+import java.util.SortedSet;
+import java.util.stream.Stream;
+import tools.jackson.databind.node.ArrayNode;
+import tools.jackson.databind.node.ObjectNode;
+
+/** The HTTP endpoints for the list of members, their signing keys, and what they sign. */
+public final class MemberRoutes {
+    private final AccountService accounts;
+
+    public MemberRoutes(AccountService accounts) {
+        this.accounts = accounts;
+    }
+
+    /** Returns the services by path. */
+    public Map<String, HttpService> services() {
+        return Map.of(
+                "/v1/members",
+                new AdminEndpoint(Map.of(HttpMethod.GET, this::list)),
+                "/v1/account/signing-keys",
+                new AdminEndpoint(
+                        Map.of(HttpMethod.GET, this::standing, HttpMethod.POST, this::register)),
+                ApiPaths.STATEMENTS,
+                InvitationRoutes.smallPost(this::submit));
+    }
+
+    /** Lists members, operators, and candidates for admission. */
+    private HttpResponse list(AdminRequest request) {
+        if (!request.caller().authenticated()) {
+            return OpenAiErrors.response(
+                    Problem.of(Problem.Kind.UNAUTHORIZED, "The list of members needs an API key."));
+        }
+        PoolState state = accounts.localState();
+        SortedSet<String> voters = VoteRules.members(state);
+        SortedSet<String> operators = state.accounts().operators();
+        ObjectNode json = Json.object().put("object", "list");
+        ArrayNode data = json.putArray("data");
+        Stream.of(voters, operators, ElectorateRules.candidates(state))
+                .flatMap(Collection::stream)
+                .distinct()
+                .sorted(Comparator.comparing(state.accounts()::nameOf))
+                .forEach(id ->
+                        data.add(json(state, id, voters).put("operator", operators.contains(id))));
+        return Json.response(200, json);
+    }
+
+    /** Describes the caller's vote and devices, with what a client needs to sign a statement. */
+    private HttpResponse standing(AdminRequest request) {
+        Caller caller = request.caller();
+        MachineService.requireOwnAccount(caller);
+        PoolState state = accounts.latestState();
+        ObjectNode json = json(state, caller.account(), VoteRules.members(state));
+        json.put("pool_id", state.governance().poolId())
+                .put("sequence", state.governance().member(caller.account()).sequence());
+        return Json.response(200, json.put("own_key", caller.hasOwnKey()));
+    }
+
+    private static ObjectNode json(PoolState state, String accountId, SortedSet<String> voters) {
+        Member member = state.governance().member(accountId);
+        ObjectNode json =
+                Json.object()
+                        .put("object", "member")
+                        .put("name", state.accounts().nameOf(accountId))
+                        .put("votes", voters.contains(accountId));
+        member.devices().stream().map(SigningKey::id).forEach(json.putArray("devices")::add);
+        json.putNull("replacement");
+        member.replacement()
+                .ifPresent(pending ->
+                        json.putObject("replacement")
+                                .put("device", pending.key().id())
+                                .put("effective_at", pending.effectiveAtMillis() / 1_000)
+                                .put("record_index", pending.entry()));
+        return json;
+    }
+
+    private HttpResponse register(AdminRequest request) {
+        JsonFields body = request.body();
+        accounts.members()
+                .register(request.caller(), body.text("public_key", ""), body.flag("replace"));
+        return standing(request);
+    }
+
+    private HttpResponse submit(AdminRequest request) {
+        JsonFields body = request.body();
+        long sequence =
+                accounts.members()
+                        .submit(
+                                body.text("statement", ""),
+                                body.text("signature", ""),
+                                request.context().clientAddress())
+                        .sequence();
+        return Json.response(
+                200, Json.object().put("object", "statement").put("sequence", sequence));
+    }
+}

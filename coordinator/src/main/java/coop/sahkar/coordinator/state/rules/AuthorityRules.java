@@ -1,0 +1,135 @@
+package coop.sahkar.coordinator.state.rules;
+
+import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.Refusal;
+import coop.sahkar.coordinator.state.Refusal.Reason;
+import coop.sahkar.coordinator.state.command.Actor;
+import coop.sahkar.coordinator.state.command.Command;
+import coop.sahkar.coordinator.state.command.Command.AddKey;
+import coop.sahkar.coordinator.state.command.Command.ChangeAccount;
+import coop.sahkar.coordinator.state.command.Command.ChangePolicy;
+import coop.sahkar.coordinator.state.command.Command.CreateInvitation;
+import coop.sahkar.coordinator.state.command.Command.PublishModel;
+import coop.sahkar.coordinator.state.command.Command.PutAccount;
+import coop.sahkar.coordinator.state.command.Command.ReadmitWorker;
+import coop.sahkar.coordinator.state.command.Command.RevokeKey;
+import coop.sahkar.coordinator.state.command.Command.RevokeNode;
+import coop.sahkar.coordinator.state.command.Command.ScheduleWithdrawal;
+import coop.sahkar.governance.Invitation;
+import coop.sahkar.governance.Role;
+import java.util.Optional;
+
+/** What an operator may not do, or only with a public reason; a pure part of {@link Transition}. */
+final class AuthorityRules {
+    private static final String NO_OPERATORS =
+            "the members of this pool appoint its operators; propose it with 'sahkar vote propose --appoint NAME', or choose the role member";
+    private static final String GIVE_A_REASON =
+            "give a reason for the public record, with --reason TEXT or the query parameter reason";
+
+    private AuthorityRules() {}
+
+    /** Returns why the actor may not make a change that is otherwise valid. */
+    static Optional<Refusal> check(
+            PoolState before, PoolState after, Command command, Actor actor) {
+        return problem(before, after, command, actor)
+                .map(message -> new Refusal(Reason.INVALID, message));
+    }
+
+    private static Optional<String> problem(
+            PoolState before, PoolState after, Command command, Actor actor) {
+        if (actor.reason().length() > VoteRules.MAX_REASON_CHARS
+                || !actor.reason().matches("\\P{Cntrl}*")) {
+            return Optional.of(
+                    "a reason is one line of at most %s characters"
+                            .formatted(VoteRules.MAX_REASON_CHARS));
+        }
+        if (actor.isProposal()) {
+            return when(
+                    !(command instanceof PublishModel)
+                            || !before.governance()
+                                    .approvedModels()
+                                    .containsValue(actor.proposalId()),
+                    "proposal %s approves no model that is still unpublished"
+                            .formatted(actor.proposalId()));
+        }
+        if (command instanceof ChangePolicy && actor.reason().isBlank()) {
+            return ActionRecorder.changedSettings(before, after).keySet().stream()
+                    .filter(name -> before.governance().adoptedSettings().containsKey(name))
+                    .findFirst()
+                    .map(name ->
+                            "the members chose the value of %s in proposal %s; propose another value, or %s"
+                                    .formatted(
+                                            name,
+                                            before.governance().adoptedSettings().get(name),
+                                            GIVE_A_REASON));
+        }
+        return before.membersGovern()
+                ? reservedForMembers(before, after, command)
+                        .or(() ->
+                                when(
+                                        !actor.account().isEmpty()
+                                                && actor.reason().isBlank()
+                                                && isEmergencyPower(before, after, command, actor),
+                                        "the members of this pool see and can overturn what operators do; "
+                                                + GIVE_A_REASON))
+                : Optional.empty();
+    }
+
+    private static Optional<String> reservedForMembers(
+            PoolState before, PoolState after, Command command) {
+        return switch (command) {
+            case PublishModel publish -> {
+                String id = publish.manifest().id();
+                yield when(
+                        !before.models().containsKey(id)
+                                && !before.governance().approvedModels().containsKey(id),
+                        "the members of this pool choose its models; propose it with 'sahkar vote propose --reason TEXT --publish %s'"
+                                .formatted(id));
+            }
+            case ScheduleWithdrawal _ ->
+                    Optional.of(
+                            "the members of this pool choose its models; propose it with 'sahkar vote propose --withdraw MODEL', or --publish to keep it");
+            case CreateInvitation create ->
+                    when(
+                            create.invitation().role() == Role.OPERATOR
+                                    && !create.invitation()
+                                            .createdBy()
+                                            .equals(Invitation.BY_FOUNDING),
+                            NO_OPERATORS);
+            case ChangeAccount change ->
+                    when(change.role().equals(Optional.of(Role.OPERATOR)), NO_OPERATORS);
+            case AddKey add
+                    when !add.key().isOwn()
+                            && add.key().role().equals(Optional.of(Role.OPERATOR)) ->
+                    Optional.of(NO_OPERATORS);
+            case AddKey _, PutAccount _ ->
+                    when(
+                            !before.accounts()
+                                    .operators()
+                                    .containsAll(after.accounts().operators()),
+                            NO_OPERATORS);
+            default -> Optional.empty();
+        };
+    }
+
+    private static boolean isEmergencyPower(
+            PoolState before, PoolState after, Command command, Actor actor) {
+        return switch (command) {
+            case RevokeKey revoke ->
+                    before.accounts()
+                            .findKey(revoke.keyId())
+                            .filter(key -> !actor.isHolderOf(key.accountId()))
+                            .isPresent();
+            case ChangeAccount change ->
+                    before.accounts().findByName(change.name()).isPresent()
+                            && !before.accounts().accounts().equals(after.accounts().accounts());
+            case RevokeNode revoke -> ActionRecorder.foreignNode(before, revoke, actor).isPresent();
+            case ReadmitWorker _ -> true;
+            default -> false;
+        };
+    }
+
+    private static Optional<String> when(boolean condition, String message) {
+        return condition ? Optional.of(message) : Optional.empty();
+    }
+}

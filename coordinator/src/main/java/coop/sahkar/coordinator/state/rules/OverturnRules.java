@@ -1,0 +1,165 @@
+package coop.sahkar.coordinator.state.rules;
+
+import coop.sahkar.coordinator.state.Encoded;
+import coop.sahkar.coordinator.state.Exclusion;
+import coop.sahkar.coordinator.state.Membership;
+import coop.sahkar.coordinator.state.NodeRecord;
+import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.Refusal.Reason;
+import coop.sahkar.coordinator.state.command.Actor;
+import coop.sahkar.coordinator.state.command.Command.ChangeAccount;
+import coop.sahkar.coordinator.state.command.Command.ExcludeWorker;
+import coop.sahkar.coordinator.state.command.Command.ReadmitWorker;
+import coop.sahkar.coordinator.state.command.Command.RevokeKey;
+import coop.sahkar.coordinator.state.command.Command.SetDraftModel;
+import coop.sahkar.coordinator.state.command.Command.Setting;
+import coop.sahkar.governance.Account;
+import coop.sahkar.governance.ApiKey;
+import coop.sahkar.proto.tls.Role;
+import java.util.Base64;
+import java.util.List;
+import java.util.Locale;
+import java.util.Optional;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import tools.jackson.databind.JsonNode;
+
+/** Undoes an action from its entry in the public record; a pure part of {@link Transition}. */
+final class OverturnRules {
+    private OverturnRules() {}
+
+    /**
+     * Undoes an action.
+     *
+     * @param entry the index of the action's entry
+     */
+    static RuleResult overturn(PoolState state, String entry, Actor actor) {
+        if (!entry.matches("[0-9]{1,9}")
+                || Integer.parseInt(entry) >= state.governance().record().size()) {
+            return RuleResult.refuse(
+                    state,
+                    Reason.NOT_FOUND,
+                    "the record has no entry %s; 'sahkar record' lists them".formatted(entry));
+        }
+        int index = Integer.parseInt(entry);
+        JsonNode json = RecordEntry.read(state, index);
+        RuleResult undone =
+                text(json, "type").equals("replacement_requested")
+                        ? cancelReplacement(state, json, index, actor)
+                        : undo(state, json, actor);
+        return undone.then(next ->
+                RecordEntry.action("overturn", Integer.toString(index), next, actor)
+                        .appendTo(next));
+    }
+
+    private static RuleResult undo(PoolState state, JsonNode json, Actor actor) {
+        String subject = text(json, "subject");
+        long now = actor.atMillis();
+        return switch (json.has("proposal") ? "" : text(json, "action")) {
+            case "policy" -> MotionRules.changePolicy(state, previousSettings(json), actor);
+            case "publish", "cancel_withdrawal" -> MotionRules.withdraw(state, subject, actor);
+            case "withdraw" -> MotionRules.publish(state, subject, actor);
+            case "draft_model" ->
+                    MotionRules.run(state, new SetDraftModel(subject, text(json, "before")), actor);
+            case "exclude_worker" -> MotionRules.run(state, new ReadmitWorker(subject), actor);
+            case "readmit_worker" ->
+                    MotionRules.run(
+                            state,
+                            new ExcludeWorker(
+                                    new Exclusion(
+                                            subject,
+                                            "the members overturned its readmission",
+                                            now)),
+                            actor);
+            case "issue_key" ->
+                    MotionRules.run(state, new RevokeKey(text(json, "key"), now), actor);
+            case "revoke_key" -> restoreKey(state, text(json, "key"), actor);
+            case "change_tier" ->
+                    MotionRules.run(
+                            state,
+                            new ChangeAccount(
+                                    "", subject, Optional.empty(), text(json, "before"), now),
+                            actor);
+            case "revoke_node" -> restoreNode(state, json);
+            case "appoint" -> MotionRules.recall(state, subject, actor);
+            default ->
+                    RuleResult.refuse(
+                            state,
+                            Reason.INVALID,
+                            "this entry is not an operator's action that a vote can undo; propose the change itself");
+        };
+    }
+
+    /** A tier that did not exist before is removed. */
+    private static List<Setting> previousSettings(JsonNode json) {
+        return json.path("before").properties().stream()
+                .map(setting -> {
+                    String name = setting.getKey();
+                    String value = setting.getValue().asString();
+                    return value.isEmpty() && name.startsWith("tiers.")
+                            ? new Setting(name.substring(0, name.lastIndexOf('.')), "none")
+                            : new Setting(name, value);
+                })
+                .distinct()
+                .toList();
+    }
+
+    private static RuleResult restoreKey(PoolState state, String keyId, Actor actor) {
+        ApiKey key =
+                state.accounts().findKey(keyId).filter(found -> !found.isActive()).orElse(null);
+        if (key == null) {
+            return RuleResult.refuse(
+                    state,
+                    Reason.NOT_FOUND,
+                    "key %s is valid again, or no longer stored".formatted(keyId));
+        }
+        PoolState next = StateChange.withAccounts(state, state.accounts().with(key.revoked(0)));
+        return RuleResult.accept(new ActionRecorder(state, next, actor).operators(next));
+    }
+
+    private static RuleResult restoreNode(PoolState state, JsonNode json) {
+        NodeRecord node =
+                new NodeRecord(
+                        Role.valueOf(text(json, "role").toUpperCase(Locale.ROOT)),
+                        text(json, "subject"),
+                        Long.parseLong(text(json, "number")),
+                        new Encoded(Base64.getUrlDecoder().decode(text(json, "public_key"))),
+                        json.path("joined_at").asLong(),
+                        state.accounts()
+                                .findByName(text(json, "owner"))
+                                .map(Account::id)
+                                .orElse(""));
+        Membership members = state.members();
+        SortedMap<String, NodeRecord> nodes = new TreeMap<>(members.nodes());
+        if (nodes.putIfAbsent(node.key(), node) != null) {
+            return RuleResult.refuse(
+                    state,
+                    Reason.INVALID,
+                    "%s %s has joined again".formatted(node.role().word(), node.id()));
+        }
+        SortedMap<Long, Long> revoked = new TreeMap<>(members.revoked());
+        revoked.remove(node.number());
+        return RuleResult.accept(
+                StateChange.withMembers(
+                        state,
+                        new Membership(members.tokens(), nodes, revoked, members.excluded())));
+    }
+
+    private static RuleResult cancelReplacement(
+            PoolState state, JsonNode json, int index, Actor actor) {
+        String accountId =
+                state.accounts().findByName(text(json, "member")).map(Account::id).orElse("");
+        return state.governance()
+                        .member(accountId)
+                        .replacement()
+                        .filter(pending -> pending.entry() == index)
+                        .isPresent()
+                ? RuleResult.accept(SigningKeyRules.cancelReplacement(state, accountId, actor))
+                : RuleResult.refuse(
+                        state, Reason.STALE, "this key replacement is no longer pending");
+    }
+
+    private static String text(JsonNode json, String field) {
+        return json.has(field) ? json.get(field).asString() : "";
+    }
+}

@@ -1,0 +1,67 @@
+package coop.sahkar.governance.record;
+
+import java.nio.charset.StandardCharsets;
+import java.util.List;
+import java.util.Set;
+import java.util.SortedMap;
+import java.util.TreeMap;
+
+/**
+ * A bounded selection of the record's entries.
+ *
+ * @param entries by index
+ * @param start the first index that was scanned
+ * @param end the index after the last one that was scanned
+ */
+public record RecordPage(SortedMap<Integer, String> entries, int start, int end) {
+    public static final int MAX_ENTRIES = 1_000;
+
+    /** Only a page's first entry may exceed this. */
+    public static final int MAX_BYTES = 1024 * 1024;
+
+    /** Bounds the work for a page whose entries are mostly skipped. */
+    public static final int MAX_SCANNED_BYTES = 32 * 1024 * 1024;
+
+    /**
+     * Selects up to {@code limit} entries from {@code start}, without those of the skipped types.
+     */
+    public static RecordPage from(
+            MerkleLog record, long start, int limit, Set<String> skippedTypes) {
+        return scan(record, Math.clamp(start, 0, record.size()), 1, limit, skippedTypes);
+    }
+
+    /** Selects the newest entries below the index {@code end}. */
+    public static RecordPage before(
+            MerkleLog record, long end, int limit, Set<String> skippedTypes) {
+        return scan(record, Math.clamp(end, 0, record.size()) - 1, -1, limit, skippedTypes);
+    }
+
+    private static RecordPage scan(
+            MerkleLog record, int first, int step, int limit, Set<String> skippedTypes) {
+        // Every entry starts with its type.
+        List<String> prefixes =
+                skippedTypes.stream().map(type -> "{\"type\":\"" + type + "\"").toList();
+        SortedMap<Integer, String> entries = new TreeMap<>();
+        long bytes = 0;
+        long scanned = 0;
+        int index = first;
+        while (index >= 0
+                && index < record.size()
+                && entries.size() < Math.min(limit, MAX_ENTRIES)
+                && scanned < MAX_SCANNED_BYTES) {
+            String entry = record.entry(index);
+            scanned += entry.length();
+            if (prefixes.stream().noneMatch(entry::startsWith)) {
+                bytes += entry.getBytes(StandardCharsets.UTF_8).length;
+                if (bytes > MAX_BYTES && !entries.isEmpty()) {
+                    break;
+                }
+                entries.put(index, entry);
+            }
+            index += step;
+        }
+        return step > 0
+                ? new RecordPage(entries, first, index)
+                : new RecordPage(entries, index + 1, first + 1);
+    }
+}

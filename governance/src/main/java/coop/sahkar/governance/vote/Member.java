@@ -1,0 +1,71 @@
+package coop.sahkar.governance.vote;
+
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+
+/**
+ * An account's standing in the co-operative, and the keys with which it signs.
+ *
+ * @param voting whether it belongs to the electorate of new proposals
+ * @param devices its signing keys, oldest first; while there is none, it votes with its own API
+ *     keys
+ * @param sequence the sequence number of its last statement
+ * @param replacement the pending replacement of all its signing keys
+ * @param replacedAtEntry the record entry at which its keys were last replaced; 0 if never. The new
+ *     key cannot vote on earlier proposals, so a replacement never changes a ballot
+ */
+public record Member(
+        boolean voting,
+        List<SigningKey> devices,
+        long sequence,
+        Optional<Replacement> replacement,
+        int replacedAtEntry) {
+    /** An account without a vote or a signing key. */
+    public static final Member NONE = new Member(false, List.of(), 0, Optional.empty(), 0);
+
+    public static final int MAX_DEVICES = 8;
+
+    /**
+     * How long a member has to object to a replacement. It is no setting, so no operator can
+     * shorten it.
+     */
+    public static final Duration REPLACEMENT_WAIT = Duration.ofDays(7);
+
+    /**
+     * A request to replace lost signing keys.
+     *
+     * @param entry the index of the request in the record
+     */
+    public record Replacement(SigningKey key, long effectiveAtMillis, int entry) {}
+
+    public Member {
+        devices = List.copyOf(devices);
+    }
+
+    public Member withVoting(boolean value) {
+        return new Member(value, devices, sequence, replacement, replacedAtEntry);
+    }
+
+    public Member withDevices(List<SigningKey> keys) {
+        return new Member(voting, keys, sequence, replacement, replacedAtEntry);
+    }
+
+    public Member withSequence(long value) {
+        return new Member(voting, devices, value, replacement, replacedAtEntry);
+    }
+
+    public Member withReplacement(Optional<Replacement> value) {
+        return new Member(voting, devices, sequence, value, replacedAtEntry);
+    }
+
+    /** Returns a copy whose only key is the given one. */
+    public Member replacedBy(SigningKey key, int entry) {
+        return new Member(voting, List.of(key), sequence, Optional.empty(), entry);
+    }
+
+    /** Returns the device that made a signature. */
+    public Optional<SigningKey> signer(String text, String signature) {
+        return devices.stream().filter(key -> key.verifies(text, signature)).findFirst();
+    }
+}
