@@ -27,6 +27,7 @@ import coop.sahkar.coordinator.identity.MembershipService;
 import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.LeaseTable;
 import coop.sahkar.coordinator.liveness.Liveness;
+import coop.sahkar.coordinator.operator.AdoptedModels;
 import coop.sahkar.coordinator.placement.PlacementLoop;
 import coop.sahkar.coordinator.raft.RaftMembers;
 import coop.sahkar.coordinator.raft.RaftNode;
@@ -96,6 +97,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     private final ModelsService models;
     private final WithdrawalLoop withdrawals;
     private final VoteLoop votes;
+    private final AdoptedModels adoptedModels;
     private final RelayComponents relay;
     private final CoordinatorIdentity identity;
     private final MembershipService members;
@@ -166,7 +168,8 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
                         identity.transport(),
                         model -> placement.shortfall(model).isEmpty(),
                         time);
-        this.models = new ModelsService(log, statusView, unixMillis);
+        this.adoptedModels = new AdoptedModels(log, time);
+        this.models = new ModelsService(log, statusView, adoptedModels::proposalFor, unixMillis);
         this.withdrawals = new WithdrawalLoop(log, liveness, unixMillis, time);
         this.votes = new VoteLoop(log, unixMillis, time);
         this.publicRecord = new RecordService(log, signer);
@@ -418,6 +421,11 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
                 publicRecord,
                 cluster,
                 members);
+    }
+
+    @Override
+    public Optional<AdoptedModels> adoptedModels() {
+        return Optional.of(adoptedModels);
     }
 
     @Override

@@ -67,16 +67,13 @@ public abstract sealed class AdminServiceBase
     /** Proposes a command in the caller's name, for the public record. */
     final void act(Caller caller, Command command) {
         propose(
-                log.state().governance().hasRecord()
-                        ? new Command.Act(
-                                new Actor(
-                                        caller.account(),
-                                        caller.reason(),
-                                        "",
-                                        unixMillis.getAsLong(),
-                                        caller.key().map(ApiKey::issuedBy).orElse("")),
-                                command)
-                        : command);
+                new Actor(
+                                caller.account(),
+                                caller.reason(),
+                                "",
+                                unixMillis.getAsLong(),
+                                caller.key().map(ApiKey::issuedBy).orElse(""))
+                        .attribute(command, log.state()));
     }
 
     /** Returns sixteen random hex digits. */

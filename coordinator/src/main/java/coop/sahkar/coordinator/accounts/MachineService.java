@@ -5,7 +5,9 @@ import coop.sahkar.coordinator.accounts.AccountService.RefusedException;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.NodeRecord;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.command.Command.ClaimCredits;
 import coop.sahkar.coordinator.state.command.Command.RevokeNode;
+import coop.sahkar.coordinator.state.rules.ClaimRules;
 import coop.sahkar.coordinator.state.rules.MembershipRules;
 import coop.sahkar.coordinator.state.rules.OwnershipRules;
 import coop.sahkar.proto.time.Time;
@@ -65,6 +67,11 @@ public final class MachineService extends AdminServiceBase {
         requireOwnAccount(caller);
         if (role != Role.WORKER) {
             AccountService.requireOperator(caller, "publishes models");
+        } else if (!caller.hasOwnKey()) {
+            // Its issuer's machine would pass as this account's in served_by.
+            throw new RefusedException(
+                    Reason.FORBIDDEN,
+                    "Another account issued this API key, so it cannot add machines; use a key of your own, or get one with 'sahkar member recover'.");
         }
         if (!accounts.mayLend(caller)) {
             throw new RefusedException(
@@ -92,11 +99,8 @@ public final class MachineService extends AdminServiceBase {
 
     /** Revokes the certificate of one of the caller's workers. */
     public void remove(Caller caller, String workerId) {
-        requireOwnAccount(caller);
         PoolState state = log.latest();
-        if (workers(state, caller).stream().noneMatch(node -> node.id().equals(workerId))) {
-            throw new RefusedException(Reason.INVALID, "This account has no such machine.");
-        }
+        var _ = ownWorker(state, caller, workerId);
         long now = unixMillis.getAsLong();
         if (state.members().revoked().values().stream().filter(until -> until > now).count()
                 >= MAX_REVOKED_BY_OWNERS) {
@@ -110,6 +114,27 @@ public final class MachineService extends AdminServiceBase {
                         workerId,
                         now,
                         now + CertificateAuthority.USUAL_LIFETIME_MILLIS));
+    }
+
+    /**
+     * Claims what one of the caller's workers earned before it had an owner, and returns the
+     * micro-credits.
+     */
+    public long claim(Caller caller, String workerId) {
+        requireFeatureLevel(FeatureLevel.RECORD);
+        PoolState state = log.latest();
+        long micros = ClaimRules.unclaimedMicros(state, ownWorker(state, caller, workerId));
+        act(caller, new ClaimCredits(workerId));
+        return micros;
+    }
+
+    private static NodeRecord ownWorker(PoolState state, Caller caller, String workerId) {
+        requireOwnAccount(caller);
+        return workers(state, caller).stream()
+                .filter(node -> node.id().equals(workerId))
+                .findFirst()
+                .orElseThrow(() ->
+                        new RefusedException(Reason.INVALID, "This account has no such machine."));
     }
 
     private static List<NodeRecord> workers(PoolState state, Caller caller) {

@@ -4,12 +4,17 @@ import coop.sahkar.coordinator.log.LogFormatException;
 import coop.sahkar.coordinator.log.ManifestReader;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.ModelRecord;
+import coop.sahkar.coordinator.state.NodeRecord;
+import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal;
+import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.PublishModel;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.coordinator.state.rules.ManifestRules;
+import coop.sahkar.proto.tls.NodeName;
+import coop.sahkar.proto.tls.PeerGate;
 import coop.sahkar.proto.v1.GetManifestRequest;
 import coop.sahkar.proto.v1.ListModelsReply;
 import coop.sahkar.proto.v1.ListModelsRequest;
@@ -24,6 +29,7 @@ import java.util.Optional;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.RejectedExecutionException;
+import java.util.function.Function;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
@@ -38,15 +44,22 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
 
     private final ReplicatedLog log;
     private final PoolStatusView statusView;
+    private final Function<String, Optional<String>> adoptedBy;
     private final LongSupplier unixMillis;
     private final ExecutorService executor = Executors.newVirtualThreadPerTaskExecutor();
 
     /**
      * Creates the service.
      *
+     * @param adoptedBy returns the proposal that adopted a model id by its hub name or path
      * @param unixMillis the clock for publication timestamps
      */
-    public ModelsService(ReplicatedLog log, PoolStatusView statusView, LongSupplier unixMillis) {
+    public ModelsService(
+            ReplicatedLog log,
+            PoolStatusView statusView,
+            Function<String, Optional<String>> adoptedBy,
+            LongSupplier unixMillis) {
+        this.adoptedBy = adoptedBy;
         this.log = log;
         this.statusView = statusView;
         this.unixMillis = unixMillis;
@@ -54,10 +67,11 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
 
     @Override
     public void publish(PublishRequest request, StreamObserver<PublishReply> out) {
-        respond(out, () -> publish(request));
+        Optional<NodeName> publisher = PeerGate.caller();
+        respond(out, () -> publish(request, publisher));
     }
 
-    private PublishReply publish(PublishRequest request) {
+    private PublishReply publish(PublishRequest request, Optional<NodeName> publisher) {
         ModelManifest manifest;
         try {
             manifest = ManifestReader.read(request.getManifest().toByteArray());
@@ -73,17 +87,47 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
         ModelRecord existing = log.state().models().get(manifest.id());
         int previousMinStages = existing == null ? 0 : existing.minStages();
         propose(
-                new PublishModel(
-                        manifest,
-                        existing == null
-                                ? request.getSourcesList()
-                                : existing.mergeSources(request.getSourcesList()),
-                        request.hasMinStages() ? request.getMinStages() : previousMinStages,
-                        unixMillis.getAsLong()));
+                actor(publisher, manifest.id())
+                        .attribute(
+                                new PublishModel(
+                                        manifest,
+                                        existing == null
+                                                ? request.getSourcesList()
+                                                : existing.mergeSources(request.getSourcesList()),
+                                        request.hasMinStages()
+                                                ? request.getMinStages()
+                                                : previousMinStages,
+                                        unixMillis.getAsLong()),
+                                log.state()));
         return PublishReply.newBuilder()
                 .setModelId(manifest.id())
                 .setAlreadyPublished(existing != null)
                 .build();
+    }
+
+    /**
+     * Names the publisher for the public record. An account's certificate publishes only while the
+     * account is an operator.
+     */
+    private Actor actor(Optional<NodeName> publisher, String modelId) {
+        PoolState state = log.state();
+        Optional<String> owner =
+                publisher
+                        .map(name ->
+                                state.members().nodes().get(NodeRecord.key(name.role(), name.id())))
+                        .map(NodeRecord::owner)
+                        .filter(id -> !id.isEmpty());
+        if (owner.isPresent() && !state.accounts().operators().contains(owner.get())) {
+            throw failure(
+                    Status.PERMISSION_DENIED,
+                    "%s is no longer an operator; propose the model with 'sahkar vote propose --publish MODEL'"
+                            .formatted(state.accounts().nameOf(owner.get())));
+        }
+        long now = unixMillis.getAsLong();
+        return adoptedBy
+                .apply(modelId)
+                .map(proposal -> Actor.proposal(proposal, now))
+                .orElseGet(() -> new Actor(owner.orElse(Actor.HOST), "", "", now));
     }
 
     @Override

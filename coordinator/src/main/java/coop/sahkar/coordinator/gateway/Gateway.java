@@ -434,7 +434,11 @@ public final class Gateway implements AutoCloseable {
         new AccountRoutes(pool).services().forEach(builder::service);
         MachineRoutes machine = new MachineRoutes(pool, tools);
         machine.services().forEach(builder::service);
-        builder.serverListener(ServerListener.builder().whenStopping(_ -> machine.close()).build());
+        builder.serverListener(
+                ServerListener.builder()
+                        .whenStarted(_ -> machine.start())
+                        .whenStopping(_ -> machine.close())
+                        .build());
         builder.service(RecordRoute.PATH, new RecordRoute(pool, visibility).service());
         builder.service(LedgerRoute.PATH, new LedgerRoute(accounts, visibility).service());
     }

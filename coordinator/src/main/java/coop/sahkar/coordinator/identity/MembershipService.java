@@ -7,6 +7,7 @@ import coop.sahkar.coordinator.state.JoinTokenRecord;
 import coop.sahkar.coordinator.state.Membership;
 import coop.sahkar.coordinator.state.NodeRecord;
 import coop.sahkar.coordinator.state.Refusal;
+import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.EnrolNode;
 import coop.sahkar.coordinator.state.command.Command.IssueToken;
@@ -312,11 +313,14 @@ public final class MembershipService extends IdentityGrpc.IdentityImplBase {
                 () -> {
                     long now = unixMillis.getAsLong();
                     propose(
-                            new RevokeNode(
-                                    Role.fromWire(request.getRole()),
-                                    request.getId(),
-                                    now,
-                                    now + lifetimeMillis));
+                            new Actor(Actor.HOST, request.getReason(), "", now)
+                                    .attribute(
+                                            new RevokeNode(
+                                                    Role.fromWire(request.getRole()),
+                                                    request.getId(),
+                                                    now,
+                                                    now + lifetimeMillis),
+                                            log.state()));
                     return RevokeReply.getDefaultInstance();
                 });
     }

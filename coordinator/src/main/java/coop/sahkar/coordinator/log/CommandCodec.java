@@ -67,6 +67,7 @@ public final class CommandCodec {
             case SubmitStatement c -> entry.setSubmitStatement(GovernanceAdapter.write(c));
             case RegisterSigningKey c -> entry.setRegisterSigningKey(GovernanceAdapter.write(c));
             case AdvanceRecord c -> entry.setAdvanceRecord(c.atMillis());
+            case Command.ClaimCredits c -> entry.setClaimCredits(c.workerId());
             case RegisterWorker c -> entry.setRegisterWorker(EntryAdapter.write(c.worker()));
             case ForgetWorker c -> entry.setForgetWorker(c.workerId());
             case PublishModel c -> entry.setPublishModel(EntryAdapter.write(c));
@@ -153,6 +154,7 @@ public final class CommandCodec {
             case SUBMIT_STATEMENT -> GovernanceAdapter.read(entry.getSubmitStatement());
             case REGISTER_SIGNING_KEY -> GovernanceAdapter.read(entry.getRegisterSigningKey());
             case ADVANCE_RECORD -> new AdvanceRecord(entry.getAdvanceRecord());
+            case CLAIM_CREDITS -> new Command.ClaimCredits(entry.getClaimCredits());
             case PUT_ACCOUNT -> new PutAccount(AccountAdapter.read(entry.getPutAccount()));
             case CHANGE_ACCOUNT -> AccountAdapter.read(entry.getChangeAccount());
             case CHANGE_POLICY -> AccountAdapter.read(entry.getChangePolicy());

@@ -70,6 +70,7 @@ final class MembershipAdapter {
                 .setNodeKey(ByteString.copyFrom(node.nodeKey().bytes()))
                 .setJoinedAtMillis(node.joinedAtMillis())
                 .setOwner(node.owner())
+                .setForeignMicros(node.foreignMicros())
                 .build();
     }
 
@@ -80,7 +81,8 @@ final class MembershipAdapter {
                 entry.getNumber(),
                 new Encoded(entry.getNodeKey().toByteArray()),
                 entry.getJoinedAtMillis(),
-                entry.getOwner());
+                entry.getOwner(),
+                entry.getForeignMicros());
     }
 
     static RevokeEntry write(RevokeNode revoke) {

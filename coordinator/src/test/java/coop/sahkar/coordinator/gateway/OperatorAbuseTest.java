@@ -297,6 +297,17 @@ class OperatorAbuseTest {
         adopt("publish", model.id());
         assertThat(fixture.pool.log.propose(publish)).isEmpty();
         assertThat(state().governance().approvedModels()).isEmpty();
+        assertThat(fixture.pool.log.propose(publish)).as("serving it again").isEmpty();
+        assertThat(
+                        fixture.pool
+                                .log
+                                .propose(
+                                        new Command.PublishModel(
+                                                model, List.of("http://h/f"), 4, 1))
+                                .orElseThrow()
+                                .message())
+                .contains("more stages");
+        assertThat(refusal(open("publish", "qwen"))).contains("hf.co/USER/REPO");
         assertThat(
                         refusal(
                                 post(

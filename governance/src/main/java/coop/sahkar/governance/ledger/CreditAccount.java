@@ -77,6 +77,16 @@ public record CreditAccount(
                 nowMillis);
     }
 
+    /** Returns a copy with earnings added that do not affect its weight. */
+    CreditAccount withOldEarnings(long micros) {
+        return new CreditAccount(
+                Math.addExact(earnedMicros, micros),
+                spentMicros,
+                contributedMicros,
+                usedMicros,
+                decayedAtMillis);
+    }
+
     private static long addCapped(long before, long added) {
         return Math.min(MAX_RECENT_MICROS, before + Math.min(added, MAX_RECENT_MICROS));
     }

@@ -148,6 +148,43 @@ public record Ledger(
         return transfer(workerId, after, micros, AccountName.COMMONS, entry.account(), policy);
     }
 
+    /** What has been earned under a worker's id without an owner, including withheld credits. */
+    public long ownerlessMicros(String workerId) {
+        String name = AccountName.ofWorker(workerId, "");
+        Earnings entry = earnings.get(workerId);
+        return account(name).balanceMicros()
+                + (entry != null && entry.account().equals(name) ? entry.withheldMicros() : 0);
+    }
+
+    /**
+     * Moves credits from a worker's own account to its owner. Old credits do not count as recent
+     * again, and recent ones can still be withheld.
+     */
+    public Ledger claim(String workerId, String owner, long claimedMicros, LedgerPolicy policy) {
+        SortedMap<String, CreditAccount> next = new TreeMap<>(accounts);
+        String from = AccountName.ofWorker(workerId, "");
+        String to = openAccount(next, owner);
+        long micros = capTransfer(claimedMicros, from, to);
+        long recent =
+                Math.min(
+                        micros,
+                        account(from).withActivity(0, 0, atMillis, policy).contributedMicros());
+        next.put(from, account(from).withClawback(micros, atMillis, policy));
+        next.put(
+                to,
+                account(to)
+                        .withActivity(recent, 0, atMillis, policy)
+                        .withOldEarnings(micros - recent));
+        SortedMap<String, Earnings> nextEarnings = new TreeMap<>(earnings);
+        trackEarnings(nextEarnings, workerId, to, recent, atMillis, policy);
+        return new Ledger(
+                atMillis,
+                next,
+                lastBatches,
+                appendToJournal(Posting.ofTransfer(workerId, atMillis, micros, from, to)),
+                nextEarnings);
+    }
+
     /** Limits a transfer so that no total overflows. */
     private long capTransfer(long micros, String from, String to) {
         long largestTotal = Math.max(account(from).spentMicros(), account(to).earnedMicros());
@@ -169,7 +206,7 @@ public record Ledger(
         next.put(to, account(to).withActivity(micros, 0, atMillis, policy));
         SortedMap<String, Earnings> nextEarnings = new TreeMap<>(earnings);
         nextEarnings.put(workerId, after);
-        Posting posting = Posting.ofExclusion(workerId, atMillis, micros, from, to);
+        Posting posting = Posting.ofTransfer(workerId, atMillis, micros, from, to);
         return new Ledger(atMillis, next, lastBatches, appendToJournal(posting), nextEarnings);
     }
 

@@ -6,8 +6,8 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 
 /**
- * One journal record: a usage batch, or credits withheld from or refunded to a worker. Amounts are
- * never negative, and both sides have the same sum.
+ * One journal record: a usage batch, or a worker's withheld, refunded or claimed credits. Amounts
+ * are never negative, and both sides have the same sum.
  *
  * @param coordinator the batch's coordinator, or the worker as {@code worker/ID}
  * @param sequence the batch's sequence number; 0 if this is not a batch
@@ -26,9 +26,8 @@ public record Posting(
         earnedMicros = Collections.unmodifiableSortedMap(new TreeMap<>(earnedMicros));
     }
 
-    /** A transfer caused by excluding or readmitting a worker. */
-    static Posting ofExclusion(
-            String workerId, long atMillis, long micros, String from, String to) {
+    /** A transfer caused by excluding or readmitting a worker, or by claiming its credits. */
+    static Posting ofTransfer(String workerId, long atMillis, long micros, String from, String to) {
         return new Posting(
                 AccountName.WORKER_PREFIX + workerId,
                 0,

@@ -13,6 +13,11 @@ public record Motion(Kind kind, String subject) {
     /** Applies the proposal's settings. */
     public static final Motion POLICY = new Motion(Kind.POLICY, "");
 
+    /** Whether a subject says where a model is, on a hub or in a file. A model's id does not. */
+    public static boolean isModelReference(String subject) {
+        return subject.contains("/");
+    }
+
     /** The kinds of proposal, and what their subject is. */
     public enum Kind {
         POLICY,

@@ -15,6 +15,7 @@ import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.coordinator.state.NodeRecord;
+import coop.sahkar.coordinator.state.rules.ClaimRules;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.v1.PoolStatus;
@@ -50,6 +51,8 @@ public final class AccountRoutes {
                                 this::listMachines,
                                 HttpMethod.POST,
                                 this::addMachine)),
+                "/v1/account/machines/{id}/claim",
+                new AdminEndpoint(Map.of(HttpMethod.POST, this::claimCredits)),
                 "/v1/account/machines/{id}",
                 new AdminEndpoint(Map.of(HttpMethod.DELETE, this::removeMachine)));
     }
@@ -114,6 +117,9 @@ public final class AccountRoutes {
             data.addObject()
                     .put("id", node.id())
                     .put("joined_at", node.joinedAtMillis() / 1_000)
+                    .put(
+                            "unclaimed_micros",
+                            ClaimRules.unclaimedMicros(accounts.localState(), node))
                     .put("connected", AccountsGrpcService.isOnline(status, node.id()));
         }
         return Json.response(200, json);
@@ -141,6 +147,15 @@ public final class AccountRoutes {
                 Json.object()
                         .put("token", token.text())
                         .put("expires_at", token.expiresAtMillis() / 1_000));
+    }
+
+    private HttpResponse claimCredits(AdminRequest request) {
+        String id = request.pathParam("id");
+        return Json.response(
+                200,
+                Json.object()
+                        .put("id", id)
+                        .put("claimed_micros", machines.claim(request.caller(), id)));
     }
 
     private HttpResponse removeMachine(AdminRequest request) {

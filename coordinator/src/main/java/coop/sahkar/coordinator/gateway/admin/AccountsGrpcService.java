@@ -9,6 +9,7 @@ import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.limits.UsageSnapshot;
 import coop.sahkar.coordinator.state.ModelRecord;
+import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.state.command.Command.Setting;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.governance.PolicySettings;
@@ -47,6 +48,8 @@ import coop.sahkar.proto.v1.VoteRequest;
 import coop.sahkar.proto.v1.WorkerStatus;
 import io.grpc.Status;
 import io.grpc.stub.StreamObserver;
+import java.net.URLDecoder;
+import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.Optional;
 import java.util.OptionalLong;
@@ -348,7 +351,7 @@ public final class AccountsGrpcService extends AccountsGrpc.AccountsImplBase {
                                     : Status.UNAVAILABLE,
                             problem.message());
             case ApiKeyAuthenticator.Result.Accepted(Caller caller) ->
-                    respond(out, caller, handler);
+                    respond(out, caller, known -> handler.apply(known.withReason(reason())));
         }
     }
 
@@ -372,6 +375,12 @@ public final class AccountsGrpcService extends AccountsGrpc.AccountsImplBase {
         } catch (LogUnavailableException unavailable) {
             fail(out, Status.UNAVAILABLE, String.valueOf(unavailable.getMessage()));
         }
+    }
+
+    private static String reason() {
+        return URLDecoder.decode(
+                ServiceRequestContext.current().request().headers().get(Actor.REASON_HEADER, ""),
+                StandardCharsets.UTF_8);
     }
 
     private static void fail(StreamObserver<?> out, Status status, String message) {

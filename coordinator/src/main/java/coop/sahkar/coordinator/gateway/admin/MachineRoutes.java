@@ -4,6 +4,7 @@ import com.linecorp.armeria.common.HttpMethod;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.HttpService;
 import coop.sahkar.coordinator.accounts.AccountService;
+import coop.sahkar.coordinator.control.LeaderLoop;
 import coop.sahkar.coordinator.gateway.admin.AdminEndpoint.AdminRequest;
 import coop.sahkar.coordinator.gateway.core.GatewayPool;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
@@ -30,11 +31,18 @@ public final class MachineRoutes implements AutoCloseable {
     private final Time time;
     private final OperatorTools tools;
     private final PublicationManager publications;
+    private final Optional<LeaderLoop> adoptions;
 
     public MachineRoutes(GatewayPool pool, OperatorTools tools) {
         this.time = pool.time();
         this.tools = tools;
         this.publications = new PublicationManager(tools, id -> readiness(pool, id), time);
+        this.adoptions = pool.adoptedModels().map(models -> models.loop(publications));
+    }
+
+    /** Starts publishing adopted models, which needs a listening gateway. */
+    public void start() {
+        adoptions.ifPresent(LeaderLoop::start);
     }
 
     private static Optional<Boolean> readiness(GatewayPool pool, String modelId) {
@@ -110,6 +118,7 @@ public final class MachineRoutes implements AutoCloseable {
 
     @Override
     public void close() {
+        adoptions.ifPresent(LeaderLoop::close);
         publications.close();
     }
 }

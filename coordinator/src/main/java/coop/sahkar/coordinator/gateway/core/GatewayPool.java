@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.gateway.core;
 import coop.sahkar.coordinator.accounts.AccessControl;
 import coop.sahkar.coordinator.accounts.InvitationService;
 import coop.sahkar.coordinator.audit.AuditCounts;
+import coop.sahkar.coordinator.operator.AdoptedModels;
 import coop.sahkar.coordinator.routing.RepairTracker;
 import coop.sahkar.coordinator.routing.RouteRepairer;
 import coop.sahkar.coordinator.routing.RouteSelector;
@@ -142,6 +143,11 @@ public interface GatewayPool {
      * Signs a version of the public record; empty if it has no entries or there is no signing key.
      */
     default Optional<Checkpoint> checkpoint(MerkleLog record) {
+        return Optional.empty();
+    }
+
+    /** Publishes what the members adopt; empty if this pool cannot. */
+    default Optional<AdoptedModels> adoptedModels() {
         return Optional.empty();
     }
 

@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator.state.command;
 
+import coop.sahkar.coordinator.state.PoolState;
+
 /**
  * Who makes a change, and why.
  *
@@ -13,6 +15,9 @@ public record Actor(
         String account, String reason, String proposalId, long atMillis, String keyIssuedBy) {
     /** The pseudo-account of whoever acts with a coordinator's own key or certificate. */
     public static final String HOST = "operator-of-the-host";
+
+    /** The gRPC metadata that carries a reason, percent-encoded. */
+    public static final String REASON_HEADER = "sahkar-reason";
 
     public Actor(String account, String reason, String proposalId, long atMillis) {
         this(account, reason, proposalId, atMillis, "");
@@ -30,6 +35,11 @@ public record Actor(
 
     public static Actor proposal(String id, long atMillis) {
         return new Actor("", "", id, atMillis);
+    }
+
+    /** Attributes a command to this actor, if the pool has a public record. */
+    public Command attribute(Command command, PoolState state) {
+        return state.governance().hasRecord() ? new Command.Act(this, command) : command;
     }
 
     public boolean isProposal() {

@@ -156,6 +156,9 @@ public sealed interface Command {
      */
     record AdvanceRecord(long atMillis) implements Command {}
 
+    /** Gives a worker's proven owner the credits that it earned without one. */
+    record ClaimCredits(String workerId) implements Command {}
+
     /** Creates an account or replaces its name, role and tier. */
     record PutAccount(Account account) implements Command {}
 

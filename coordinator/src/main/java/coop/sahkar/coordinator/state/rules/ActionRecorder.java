@@ -76,6 +76,7 @@ final class ActionRecorder {
                             action("exclude_worker", exclude.exclusion().workerId())
                                     .put("reason", exclude.exclusion().reason()));
             case ReadmitWorker readmit -> append(action("readmit_worker", readmit.workerId()));
+            case Command.ClaimCredits claim -> append(action("claim_credits", claim.workerId()));
             case ForgetWorker forget when !actor.account().isEmpty() ->
                     append(action("forget_worker", forget.workerId()));
             case RevokeNode revoke ->
@@ -174,7 +175,8 @@ final class ActionRecorder {
                         .put("owner", before.accounts().nameOf(node.owner()))
                         .put("number", Long.toString(node.number()))
                         .put("public_key", SigningKey.encode(node.nodeKey().bytes()))
-                        .put("joined_at", node.joinedAtMillis()));
+                        .put("joined_at", node.joinedAtMillis())
+                        .put("foreign_micros", node.foreignMicros()));
     }
 
     private PoolState key(String action, ApiKey key) {

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.state.rules;
 
+import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal;
 import coop.sahkar.coordinator.state.Refusal.Reason;
@@ -80,9 +81,14 @@ final class AuthorityRules {
         return switch (command) {
             case PublishModel publish -> {
                 String id = publish.manifest().id();
+                ModelRecord known = before.models().get(id);
+                if (known != null) {
+                    yield when(
+                            publish.minStages() > known.minStages(),
+                            "the members of this pool choose its models, and more stages could stop this one; publish it without a minimum of stages");
+                }
                 yield when(
-                        !before.models().containsKey(id)
-                                && !before.governance().approvedModels().containsKey(id),
+                        !before.governance().approvedModels().containsKey(id),
                         "the members of this pool choose its models; propose it with 'sahkar vote propose --reason TEXT --publish %s'"
                                 .formatted(id));
             }

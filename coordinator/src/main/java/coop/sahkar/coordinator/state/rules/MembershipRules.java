@@ -76,7 +76,8 @@ public final class MembershipRules {
         Membership members = state.members();
         NodeRecord node = enrol.node();
         SortedMap<String, NodeRecord> nodes = new TreeMap<>(members.nodes());
-        NodeRecord enrolled = nodes.getOrDefault(node.key(), node);
+        NodeRecord enrolled =
+                nodes.getOrDefault(node.key(), ClaimRules.withForeignCredits(state, node));
         SortedMap<String, JoinTokenRecord> tokens = new TreeMap<>(members.tokens());
         JoinTokenRecord token = tokens.remove(enrol.tokenHash());
 

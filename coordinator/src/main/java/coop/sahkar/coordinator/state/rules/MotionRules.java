@@ -9,6 +9,7 @@ import coop.sahkar.coordinator.state.command.Command.ChangePolicy;
 import coop.sahkar.coordinator.state.command.Command.ScheduleWithdrawal;
 import coop.sahkar.coordinator.state.command.Command.Setting;
 import coop.sahkar.governance.Account;
+import coop.sahkar.governance.vote.Motion;
 import coop.sahkar.governance.vote.Proposal;
 import java.time.Duration;
 import java.util.List;
@@ -77,6 +78,12 @@ final class MotionRules {
                     ? RuleResult.refuse(
                             state, Reason.INVALID, "%s is published already".formatted(subject))
                     : run(state, new ScheduleWithdrawal(subject, actor.atMillis(), 0), actor);
+        }
+        if (!Motion.isModelReference(subject) && !subject.matches(".+@[0-9a-f]{64}")) {
+            return RuleResult.refuse(
+                    state,
+                    Reason.INVALID,
+                    "name the model as hf.co/USER/REPO:Q4_K_M, by its path in a coordinator's --publish-from folder, or by the id that 'sahkar publish' reports");
         }
         SortedMap<String, String> approved = new TreeMap<>(state.governance().approvedModels());
         approved.put(subject, actor.proposalId());

@@ -128,7 +128,8 @@ final class OverturnRules {
                         state.accounts()
                                 .findByName(text(json, "owner"))
                                 .map(Account::id)
-                                .orElse(""));
+                                .orElse(""),
+                        json.path("foreign_micros").asLong());
         Membership members = state.members();
         SortedMap<String, NodeRecord> nodes = new TreeMap<>(members.nodes());
         if (nodes.putIfAbsent(node.key(), node) != null) {

@@ -100,7 +100,11 @@ public final class Transition {
     private static RuleResult applyBeforeRecord(PoolState state, LoggedCommand logged) {
         boolean needsRecord =
                 switch (logged.command()) {
-                    case SubmitStatement _, RegisterSigningKey _, AdvanceRecord _ -> true;
+                    case SubmitStatement _,
+                            RegisterSigningKey _,
+                            AdvanceRecord _,
+                            Command.ClaimCredits _ ->
+                            true;
                     case OpenProposal open -> !open.proposal().motion().equals(Motion.POLICY);
                     default -> false;
                 };
@@ -178,6 +182,7 @@ public final class Transition {
             case SubmitStatement submit -> SigningKeyRules.submit(state, submit);
             case RegisterSigningKey register -> SigningKeyRules.register(state, register);
             case AdvanceRecord advance -> RecordRules.advance(state, advance.atMillis());
+            case Command.ClaimCredits claim -> ClaimRules.claim(state, claim.workerId());
             case Act _ ->
                     RuleResult.refuse(state, Reason.INVALID, "this command cannot name an actor");
             case PutAccount put -> AccountRules.putAccount(state, put.account());

@@ -265,7 +265,10 @@ public class TransitionPropertyTest {
                     new Command.Act(
                             new Actor(accountId(random), "leaked", "", 5, accountId(random)),
                             new RevokeKey(key.id(), 5));
-            default -> new Command.AdvanceRecord(random.nextLong(1L << 31));
+            default ->
+                    random.nextBoolean()
+                            ? new Command.ClaimCredits("w" + random.nextInt(3))
+                            : new Command.AdvanceRecord(random.nextLong(1L << 31));
         };
     }
 

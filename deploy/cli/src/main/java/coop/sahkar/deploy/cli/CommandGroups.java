@@ -17,6 +17,7 @@ import coop.sahkar.deploy.cli.install.UninstallCommand;
 import coop.sahkar.deploy.cli.install.UpgradeCommand;
 import coop.sahkar.deploy.cli.invite.InviteCommand;
 import coop.sahkar.deploy.cli.invite.JoinCommand;
+import coop.sahkar.deploy.cli.member.MemberCommand;
 import coop.sahkar.deploy.cli.model.ModelsCommand;
 import coop.sahkar.deploy.cli.model.PublishCommand;
 import coop.sahkar.deploy.cli.prompt.ChatCommand;
@@ -80,6 +81,7 @@ final class CommandGroups {
                     new Group(
                             "Govern a pool",
                             List.of(
+                                    entry("member", MemberCommand.class),
                                     entry("policy", PolicyCommand.class),
                                     entry("vote", VoteCommand.class),
                                     entry("ledger", LedgerCommand.class))),

@@ -21,6 +21,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /** Publishes a GGUF model: builds its manifest, serves it and registers it with a coordinator. */
@@ -53,6 +54,16 @@ public final class Publisher {
     public static Publication publish(
             ModelOrigin origin, PublishOptions options, ProgressListener progress)
             throws StoreException, InterruptedException {
+        return publish(origin, options, progress, _ -> {});
+    }
+
+    /** Publishes a model, and passes its id to {@code beforeRegistration} once it has been read. */
+    public static Publication publish(
+            ModelOrigin origin,
+            PublishOptions options,
+            ProgressListener progress,
+            Consumer<String> beforeRegistration)
+            throws StoreException, InterruptedException {
         boolean succeeded = false;
         try {
             List<String> externalSources = new ArrayList<>(options.sources());
@@ -67,6 +78,7 @@ public final class Publisher {
             Optional<String> warning = ZeroCheck.check(origin.model(), summaries);
             ModelManifest manifest =
                     buildManifest(origin.model(), name, TensorSummary.digests(summaries), options);
+            beforeRegistration.accept(manifest.id());
             PublishOptions resolved = options.withChatTemplate(manifest.chatTemplate());
             Publication published =
                     serveAndRegister(origin, manifest, warning, externalSources, resolved);

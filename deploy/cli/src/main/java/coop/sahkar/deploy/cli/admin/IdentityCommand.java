@@ -6,6 +6,7 @@ import coop.sahkar.deploy.cli.connect.IdentityClient;
 import coop.sahkar.deploy.cli.connect.JoinTokenOption;
 import coop.sahkar.deploy.cli.connect.NodeMembership;
 import coop.sahkar.deploy.cli.connect.PoolOptions;
+import coop.sahkar.deploy.cli.connect.ReasonOption;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.DataOptions;
 import coop.sahkar.deploy.cli.support.ExitCode;
@@ -60,6 +61,7 @@ public final class IdentityCommand extends Subcommand {
     @Mixin private PoolOptions pool = new PoolOptions();
     @Mixin private DataOptions data = new DataOptions();
     @Mixin private JoinTokenOption token = new JoinTokenOption();
+    @Mixin private ReasonOption reason = new ReasonOption();
     @Mixin private OutputOption output = new OutputOption();
 
     @Parameters(
@@ -235,7 +237,7 @@ public final class IdentityCommand extends Subcommand {
         }
         try {
             Role nodeRole = Role.valueOf(parts[0].toUpperCase(Locale.ROOT));
-            identityClient().revoke(nodeRole, parts[1]);
+            identityClient().revoke(nodeRole, parts[1], reason.text());
         } catch (IllegalArgumentException e) {
             throw new CommandFailure(
                     ExitCode.USAGE,

@@ -1,6 +1,7 @@
 package coop.sahkar.deploy.cli.admin;
 
 import coop.sahkar.deploy.cli.connect.OperatorOptions;
+import coop.sahkar.deploy.cli.connect.ReasonOption;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.OutputOption;
@@ -48,7 +49,8 @@ public final class KeysCommand extends Subcommand {
         REVOKE
     }
 
-    @Mixin private OperatorOptions operator = new OperatorOptions();
+    @Mixin private ReasonOption reason = new ReasonOption();
+    @Mixin private OperatorOptions operator = new OperatorOptions(reason::text);
 
     @Parameters(
             index = "0",

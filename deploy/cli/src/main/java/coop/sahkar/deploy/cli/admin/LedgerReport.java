@@ -84,7 +84,7 @@ final class LedgerReport {
             table.row(
                     formatTime(posting.getAtMillis()),
                     posting.getCoordinator(),
-                    posting.getSequence() == 0 ? "exclusion" : posting.getSequence(),
+                    posting.getSequence() == 0 ? "adjustment" : posting.getSequence(),
                     credits(sum(posting.getEarnedList())),
                     credits(sum(posting.getSpentList())));
         }

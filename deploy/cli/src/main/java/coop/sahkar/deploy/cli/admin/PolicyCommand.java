@@ -1,6 +1,7 @@
 package coop.sahkar.deploy.cli.admin;
 
 import coop.sahkar.deploy.cli.connect.OperatorOptions;
+import coop.sahkar.deploy.cli.connect.ReasonOption;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.FileErrors;
@@ -56,7 +57,8 @@ public final class PolicyCommand extends Subcommand {
 
     private static final int MAX_FILE_BYTES = 64 * 1024;
 
-    @Mixin private OperatorOptions operator = new OperatorOptions();
+    @Mixin private ReasonOption reason = new ReasonOption();
+    @Mixin private OperatorOptions operator = new OperatorOptions(reason::text);
     @Mixin private OutputOption output = new OutputOption();
 
     @Parameters(

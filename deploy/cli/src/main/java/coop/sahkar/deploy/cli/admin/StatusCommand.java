@@ -4,6 +4,7 @@ import coop.sahkar.coordinator.gateway.admin.StatusFields;
 import coop.sahkar.deploy.cli.connect.ApiKeyOption;
 import coop.sahkar.deploy.cli.connect.MemberAccess;
 import coop.sahkar.deploy.cli.connect.PoolDataOptions;
+import coop.sahkar.deploy.cli.member.MemberNotices;
 import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
@@ -44,6 +45,7 @@ public final class StatusCommand extends Subcommand {
                 out(),
                 () -> StatusFields.of(status),
                 () -> isVerbose() ? StatusReport.details(status) : StatusSummary.of(status));
+        MemberNotices.fetch(pool, key.value()).forEach(this::note);
         return ExitCode.OK;
     }
 }

@@ -1,12 +1,14 @@
 package coop.sahkar.deploy.cli.admin;
 
 import coop.sahkar.deploy.cli.connect.OperatorOptions;
+import coop.sahkar.deploy.cli.member.SignedBallots;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.terminal.HumanFormat;
 import coop.sahkar.deploy.terminal.Table;
+import coop.sahkar.governance.vote.Motion;
 import coop.sahkar.proto.v1.ListProposalsRequest;
 import coop.sahkar.proto.v1.PolicySetting;
 import coop.sahkar.proto.v1.ProposalMessage;
@@ -25,11 +27,11 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "vote",
         description = {
-            "Propose a policy change to the members, or vote on one.",
+            "Propose a change of policy, models or members, or vote on one.",
             "",
-            "Each member has one vote, cast with a key of their own account (SAHKAR_API_KEY). Service accounts and members who joined after the proposal cannot vote. A proposal with more than half of the votes takes effect as soon as the remaining votes cannot change the result, or after three days if a fifth of the members have voted. These rules are the 'votes.' settings in 'sahkar policy', and can be voted on like any other setting.",
+            "Each member has one vote, signed with their own key (see 'sahkar member'). Ballots are published in the record. Service accounts and members who joined after the proposal cannot vote. A proposal with more than half of the votes is carried out as soon as the remaining votes cannot change the result, or after three days if it has a quorum. These rules are the 'votes.' settings in 'sahkar policy', and can be voted on like any other setting.",
             "",
-            "Operators can change the policy directly until votes.members_decide=on is set; after that, only votes can.",
+            "Operators can make these changes directly until votes.members_decide=on is set; after that, only votes can.",
             ""
         },
         footer = {
@@ -37,6 +39,7 @@ import picocli.CommandLine.Parameters;
             "Examples:",
             "  sahkar vote                                        list open and decided proposals",
             "  sahkar vote propose --reason 'demand has grown' tiers.member.requests_per_minute=60",
+            "  sahkar vote propose --reason 'lends two machines' --admit asha",
             "  sahkar vote show p-3f2a91                          one proposal, with its reason",
             "  sahkar vote yes p-3f2a91",
             "  sahkar vote no p-3f2a91",
@@ -51,7 +54,8 @@ public final class VoteCommand extends Subcommand {
         NO
     }
 
-    @Mixin private OperatorOptions member = new OperatorOptions();
+    @Mixin private OperatorOptions member = OperatorOptions.ofMember();
+    @Mixin private MotionOptions motions = new MotionOptions();
 
     @Parameters(
             index = "0",
@@ -79,6 +83,11 @@ public final class VoteCommand extends Subcommand {
 
     @Override
     public Integer call() {
+        if (action != Action.PROPOSE && !motions.given().isEmpty()) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "That option belongs to 'sahkar vote propose'; to vote, name the proposal's id.");
+        }
         switch (action) {
             case LIST -> list();
             case SHOW -> show();
@@ -90,14 +99,18 @@ public final class VoteCommand extends Subcommand {
     }
 
     private void propose() {
-        if (arguments.isEmpty() || reason.isBlank()) {
+        List<Motion> given = motions.given();
+        if (given.size() != (arguments.isEmpty() ? 1 : 0) || reason.isBlank()) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    "Specify the change and its reason: sahkar vote propose --reason 'TEXT' NAME=VALUE; 'sahkar policy' lists the settings.");
+                    "Specify the change and its reason: sahkar vote propose --reason 'TEXT' NAME=VALUE, or instead one option such as --admit NAME; 'sahkar policy' lists the settings.");
         }
+        Motion motion = given.isEmpty() ? Motion.POLICY : given.getFirst();
         ProposeRequest request =
                 ProposeRequest.newBuilder()
                         .setWhy(reason)
+                        .setKind(motion.kind().label())
+                        .setSubject(motion.subject())
                         .addAllChanges(arguments.stream().map(PolicyCommand::parseSetting).toList())
                         .build();
         ProposalMessage proposal = member.call(stub -> stub.propose(request));
@@ -108,6 +121,7 @@ public final class VoteCommand extends Subcommand {
                                 proposal.getMembers(),
                                 HumanFormat.timestamp(proposal.getClosesAtMillis()),
                                 proposal.getId()));
+        note(ballotVisibility(proposal));
     }
 
     /** Returns the proposal id from the arguments, which must hold exactly one. */
@@ -122,7 +136,15 @@ public final class VoteCommand extends Subcommand {
     private void vote(boolean inFavour) {
         VoteRequest request =
                 VoteRequest.newBuilder().setProposalId(proposalId()).setInFavour(inFavour).build();
-        ProposalMessage updated = member.call(stub -> stub.vote(request));
+        ProposalMessage proposal = proposal();
+        note(
+                "%s: %s%n%s"
+                        .formatted(
+                                proposal.getId(), changes(proposal), ballotVisibility(proposal)));
+        ProposalMessage updated =
+                SignedBallots.cast(member, proposal, inFavour)
+                        ? proposal()
+                        : member.call(stub -> stub.vote(request));
         output.print(
                 out(),
                 () -> fields(updated),
@@ -134,30 +156,36 @@ public final class VoteCommand extends Subcommand {
                 .getProposalsList();
     }
 
-    private void show() {
+    private ProposalMessage proposal() {
         String id = proposalId();
-        ProposalMessage proposal =
-                proposals().stream()
-                        .filter(candidate -> candidate.getId().equals(id))
-                        .findFirst()
-                        .orElseThrow(() ->
-                                new CommandFailure(
-                                        ExitCode.FAILED,
-                                        "There is no proposal %s; 'sahkar vote' lists them."
-                                                .formatted(id)));
+        return proposals().stream()
+                .filter(candidate -> candidate.getId().equals(id))
+                .findFirst()
+                .orElseThrow(() ->
+                        new CommandFailure(
+                                ExitCode.FAILED,
+                                "There is no proposal %s; 'sahkar vote' lists them."
+                                        .formatted(id)));
+    }
+
+    private void show() {
+        ProposalMessage proposal = proposal();
         output.print(out(), () -> fields(proposal), () -> text(proposal));
     }
 
     private static String text(ProposalMessage proposal) {
         String changes =
-                proposal.getChangesList().stream()
-                        .map(change -> "  %s=%s%n".formatted(change.getName(), change.getValue()))
-                        .collect(Collectors.joining());
+                proposal.getChangesCount() == 0
+                        ? "  %s%n".formatted(changes(proposal))
+                        : proposal.getChangesList().stream()
+                                .map(change ->
+                                        "  %s=%s%n".formatted(change.getName(), change.getValue()))
+                                .collect(Collectors.joining());
         String until =
                 proposal.getOutcome().equals("open")
                         ? " until " + HumanFormat.timestamp(proposal.getClosesAtMillis())
                         : "";
-        return "%s by %s: %s%n%s%s%s: %s"
+        return "%s by %s: %s%n%s%s%s: %s%n%s"
                 .formatted(
                         proposal.getId(),
                         proposal.getAuthor(),
@@ -165,7 +193,33 @@ public final class VoteCommand extends Subcommand {
                         changes,
                         proposal.getOutcome().replace('_', ' '),
                         until,
-                        formatTally(proposal));
+                        formatTally(proposal),
+                        remarks(proposal));
+    }
+
+    /**
+     * Returns a line on the quorum and the ballots of an open proposal, or on an operator's
+     * override.
+     */
+    private static String remarks(ProposalMessage proposal) {
+        if (proposal.getOutcome().equals("open")) {
+            return "  Quorum: %d. %s%n"
+                    .formatted(proposal.getVotesNeeded(), ballotVisibility(proposal));
+        }
+        return proposal.getOverriddenAt() == 0
+                ? ""
+                : "  An operator has overridden it; see entry %d in 'sahkar record'.%n"
+                        .formatted(proposal.getOverriddenAt());
+    }
+
+    private static boolean hasSecretBallots(ProposalMessage proposal) {
+        return proposal.getSecretBallots() || proposal.getRecordEntry().isEmpty();
+    }
+
+    private static String ballotVisibility(ProposalMessage proposal) {
+        return hasSecretBallots(proposal)
+                ? "Only the coordinators see how you vote."
+                : "Everyone who can read the record sees how you vote.";
     }
 
     private static String formatTally(ProposalMessage proposal) {
@@ -197,12 +251,16 @@ public final class VoteCommand extends Subcommand {
                     proposal.getNo(),
                     proposal.getMembers(),
                     changes(proposal));
-            reasons.append("%s: %s%n".formatted(proposal.getId(), proposal.getWhy()));
+            reasons.append("%s: %s%n".formatted(proposal.getId(), proposal.getWhy()))
+                    .append(remarks(proposal));
         }
         return table + "\n" + reasons;
     }
 
     private static String changes(ProposalMessage proposal) {
+        if (proposal.getChangesCount() == 0) {
+            return proposal.getKind() + " " + proposal.getSubject();
+        }
         return proposal.getChangesList().stream()
                 .map(change -> change.getName() + "=" + change.getValue())
                 .collect(Collectors.joining(" "));
@@ -224,6 +282,13 @@ public final class VoteCommand extends Subcommand {
         fields.put("yes", proposal.getYes());
         fields.put("no", proposal.getNo());
         fields.put("members", proposal.getMembers());
+        fields.put(
+                "kind",
+                proposal.getKind().isEmpty() ? Motion.Kind.POLICY.label() : proposal.getKind());
+        fields.put("subject", proposal.getSubject());
+        fields.put("votes_needed", proposal.getVotesNeeded());
+        fields.put("secret_ballots", hasSecretBallots(proposal));
+        fields.put("overridden", proposal.getOverriddenAt() != 0);
         return fields;
     }
 }

@@ -23,7 +23,7 @@ import picocli.CommandLine.Parameters;
         description = {
             "List workers and audits; exclude, readmit or forget a worker.",
             "",
-            "About once per pool.audit_interval_millis (see 'sahkar policy'), the coordinators send the same prompt through routes with and without one worker. A worker that repeatedly disagrees with two routes that agree is excluded: its layers move to other workers, it earns nothing, and its recent earnings are withheld until it is readmitted. A worker can be audited only while two others could replace it.",
+            "At most once per pool.audit_interval_millis (see 'sahkar policy'), the coordinators send the same prompt through routes with and without one worker. A worker that repeatedly disagrees with two routes that agree is excluded: its layers move to other workers, it earns nothing, and its recent earnings are withheld until it is readmitted. A worker can be audited only while two others could replace it.",
             "",
             "A worker that has been offline for a day is forgotten automatically, unless a model is waiting for layers that only this worker holds. 'forget' also ends that wait.",
             "",
@@ -48,7 +48,7 @@ public final class WorkersCommand extends Subcommand {
         FORGET
     }
 
-    @Mixin private OperatorOptions operator = new OperatorOptions();
+    @Mixin private OperatorOptions operator = new OperatorOptions(() -> this.reason);
     @Mixin private OutputOption output = new OutputOption();
 
     @Parameters(
@@ -70,9 +70,9 @@ public final class WorkersCommand extends Subcommand {
     @Option(
             names = {"--reason", "--why"},
             paramLabel = "REASON",
-            defaultValue = "an operator has decided so",
+            defaultValue = "",
             description =
-                    "exclude: the reason shown to the worker's donor. Default: ${DEFAULT-VALUE}.")
+                    "Why you make this change, for the public record. An excluded worker's donor sees it too.")
     private String reason = "";
 
     @Override
@@ -124,7 +124,7 @@ public final class WorkersCommand extends Subcommand {
         ExcludeWorkerRequest request =
                 ExcludeWorkerRequest.newBuilder()
                         .setWorkerId(requireWorkerId())
-                        .setReason(reason)
+                        .setReason(reason.isBlank() ? "an operator has decided so" : reason)
                         .setReadmit(readmit)
                         .build();
         var _ = operator.call(stub -> stub.excludeWorker(request));

@@ -104,8 +104,13 @@ public record IdentityClient(List<CoordinatorAddress> coordinators, NodeMembersh
         return Role.fromWire(node.getRole()).word() + "/" + node.getId();
     }
 
-    public void revoke(Role role, String id) {
-        NodeReference node = NodeReference.newBuilder().setRole(role.toWire()).setId(id).build();
+    public void revoke(Role role, String id, String reason) {
+        NodeReference node =
+                NodeReference.newBuilder()
+                        .setRole(role.toWire())
+                        .setId(id)
+                        .setReason(reason)
+                        .build();
         var _ = call(stub -> stub.revoke(node));
     }
 

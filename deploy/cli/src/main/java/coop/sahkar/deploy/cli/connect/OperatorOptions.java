@@ -3,22 +3,30 @@ package coop.sahkar.deploy.cli.connect;
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.coordinator.accounts.HostKey;
+import coop.sahkar.coordinator.state.command.Actor;
+import coop.sahkar.coordinator.state.rules.VoteRules;
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.XdgFolders;
 import coop.sahkar.deploy.demo.OperatorStubs;
 import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.AccountsGrpc.AccountsBlockingStub;
 import coop.sahkar.proto.v1.PoolStatus;
+import io.grpc.ClientInterceptor;
 import io.grpc.ManagedChannel;
+import io.grpc.Metadata;
 import io.grpc.StatusRuntimeException;
+import io.grpc.stub.MetadataUtils;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.NetworkInterface;
+import java.net.URLEncoder;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
-import java.util.List;
 import java.util.Optional;
 import java.util.function.Function;
-import java.util.function.UnaryOperator;
+import java.util.function.Supplier;
 import picocli.CommandLine.Mixin;
 
 /** Options that select a pool and an API key, and calls to its accounts service. */
@@ -29,6 +37,35 @@ public final class OperatorOptions {
 
     @Mixin private PoolDataOptions pool = new PoolDataOptions();
     @Mixin private ApiKeyOption key = new ApiKeyOption();
+
+    private final Supplier<String> reason;
+    private final boolean personal;
+
+    public OperatorOptions() {
+        this(() -> "");
+    }
+
+    /** Creates options whose calls carry a reason for the public record. */
+    public OperatorOptions(Supplier<String> reason) {
+        this(reason, false);
+    }
+
+    private OperatorOptions(Supplier<String> reason, boolean personal) {
+        this.reason = reason;
+        this.personal = personal;
+    }
+
+    /**
+     * Creates options that prefer the saved account to a local coordinator's key, which has no
+     * vote.
+     */
+    public static OperatorOptions ofMember() {
+        return new OperatorOptions(() -> "", true);
+    }
+
+    public PoolOptions pool() {
+        return pool;
+    }
 
     /** Creates an inference client for the same pool and key. */
     public InferenceClient client() {
@@ -42,20 +79,7 @@ public final class OperatorOptions {
 
     /** Creates a client for the HTTP API of the same pool, with the same key. */
     public PoolHttp http() {
-        List<String> addresses =
-                pool.addresses().stream().map(CoordinatorAddress::toString).toList();
-        UnaryOperator<String> keys = address -> keyFor(CoordinatorAddress.parse(address));
-        Transport transport = pool.transport();
-        String pin = pool.caPin();
-        PoolHttp http =
-                transport.isPubliclyTrusted()
-                        ? PoolHttp.publiclyTrusted(addresses, keys)
-                        : PoolHttp.pinned(pin, addresses, keys);
-        return http.withDiagnosis((address, _) ->
-                String.valueOf(
-                        ConnectionDiagnosis.failure(
-                                        List.of(CoordinatorAddress.parse(address)), transport, null)
-                                .getMessage()));
+        return pool.http(address -> keyFor(CoordinatorAddress.parse(address)));
     }
 
     /** Makes the call on the first available coordinator. */
@@ -73,7 +97,11 @@ public final class OperatorOptions {
         for (CoordinatorAddress address : pool.addresses()) {
             ManagedChannel channel = transport.to(address.toString(), PeerRule.COORDINATOR).build();
             try {
-                reply = Optional.of(rpc.apply(OperatorStubs.accounts(channel, keyFor(address))));
+                reply =
+                        Optional.of(
+                                rpc.apply(
+                                        OperatorStubs.accounts(channel, keyFor(address))
+                                                .withInterceptors(withReason())));
                 if (accept.apply(reply.get())) {
                     break;
                 }
@@ -92,12 +120,32 @@ public final class OperatorOptions {
         return reply.get();
     }
 
+    private ClientInterceptor withReason() {
+        Metadata headers = new Metadata();
+        headers.put(
+                Metadata.Key.of(Actor.REASON_HEADER, Metadata.ASCII_STRING_MARSHALLER),
+                URLEncoder.encode(checkedReason(), StandardCharsets.UTF_8));
+        return MetadataUtils.newAttachHeadersInterceptor(headers);
+    }
+
+    /** A longer reason could exceed the server's header limit, which gives no useful error. */
+    private String checkedReason() {
+        if (reason.get().length() > VoteRules.MAX_REASON_CHARS) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "--reason: shorten it to %d characters.".formatted(VoteRules.MAX_REASON_CHARS));
+        }
+        return reason.get();
+    }
+
     /**
      * The explicit key, or else the local coordinator's operator key, which is never sent to
      * another machine, or else the key that {@code sahkar join} saved.
      */
     private String keyFor(CoordinatorAddress address) {
-        if (!key.value().isEmpty() || !isLocalHost(address.host())) {
+        if (!key.value().isEmpty()
+                || !isLocalHost(address.host())
+                || (personal && !pool.keyOrSaved("").isEmpty())) {
             return pool.keyOrSaved(key.value());
         }
         Path data = pool.data();

@@ -17,6 +17,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Model.CommandSpec;
@@ -82,7 +83,8 @@ public class PoolOptions {
         return data;
     }
 
-    private Path nodeFolder(String node) {
+    /** The path of a folder or file in the data folder. */
+    public Path nodeFolder(String node) {
         Path explicit = data();
         Path base = explicit == null ? XdgFolders.data(System.getenv()) : explicit;
         return base.resolve(node).toAbsolutePath();
@@ -305,6 +307,21 @@ public class PoolOptions {
     /** The pin of the CA certificate in use; empty if there is none. */
     String caPin() {
         return caFile().map(PoolHttp::pinOf).orElse("");
+    }
+
+    /** Creates a client for the HTTP API; {@code keys} returns the API key for an address. */
+    public PoolHttp http(UnaryOperator<String> keys) {
+        List<String> addresses = addresses().stream().map(CoordinatorAddress::toString).toList();
+        Transport transport = transport();
+        PoolHttp http =
+                transport.isPubliclyTrusted()
+                        ? PoolHttp.publiclyTrusted(addresses, keys)
+                        : PoolHttp.pinned(caPin(), addresses, keys);
+        return http.withDiagnosis((address, _) ->
+                String.valueOf(
+                        ConnectionDiagnosis.failure(
+                                        List.of(CoordinatorAddress.parse(address)), transport, null)
+                                .getMessage()));
     }
 
     public InferenceClient client() {

@@ -170,7 +170,15 @@ final class LocalOperatorTools implements OperatorTools {
                                     new InetSocketAddress(address.listen().host(), 0),
                                     address.advertisedHost())
                             .withTransport(coordinator.transport());
-            Publication published = Publisher.publish(origin, options, listener::onProgress);
+            Publication published =
+                    Publisher.publish(
+                            origin,
+                            options,
+                            listener::onProgress,
+                            id ->
+                                    coordinator
+                                            .adoptedModels()
+                                            .ifPresent(adopted -> adopted.onRead(model, id)));
             published.warning().ifPresent(listener::onNotice);
             PublishCommand.chatWarning(published).ifPresent(listener::onNotice);
             return new ActivePublication(published);

@@ -4,6 +4,7 @@ import coop.sahkar.deploy.cli.connect.ApiKeyOption;
 import coop.sahkar.deploy.cli.connect.NodeMembership;
 import coop.sahkar.deploy.cli.connect.PoolHttp;
 import coop.sahkar.deploy.cli.connect.SavedAccount;
+import coop.sahkar.deploy.cli.member.DeviceKey;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.DataOptions;
 import coop.sahkar.deploy.cli.support.ExitCode;
@@ -37,7 +38,7 @@ import tools.jackson.databind.JsonNode;
         description = {
             "Join a pool with an invitation link.",
             "",
-            "Creates your account, and saves its API key, the pool's address and its CA certificate, so that other commands need no options. The link identifies the pool's CA, so no public certificate is needed.",
+            "Creates your account and a key that signs your ballots. Saves the API key, the pool's address and its CA certificate, so that other commands need no options. The link identifies the pool's CA, so no public certificate is needed.",
             "",
             "If you already have an account, for example from opening the link in a browser, set SAHKAR_API_KEY and omit --name. Any link to the pool works for that, even a used one.",
             ""
@@ -166,7 +167,17 @@ public final class JoinCommand extends Subcommand {
         try {
             pool.http().post("/v1/signup/check", Map.of("secret", link.fragment()));
             return pool.http()
-                    .post("/v1/signup", Map.of("name", chosenName(), "secret", link.fragment()));
+                    .post(
+                            "/v1/signup",
+                            Map.of(
+                                    "name",
+                                    chosenName(),
+                                    "secret",
+                                    link.fragment(),
+                                    "signing_key",
+                                    DeviceKey.loadOrCreate(data.path(DeviceKey.FILE))
+                                            .publicKey()
+                                            .encoded()));
         } catch (CommandFailure refused) {
             String hint =
                     switch (PoolHttp.ApiError.codeOf(refused)) {

@@ -4,6 +4,7 @@ import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.ModelInfo;
 import coop.sahkar.deploy.cli.admin.StatusReport;
 import coop.sahkar.deploy.cli.connect.OperatorOptions;
+import coop.sahkar.deploy.cli.connect.ReasonOption;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.Json;
@@ -61,7 +62,8 @@ public final class ModelsCommand extends Subcommand {
         DRAFT
     }
 
-    @Mixin private OperatorOptions operator = new OperatorOptions();
+    @Mixin private ReasonOption reason = new ReasonOption();
+    @Mixin private OperatorOptions operator = new OperatorOptions(reason::text);
 
     @Parameters(
             index = "0",

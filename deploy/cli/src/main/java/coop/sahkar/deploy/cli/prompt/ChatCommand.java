@@ -7,6 +7,7 @@ import coop.sahkar.deploy.chat.CompletionStats;
 import coop.sahkar.deploy.chat.Conversation;
 import coop.sahkar.deploy.cli.connect.ApiKeyOption;
 import coop.sahkar.deploy.cli.connect.PoolDataOptions;
+import coop.sahkar.deploy.cli.member.MemberNotices;
 import coop.sahkar.deploy.cli.model.ModelOption;
 import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.StdinPrompt;
@@ -70,6 +71,7 @@ public final class ChatCommand extends Subcommand {
             Conversation conversation =
                     new Conversation(client, target.model(), system, sampling.options());
             if (prompt.isEmpty() && StandardStreams.isStdinTerminal()) {
+                MemberNotices.fetch(pool, key.value()).forEach(this::note);
                 return runInteractive(conversation);
             }
             boolean piped = prompt.isEmpty() || prompt.equals(List.of("-"));

@@ -1,0 +1,300 @@
+package coop.sahkar.deploy.cli.member;
+
+import coop.sahkar.coordinator.accounts.ApiKeyFormat;
+import coop.sahkar.deploy.cli.connect.OperatorOptions;
+import coop.sahkar.deploy.cli.connect.PoolCalls;
+import coop.sahkar.deploy.cli.connect.PoolHttp;
+import coop.sahkar.deploy.cli.connect.PoolOptions;
+import coop.sahkar.deploy.cli.connect.SavedAccount;
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.deploy.cli.support.Json;
+import coop.sahkar.deploy.cli.support.OutputOption;
+import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.deploy.terminal.Table;
+import coop.sahkar.governance.Account;
+import coop.sahkar.governance.vote.SigningKey;
+import coop.sahkar.governance.vote.Statement;
+import coop.sahkar.proto.SpokenStatus;
+import coop.sahkar.proto.v1.GetCheckpointRequest;
+import coop.sahkar.proto.v1.PublicRecordGrpc;
+import java.io.IOException;
+import java.math.BigDecimal;
+import java.nio.file.Path;
+import java.security.SecureRandom;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.Collectors;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Parameters;
+import tools.jackson.databind.JsonNode;
+
+/** {@code sahkar member}. */
+@Command(
+        name = "member",
+        description = {
+            "Manage your signing keys, list members, or claim credits.", "",
+            "You sign ballots with a key that never leaves your device; 'sahkar join' creates it. A registered device can approve others. If every device is lost, 'replace' takes seven days and is public, so that you can cancel a replacement that you did not ask for.",
+                    ""
+        },
+        footer = {
+            "",
+            "Examples:",
+            "  sahkar member                      your vote and your devices",
+            "  sahkar member list                 members, operators and candidates",
+            "  sahkar member register             sign on this machine",
+            "  sahkar member add-device CODE      approve another device",
+            "  sahkar member remove-device ID",
+            "  sahkar member recover              a new API key, if yours is lost or revoked",
+            "  sahkar member replace              if every device is lost",
+            "  sahkar member cancel-replacement",
+            "  sahkar member claim                what this machine earned without an owner",
+            "",
+            "Next step: 'sahkar vote' lists the proposals."
+        })
+public final class MemberCommand extends Subcommand {
+    private static final int TIMEOUT_SECONDS = 15;
+
+    enum Action {
+        SHOW,
+        LIST,
+        REGISTER,
+        ADD_DEVICE,
+        REMOVE_DEVICE,
+        RECOVER,
+        REPLACE,
+        CANCEL_REPLACEMENT,
+        CLAIM;
+
+        @Override
+        public String toString() {
+            return name().toLowerCase(Locale.ROOT).replace('_', '-');
+        }
+    }
+
+    @Mixin private OperatorOptions member = OperatorOptions.ofMember();
+    @Mixin private OutputOption output = new OutputOption();
+
+    @Parameters(
+            index = "0",
+            paramLabel = "ACTION",
+            arity = "0..1",
+            defaultValue = "show",
+            description =
+                    "show (the default), list, register, add-device, remove-device, recover, replace, cancel-replacement or claim.")
+    private Action action = Action.SHOW;
+
+    @Parameters(
+            index = "1..*",
+            paramLabel = "WHAT",
+            description =
+                    "add-device: the code that the new device shows; remove-device: a device's id; recover: your account's name, unless 'sahkar join' saved it.")
+    private List<String> arguments = List.of();
+
+    @Override
+    public Integer call() throws IOException {
+        if (!arguments.isEmpty()
+                && !List.of(Action.ADD_DEVICE, Action.REMOVE_DEVICE, Action.RECOVER)
+                        .contains(action)) {
+            throw new CommandFailure(
+                    ExitCode.USAGE, "'sahkar member %s' takes no argument.".formatted(action));
+        }
+        switch (action) {
+            case SHOW -> show();
+            case LIST -> list();
+            case REGISTER -> register();
+            case ADD_DEVICE -> sign(new Statement.AddDevice(deviceCode()));
+            case REMOVE_DEVICE ->
+                    sign(
+                            new Statement.RemoveDevice(
+                                    argument(
+                                                    "[0-9a-fA-F]{16}",
+                                                    "a device's id, as 'sahkar member' lists it")
+                                            .toLowerCase(Locale.ROOT)));
+            case RECOVER -> recover();
+            case REPLACE -> sendKey(DeviceKey.loadOrCreate(keyFile()), true);
+            case CANCEL_REPLACEMENT -> sign(new Statement.CancelReplacement());
+            case CLAIM -> claim();
+        }
+        return ExitCode.OK;
+    }
+
+    private Path keyFile() {
+        return member.pool().nodeFolder(DeviceKey.FILE);
+    }
+
+    /** Returns the argument without the quotes and line breaks that pasting adds. */
+    private String argument(String regex, String description) {
+        String text = String.join("", arguments).replaceAll("[\\s\\h\"'`\\p{Pi}\\p{Pf}]", "");
+        if (!text.matches(regex)) {
+            throw new CommandFailure(
+                    ExitCode.USAGE, "'sahkar member %s' needs %s.".formatted(action, description));
+        }
+        return text;
+    }
+
+    private SigningKey deviceCode() {
+        try {
+            return new SigningKey(
+                    argument(
+                            ".+",
+                            "the code that 'sahkar member register' or the account page shows on the new device"));
+        } catch (IllegalArgumentException e) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "That is not a whole device code; copy it again from the new device.",
+                    e);
+        }
+    }
+
+    private void show() {
+        PoolHttp pool = member.http();
+        Standing standing = Standing.fetch(pool);
+        String own = DeviceKey.load(keyFile()).map(key -> key.publicKey().id()).orElse("");
+        List<String> lines = new ArrayList<>();
+        lines.add(
+                standing.votes()
+                        ? standing.name() + " has a vote."
+                        : "%1$s has no vote; a member can run 'sahkar vote propose --admit %1$s'."
+                                .formatted(standing.name()));
+        standing.devices()
+                .forEach(id ->
+                        lines.add("Device " + id + (id.equals(own) ? " (this machine)" : "")));
+        if (!standing.devices().contains(own) && standing.replacementTime().isEmpty()) {
+            lines.add("This machine cannot sign ballots; run 'sahkar member register'.");
+        }
+        output.print(out(), standing::json, () -> String.join("\n", lines));
+        MemberNotices.fetch(pool).forEach(this::note);
+    }
+
+    private void list() {
+        JsonNode members = member.http().get("/v1/members").path("data");
+        Table table = new Table("NAME", "VOTES", "OPERATOR", "DEVICES", "KEYS REPLACED AT");
+        for (JsonNode json : members) {
+            Standing standing = new Standing(json);
+            table.row(
+                    standing.name(),
+                    standing.votes() ? "yes" : "no",
+                    json.path("operator").asBoolean(false) ? "yes" : "no",
+                    standing.devices().size(),
+                    standing.replacementTime().orElse("-"));
+        }
+        output.print(
+                out(),
+                () -> members,
+                () ->
+                        members.isEmpty()
+                                ? "No members yet; 'sahkar invite' creates a link for one."
+                                : table);
+    }
+
+    private void register() {
+        Standing standing = Standing.fetch(member.http());
+        DeviceKey key = DeviceKey.loadOrCreate(keyFile());
+        if (standing.has(key)) {
+            show();
+        } else if (standing.devices().isEmpty()) {
+            sendKey(key, false);
+        } else {
+            String code = key.publicKey().encoded();
+            output.print(out(), () -> Json.object("code", code), () -> code);
+            note(
+                    "Enter this code on a registered device: on its account page, or with 'sahkar member add-device CODE'.");
+        }
+    }
+
+    private void sendKey(DeviceKey key, boolean replace) {
+        member.http()
+                .post(
+                        Standing.PATH,
+                        Map.of("public_key", key.publicKey().encoded(), "replace", replace));
+        show();
+    }
+
+    private DeviceKey existingKey() {
+        return DeviceKey.load(keyFile())
+                .orElseThrow(() ->
+                        new CommandFailure(
+                                ExitCode.FAILED,
+                                "This machine has no signing key; use a registered device, or run 'sahkar member register'."));
+    }
+
+    private void sign(Statement.Content content) {
+        PoolHttp pool = member.http();
+        existingKey().submit(pool, Standing.fetch(pool).next(content));
+        show();
+    }
+
+    /** Without an API key the last sequence number is unknown, so the time serves as the next. */
+    private void recover() throws IOException {
+        PoolOptions pool = member.pool();
+        Optional<SavedAccount> saved =
+                pool.savedAccount().filter(_ -> !pool.keyOrSaved("").isEmpty());
+        String name =
+                arguments.isEmpty() && saved.isPresent()
+                        ? saved.get().name()
+                        : argument(Account.NAME_REGEX, "your account's name");
+        String apiKey = ApiKeyFormat.generate(new SecureRandom());
+        existingKey()
+                .submit(
+                        member.http(),
+                        new Statement(
+                                poolId(pool),
+                                name,
+                                System.currentTimeMillis(),
+                                new Statement.NewApiKey(ApiKeyFormat.hash(apiKey))));
+        output.print(out(), () -> Json.object("account", name, "key", apiKey), () -> apiKey);
+        if (saved.isPresent() && saved.get().name().equals(name)) {
+            SavedAccount old = saved.get();
+            new SavedAccount(old.folder(), name, apiKey, old.coordinators(), old.pin()).save();
+            note("The key is saved in %s.".formatted(old.folder()));
+        }
+    }
+
+    private static String poolId(PoolOptions pool) {
+        String id =
+                PoolCalls.callFirst(
+                        pool.addresses(),
+                        pool.transport(),
+                        channel ->
+                                PublicRecordGrpc.newBlockingStub(channel)
+                                        .withDeadlineAfter(TIMEOUT_SECONDS, TimeUnit.SECONDS)
+                                        .getCheckpoint(GetCheckpointRequest.getDefaultInstance())
+                                        .getCheckpoint()
+                                        .getPoolId(),
+                        (address, status) ->
+                                "The coordinator at %s did not identify its pool: %s."
+                                        .formatted(address, SpokenStatus.of(status)));
+        if (id.isEmpty()) {
+            throw new CommandFailure(
+                    ExitCode.FAILED,
+                    "This pool has no signing keys until all its coordinators are upgraded; ask an operator for an API key.");
+        }
+        return id;
+    }
+
+    private void claim() {
+        Map<String, Long> claimed =
+                CreditClaim.run(member.http(), member.pool().nodeFolder("worker"), this::note);
+        output.print(
+                out(),
+                () -> Json.object("claimed_micros", claimed),
+                () ->
+                        claimed.isEmpty()
+                                ? "Your machines have no unclaimed credits. To claim another machine's, run this command on it."
+                                : claimed.entrySet().stream()
+                                        .map(entry ->
+                                                "Claimed %s credits of %s."
+                                                        .formatted(
+                                                                BigDecimal.valueOf(
+                                                                                entry.getValue(), 6)
+                                                                        .toPlainString(),
+                                                                entry.getKey()))
+                                        .collect(Collectors.joining("\n")));
+    }
+}

@@ -1,0 +1,52 @@
+package coop.sahkar.deploy.cli.member;
+
+import coop.sahkar.deploy.cli.connect.PoolHttp;
+import coop.sahkar.deploy.cli.connect.PoolOptions;
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import java.util.ArrayList;
+import java.util.List;
+
+/** Reminds a member of open proposals, and warns of a pending replacement of their signing keys. */
+public final class MemberNotices {
+    private MemberNotices() {}
+
+    /**
+     * Returns the notices for an API key, or else for the saved account; none if the pool does not
+     * provide them.
+     */
+    public static List<String> fetch(PoolOptions pool, String apiKey) {
+        String key = pool.keyOrSaved(apiKey);
+        return key.isEmpty() ? List.of() : fetch(pool.http(_ -> key));
+    }
+
+    static List<String> fetch(PoolHttp pool) {
+        List<String> notices = new ArrayList<>();
+        try {
+            long open =
+                    pool.get("/v1/proposals")
+                            .path("data")
+                            .valueStream()
+                            .filter(proposal ->
+                                    proposal.path("may_vote").asBoolean(false)
+                                            && !proposal.hasNonNull("own_vote"))
+                            .count();
+            if (open > 0) {
+                notices.add(
+                        "%s your vote; see 'sahkar vote'."
+                                .formatted(
+                                        open == 1
+                                                ? "1 proposal awaits"
+                                                : open + " proposals await"));
+            }
+            Standing.fetch(pool)
+                    .replacementTime()
+                    .ifPresent(time ->
+                            notices.add(
+                                    "Your signing keys will be replaced at %s. If you did not ask for that, run 'sahkar member cancel-replacement'."
+                                            .formatted(time)));
+        } catch (CommandFailure _) {
+            // An older pool or a key without an account must not fail the user's command.
+        }
+        return notices;
+    }
+}

@@ -1,0 +1,50 @@
+package coop.sahkar.deploy.cli.member;
+
+import coop.sahkar.deploy.cli.connect.PoolHttp;
+import coop.sahkar.deploy.terminal.HumanFormat;
+import coop.sahkar.governance.vote.Statement;
+import java.util.List;
+import java.util.Optional;
+import tools.jackson.databind.JsonNode;
+
+/** A member's vote and devices, as the pool reports them. */
+record Standing(JsonNode json) {
+    static final String PATH = "/v1/account/signing-keys";
+
+    static Standing fetch(PoolHttp pool) {
+        return new Standing(pool.get(PATH));
+    }
+
+    String name() {
+        return json.path("name").asString("");
+    }
+
+    boolean votes() {
+        return json.path("votes").asBoolean(false);
+    }
+
+    List<String> devices() {
+        return json.path("devices").valueStream().map(JsonNode::asString).toList();
+    }
+
+    boolean has(DeviceKey key) {
+        return devices().contains(key.publicKey().id());
+    }
+
+    /** When a pending replacement of the signing keys takes effect. */
+    Optional<String> replacementTime() {
+        return json.hasNonNull("replacement")
+                ? Optional.of(
+                        HumanFormat.timestamp(
+                                json.at("/replacement/effective_at").asLong(0) * 1_000))
+                : Optional.empty();
+    }
+
+    Statement next(Statement.Content content) {
+        return new Statement(
+                json.path("pool_id").asString(""),
+                name(),
+                json.path("sequence").asLong(0) + 1,
+                content);
+    }
+}

@@ -1,0 +1,243 @@
+package coop.sahkar.deploy.e2e;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import coop.sahkar.coordinator.Coordinator;
+import coop.sahkar.coordinator.CoordinatorOptions;
+import coop.sahkar.coordinator.gateway.Gateway;
+import coop.sahkar.coordinator.gateway.core.GatewayOptions;
+import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.command.Command.PostUsage;
+import coop.sahkar.coordinator.state.command.ReplicatedLog;
+import coop.sahkar.deploy.cli.InProcessCli;
+import coop.sahkar.deploy.cli.connect.SavedAccount;
+import coop.sahkar.deploy.cli.support.ResourceScope;
+import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.governance.ledger.Ledger;
+import coop.sahkar.governance.ledger.UsageBatch;
+import coop.sahkar.governance.ledger.Work;
+import coop.sahkar.governance.vote.SigningKey;
+import coop.sahkar.proto.tls.JoinToken;
+import coop.sahkar.proto.tls.Joining;
+import coop.sahkar.proto.tls.NodeFolder;
+import coop.sahkar.proto.tls.Role;
+import coop.sahkar.testing.TestDefaults;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/**
+ * Members of a pool with TLS sign ballots and manage their devices, each with their own data
+ * folder.
+ */
+class MemberIT {
+    private static final List<String> MEMBERS = List.of("asha", "bela", "omar");
+
+    @TempDir private Path scratch = Path.of("");
+    private final ResourceScope resources = new ResourceScope();
+    private Coordinator coordinator;
+    private String address = "";
+    private String link = "";
+    private long batches;
+
+    @BeforeEach
+    void foundAPoolThatItsMembersGovern() {
+        succeed("server", "identity", "init", "--name", "forest", "--id", "alpha");
+        coordinator =
+                resources.add(
+                        Coordinator.start(
+                                CoordinatorOptions.single(
+                                                "alpha", scratch.resolve("server/coordinator"))
+                                        .withStartTimeout((int) TestDefaults.HANG.toMillis()),
+                                TestDefaults.TIME));
+        address =
+                "127.0.0.1:"
+                        + resources
+                                .add(
+                                        Gateway.start(
+                                                coordinator,
+                                                GatewayOptions.defaults()
+                                                        .withAddress("127.0.0.1", 0)))
+                                .port();
+        coordinator.announce(address);
+        await().until(() -> state().governance().hasRecord());
+        link = coordinator.invitations().createFounderLink("https://" + address).orElseThrow();
+        succeed("omar", "join", link, "--name", "omar");
+        join("asha");
+        join("bela");
+        succeed("omar", "policy", "set", "votes.members_decide=on");
+    }
+
+    @AfterEach
+    void stop() {
+        resources.close();
+    }
+
+    @Test
+    void membersAdmitANewcomerOverturnARevocationAndRecallTheOperator() {
+        join("chen");
+        assertThat(succeed("chen", "member")).contains("chen has no vote");
+        adopt("--admit", " Chen ");
+        assertThat(succeed("chen", "member", "list")).containsPattern("chen +yes +no +1");
+
+        String oldKey = account("asha").key();
+        String keyId = account("asha").http().get("/v1/account/keys").at("/data/0/id").asString();
+        assertThat(fail("omar", "keys", "revoke", keyId)).contains("--reason");
+        int entry = state().governance().record().size();
+        String reason = "100% leaked + \u0938\u0939";
+        succeed("omar", "keys", "revoke", keyId, "--reason", reason);
+        assertThat(state().governance().record().entry(entry)).contains("\"by\":\"omar\"", reason);
+        fail("asha", "member");
+        succeed("asha", "member", "recover");
+        adopt("--overturn", "#" + entry);
+        assertThat(succeed("asha", "member", "--key", oldKey)).contains("asha has a vote");
+
+        adopt("--recall", "omar");
+        assertThat(fail("omar", "publish", Distribution.bundledModel().toString()))
+                .contains("omar is no longer an operator");
+    }
+
+    @Test
+    void aSecondDeviceVotesOnlyWhileItIsApproved() {
+        succeed("laptop", "join", link, "--key", account("asha").key());
+        String id =
+                succeed("bela", "vote", "propose", "--reason", "helps", "--appoint", "bela")
+                        .strip();
+        assertThat(run("laptop", "status").err()).contains("1 proposal awaits your vote");
+        assertThat(succeed("laptop", "vote")).contains("appoint bela", "sees how you vote");
+        assertThat(fail("laptop", "vote", "yes", id)).contains("only a signed ballot");
+
+        String code = succeed("laptop", "member", "register").strip();
+        assertThat(fail("asha", "member", "add-device", code.substring(0, 80)))
+                .contains("copy it again");
+        succeed(
+                "asha",
+                "member",
+                "add-device",
+                "\"" + code.substring(0, 80) + "\r\n" + code.substring(80) + "\" ");
+        assertThat(succeed("laptop", "vote", "yes", id)).contains("1 for it");
+        assertThat(run("asha", "status").err()).doesNotContain("awaits");
+
+        succeed("asha", "member", "remove-device", new SigningKey(code).id());
+        assertThat(fail("laptop", "vote", "no", id)).contains("only a signed ballot");
+        succeed("laptop", "member", "replace");
+        assertThat(run("asha", "status").err()).contains("will be replaced");
+        succeed("asha", "member", "cancel-replacement");
+        assertThat(run("asha", "status").err()).doesNotContain("will be replaced");
+    }
+
+    @Test
+    void onlyTheHolderOfAMachinesKeyClaimsItsCredits() throws Exception {
+        enrol("asha", "w1");
+        enrol("gone", "w2");
+        earn("w1");
+        earn("w2");
+        assertThatThrownBy(() ->
+                        account("bela").http().post("/v1/account/machines/w1/claim", Map.of()))
+                .hasMessageContaining("no such machine");
+        String issued = succeed("omar", "keys", "create", "--account", "asha").strip();
+        assertThatThrownBy(() -> account("omar").http().withKey(issued).joinToken(Role.WORKER))
+                .hasMessageContaining("cannot add machines");
+
+        assertThat(succeed("asha", "member", "claim")).contains("Claimed 0.000012 credits of w1");
+        assertThat(succeed("asha", "member", "claim")).contains("no unclaimed credits");
+
+        assertThat(fail("server", "identity", "revoke", "worker/w2", "-c", address))
+                .contains("--reason");
+        succeed(
+                "server",
+                "identity",
+                "revoke",
+                "worker/w2",
+                "-c",
+                address,
+                "--reason",
+                "it is gone");
+        enrol("omar", "w2");
+        assertThat(succeed("omar", "member", "claim")).contains("no unclaimed credits");
+
+        Ledger ledger = state().ledger();
+        assertThat(
+                        Stream.of("asha", "worker/w1", "omar", "worker/w2")
+                                .map(name -> ledger.account(name).balanceMicros()))
+                .containsExactly(12L, 0L, 0L, 12L);
+        assertThat(ledger.withhold("w1", state().policy().ledger()).account("asha").balanceMicros())
+                .as("a failed audit still withholds them")
+                .isZero();
+    }
+
+    private void enrol(String person, String workerId) throws Exception {
+        Path folder = Files.createDirectories(scratch.resolve(person).resolve("worker"));
+        new Joining(NodeFolder.in(folder), TestDefaults.TIME)
+                .join(JoinToken.parse(coordinator.createJoinToken(60)), workerId, List.of());
+    }
+
+    private void earn(String workerId) {
+        Work work = new Work(1, 1);
+        assertThat(
+                        ((ReplicatedLog) coordinator.pool())
+                                .propose(
+                                        new PostUsage(
+                                                new UsageBatch(
+                                                        "beta",
+                                                        1,
+                                                        ++batches,
+                                                        1,
+                                                        new TreeMap<>(Map.of("bela", work)),
+                                                        new TreeMap<>(Map.of(workerId, work)),
+                                                        Work.NONE))))
+                .isEmpty();
+    }
+
+    private void adopt(String option, String subject) {
+        String id =
+                succeed("bela", "vote", "propose", "--reason", "it is time", option, subject)
+                        .strip();
+        MEMBERS.subList(0, state().governance().voters().size() / 2 + 1)
+                .forEach(member -> succeed(member, "vote", "yes", id));
+        await().until(() -> state().assembly().openProposals().isEmpty());
+        assertThat(succeed("bela", "vote", "show", id)).contains("adopted");
+    }
+
+    private void join(String name) {
+        succeed(name, "join", succeed("omar", "invite"), "--name", name);
+    }
+
+    private PoolState state() {
+        return coordinator.pool().state();
+    }
+
+    private SavedAccount account(String person) {
+        return SavedAccount.load(scratch.resolve(person).resolve(SavedAccount.FOLDER))
+                .orElseThrow();
+    }
+
+    private String succeed(String person, String... command) {
+        return Pool.succeeded(run(person, command));
+    }
+
+    private String fail(String person, String... command) {
+        InProcessCli.Run run = run(person, command);
+        assertThat(run.exitCode()).as(run.out()).isNotZero();
+        return run.err();
+    }
+
+    private InProcessCli.Run run(String person, String... command) {
+        return InProcessCli.run(
+                Map.of(
+                        "HOME",
+                        scratch.toString(),
+                        "SAHKAR_DATA",
+                        scratch.resolve(person).toString()),
+                command);
+    }
+}
