@@ -75,6 +75,7 @@ import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.Random;
 import java.util.Set;
@@ -189,6 +190,9 @@ public class TransitionPropertyTest {
     private static Command command(Random random, PoolState state) {
         String worker = "w" + random.nextInt(5);
         ModelManifest model = model(random);
+        if (state.governance().hasRecord() && state.recent().size() % 16 == 0) {
+            return towardsClaim(state);
+        }
         if (random.nextInt(8) == 0) {
             return governance(random, state);
         }
@@ -265,11 +269,39 @@ public class TransitionPropertyTest {
                     new Command.Act(
                             new Actor(accountId(random), "leaked", "", 5, accountId(random)),
                             new RevokeKey(key.id(), 5));
-            default ->
-                    random.nextBoolean()
-                            ? new Command.ClaimCredits("w" + random.nextInt(3))
-                            : new Command.AdvanceRecord(random.nextLong(1L << 31));
+            default -> new Command.AdvanceRecord(random.nextLong(1L << 31));
         };
+    }
+
+    /**
+     * Returns the next step in which a worker enrols, earns, gets an owner, and has its credits
+     * claimed.
+     */
+    private static Command towardsClaim(PoolState state) {
+        NodeRecord node =
+                new NodeRecord(
+                        coop.sahkar.proto.tls.Role.WORKER,
+                        "early",
+                        99,
+                        new Encoded(new byte[] {99}),
+                        1);
+        String hash = "ef".repeat(32);
+        if (!state.members().nodes().containsKey(node.key())) {
+            return new EnrolNode(node, "");
+        }
+        if (state.ledger().lastSequence("c9") == 0) {
+            SortedMap<String, Work> work = new TreeMap<>(Map.of(node.id(), new Work(1, 1)));
+            return new PostUsage(new UsageBatch("c9", 1, 1, 1, work, work, Work.NONE));
+        }
+        if (state.verifiedOwner(node.id()).isPresent() || state.governance().voters().isEmpty()) {
+            return new Command.ClaimCredits(node.id());
+        }
+        return state.members().tokens().containsKey(hash)
+                ? new EnrolNode(node, hash)
+                : new IssueToken(
+                        new JoinTokenRecord(
+                                hash, node.role(), 1, 99, state.governance().voters().getFirst()),
+                        1);
     }
 
     /** Returns one of three models of increasing size. */
