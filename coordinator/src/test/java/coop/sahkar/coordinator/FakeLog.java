@@ -10,12 +10,18 @@ import coop.sahkar.coordinator.state.command.LoggedCommand;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.coordinator.state.rules.Outcome;
 import coop.sahkar.coordinator.state.rules.Transition;
+import java.util.Objects;
 import java.util.Optional;
+import org.jspecify.annotations.Nullable;
 
 /** A single-node, in-memory log whose leader the test sets. */
 public final class FakeLog implements ReplicatedLog {
     public volatile String leader = "c1";
     public volatile long ageMillis;
+
+    /** If set, local reads return this state, as on a lagging follower. */
+    public volatile @Nullable PoolState staleState;
+
     private volatile PoolState state = PoolState.EMPTY;
     private long lastId;
 
@@ -66,6 +72,6 @@ public final class FakeLog implements ReplicatedLog {
 
     @Override
     public PoolState state() {
-        return state;
+        return Objects.requireNonNullElse(staleState, state);
     }
 }

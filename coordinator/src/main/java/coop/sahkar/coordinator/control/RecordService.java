@@ -82,12 +82,22 @@ public final class RecordService extends PublicRecordGrpc.PublicRecordImplBase {
                     long start = Integer.toUnsignedLong(request.getStart());
                     long end = Integer.toUnsignedLong(request.getEnd());
                     int limit = Math.clamp(end - start, 0, RecordPage.MAX_ENTRIES);
-                    GetEntriesResponse.Builder response = GetEntriesResponse.newBuilder();
-                    RecordPage.from(recordWith(end), start, limit, Set.of())
-                            .entries()
-                            .values()
-                            .forEach(response::addEntries);
-                    return response.build();
+                    MerkleLog record = recordWith(end);
+                    RecordPage page =
+                            request.getNewest() > 0
+                                    ? RecordPage.before(
+                                            record,
+                                            end,
+                                            request.getNewest(),
+                                            request.getSkipPostings()
+                                                    ? Set.of("posting")
+                                                    : Set.of())
+                                    : RecordPage.from(record, start, limit, Set.of());
+                    return GetEntriesResponse.newBuilder()
+                            .addAllEntries(page.entries().values())
+                            .addAllIndexes(page.entries().keySet())
+                            .setStart(page.start())
+                            .build();
                 });
     }
 

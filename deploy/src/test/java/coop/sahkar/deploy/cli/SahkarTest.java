@@ -57,6 +57,7 @@ class SahkarTest {
                 "policy",
                 "usage",
                 "ledger",
+                "record",
                 "simulate",
                 "prepare",
                 "version"

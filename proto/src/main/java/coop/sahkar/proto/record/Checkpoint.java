@@ -80,6 +80,24 @@ public record Checkpoint(String poolId, int size, String rootHash, String keyId,
                 .build();
     }
 
+    /** The signed text, the key's id and the signature, separated by spaces. */
+    public String toLine() {
+        return String.join(" ", signedText(), keyId, signature);
+    }
+
+    /**
+     * Parses the result of {@link #toLine} without verifying its signature.
+     *
+     * @throws IllegalArgumentException if it is malformed
+     */
+    public static Checkpoint parse(String line) {
+        String[] words = line.split(" ", -1);
+        if (words.length != 6 || !words[0].equals(DOMAIN_SEPARATOR)) {
+            throw new IllegalArgumentException("the checkpoint is malformed");
+        }
+        return new Checkpoint(words[1], Integer.parseInt(words[2]), words[3], words[4], words[5]);
+    }
+
     /** The text that the coordinator signs. */
     public String signedText() {
         return signedText(poolId, size, rootHash);

@@ -28,6 +28,7 @@ import coop.sahkar.worker.agent.control.AssignmentAdapter;
 import coop.sahkar.worker.agent.control.ControlEvents;
 import coop.sahkar.worker.agent.control.ControlLinks;
 import coop.sahkar.worker.agent.control.KnownCoordinators;
+import coop.sahkar.worker.agent.control.RecordMonitor;
 import coop.sahkar.worker.agent.control.RepairClient;
 import coop.sahkar.worker.agent.control.TicketKeys;
 import coop.sahkar.worker.agent.host.GpuAllocator;
@@ -115,6 +116,7 @@ public final class WorkerNode implements AutoCloseable {
     private final InetSocketAddress localAddress;
     private final NeighbourLinks neighbours;
     private final RepairClient repairs;
+    private final RecordMonitor recordMonitor;
     private final Ring ring;
     private final WorkerDrain drain;
     private volatile long stopsInSeconds;
@@ -173,11 +175,7 @@ public final class WorkerNode implements AutoCloseable {
         this.time = time;
         this.traffic = new Traffic(options.uploadBytesPerSecond(), time);
         this.coordinators = KnownCoordinators.load(options.data());
-        LlamaLibrary library =
-                LlamaLibrary.select(
-                        options.libraryDirectory(),
-                        options.home(),
-                        options.data().resolve("llama"));
+        LlamaLibrary library = selectLibrary();
         this.store = TensorStore.open(options.data().resolve("shards"), options.diskBytes(), time);
 
         this.certificate = WorkerCertificate.open(options, workerId, time);
@@ -205,6 +203,8 @@ public final class WorkerNode implements AutoCloseable {
         enableDirectLinks(port, resources);
         this.repairs = new RepairClient(links::known, ring.directory(), transport, time);
         resources.add(repairs);
+        this.recordMonitor = new RecordMonitor(options.data(), links::known, transport, time);
+        resources.add(recordMonitor);
         HostPorts ports =
                 new HostPorts(
                         new LlamaLoader(library, gpus),
@@ -223,6 +223,11 @@ public final class WorkerNode implements AutoCloseable {
         host.start();
         links.start(options.coordinators());
         certificate.startRenewal(links::known);
+    }
+
+    private LlamaLibrary selectLibrary() throws StageException {
+        return LlamaLibrary.select(
+                options.libraryDirectory(), options.home(), options.data().resolve("llama"));
     }
 
     private ControlLinks newControlLinks(LlamaLibrary library, RandomGenerator random) {
@@ -440,6 +445,7 @@ public final class WorkerNode implements AutoCloseable {
             keys.replace(coordinator, welcome.getTicketKeysList());
             relays.setRelayAddress(coordinator, welcome.getRelayAddress());
             repairs.connect(coordinator);
+            recordMonitor.onAttached(coordinator);
             listener.onAttached(coordinator, welcome.getCoordinatorId());
             if (!welcome.getVerifiedOwner().isEmpty()) {
                 listener.onOwnerVerified(welcome.getVerifiedOwner(), options.owner());

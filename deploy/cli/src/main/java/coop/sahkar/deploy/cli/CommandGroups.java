@@ -6,6 +6,7 @@ import coop.sahkar.deploy.cli.admin.IdentityCommand;
 import coop.sahkar.deploy.cli.admin.KeysCommand;
 import coop.sahkar.deploy.cli.admin.LedgerCommand;
 import coop.sahkar.deploy.cli.admin.PolicyCommand;
+import coop.sahkar.deploy.cli.admin.RecordCommand;
 import coop.sahkar.deploy.cli.admin.StatusCommand;
 import coop.sahkar.deploy.cli.admin.UsageCommand;
 import coop.sahkar.deploy.cli.admin.VoteCommand;
@@ -84,7 +85,8 @@ final class CommandGroups {
                                     entry("member", MemberCommand.class),
                                     entry("policy", PolicyCommand.class),
                                     entry("vote", VoteCommand.class),
-                                    entry("ledger", LedgerCommand.class))),
+                                    entry("ledger", LedgerCommand.class),
+                                    entry("record", RecordCommand.class))),
                     new Group(
                             "Other",
                             List.of(

@@ -10,6 +10,10 @@ import org.jspecify.annotations.Nullable;
 
 /** A worker's current problems and its last one, for its page and for doctor. Thread-safe. */
 public final class Problems {
+    /** What to do about a problem of the kind {@link Kind#RECORD}. */
+    public static final String RECORD_REMEDY =
+            "ask the operators why, and run 'sahkar record accept' if they had to restore a backup";
+
     /** What a problem concerns. There is at most one current problem of each kind. */
     public enum Kind {
         /** The worker has stopped, or cannot start. */
@@ -18,7 +22,12 @@ public final class Problems {
         SHARD,
         GPU,
         CONTROLS,
-        SENSORS
+        SENSORS,
+        /**
+         * The public record was rewritten. It is shown apart from the last problem, until the donor
+         * accepts the new history.
+         */
+        RECORD
     }
 
     /** A problem, and when it began. */
@@ -49,7 +58,7 @@ public final class Problems {
     /** Records a problem that the caller prints itself; returns whether it is new. */
     public synchronized boolean record(Kind kind, String message) {
         boolean isNew = !message.equals(current.put(kind, message));
-        if (isNew) {
+        if (isNew && kind != Kind.RECORD) {
             last = new Problem(message, clock.instant());
         }
         return isNew;
@@ -59,7 +68,7 @@ public final class Problems {
         current.remove(kind);
     }
 
-    synchronized Map<Kind, String> current() {
+    public synchronized Map<Kind, String> current() {
         return new EnumMap<>(current);
     }
 

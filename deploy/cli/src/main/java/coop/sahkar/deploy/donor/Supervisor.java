@@ -2,6 +2,7 @@ package coop.sahkar.deploy.donor;
 
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.agent.config.WorkerException;
+import coop.sahkar.worker.agent.control.CheckpointFiles;
 import java.io.IOException;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
@@ -243,6 +244,15 @@ public final class Supervisor implements AutoCloseable {
     }
 
     private void publish() {
+        new CheckpointFiles(folder)
+                .alarm()
+                .ifPresentOrElse(
+                        alarm ->
+                                problems.report(
+                                        Problems.Kind.RECORD,
+                                        "Alarm: %s. This does not stop the worker; %s."
+                                                .formatted(alarm, Problems.RECORD_REMEDY)),
+                        () -> problems.resolve(Problems.Kind.RECORD));
         status =
                 new Status(
                         running

@@ -106,6 +106,15 @@ class WorkerPageTest {
     }
 
     @Test
+    void aLaterProblemDoesNotHideTheRecordAlarm() throws IOException {
+        problems.report(Problems.Kind.RECORD, "<b>rewritten");
+        problems.report(Problems.Kind.SHARD, "download failed");
+
+        assertThat(send("GET " + url().getPath() + "status", ownHeaders(), ""))
+                .contains("&lt;b&gt;rewritten", "download failed");
+    }
+
+    @Test
     void otherSitesCannotOperateOrReadIt() throws IOException {
         String host = "Host: " + url().getAuthority();
         String pause = url().getPath() + "pause";

@@ -305,7 +305,7 @@ public class PoolOptions {
     }
 
     /** The pin of the CA certificate in use; empty if there is none. */
-    String caPin() {
+    public String caPin() {
         return caFile().map(PoolHttp::pinOf).orElse("");
     }
 

@@ -27,6 +27,7 @@ import coop.sahkar.proto.v1.GroupRequest;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.worker.agent.config.WorkerException;
 import coop.sahkar.worker.agent.config.WorkerIdentity;
+import coop.sahkar.worker.agent.control.CheckpointFiles;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
@@ -89,6 +90,7 @@ public final class DoctorCommand extends Subcommand {
         Optional<PublicAddressCheck> outside = checkFromOutside(snapshot);
         List<Finding> findings =
                 Stream.of(
+                                recordAlarm(),
                                 workerProblems(),
                                 outside.map(PublicAddressCheck::findings).orElse(List.of()),
                                 Diagnosis.of(snapshot))
@@ -115,6 +117,19 @@ public final class DoctorCommand extends Subcommand {
         return urgent ? ExitCode.FAILED : ExitCode.OK;
     }
 
+    /** Unlike the worker's other problems, this one outlasts its process. */
+    private List<Finding> recordAlarm() {
+        return new CheckpointFiles(dataFolder().resolve("worker"))
+                .alarm().stream()
+                        .map(alarm ->
+                                Finding.of(
+                                        Urgency.SOON,
+                                        FindingType.WORKER_PROBLEM,
+                                        Problems.RECORD_REMEDY,
+                                        Map.of("reason", alarm)))
+                        .toList();
+    }
+
     /** The problems that this machine's worker has printed and not recovered from. */
     private List<Finding> workerProblems() {
         Path folder = dataFolder().resolve("worker");
@@ -125,6 +140,7 @@ public final class DoctorCommand extends Subcommand {
             boolean running =
                     !problems.isEmpty() && WorkerIdentity.lockHolderPid(folder).isPresent();
             return problems.entrySet().stream()
+                    .filter(problem -> problem.getKey() != Problems.Kind.RECORD)
                     .filter(problem -> running || problem.getKey() == Problems.Kind.STOPPED)
                     .map(problem ->
                             Finding.of(

@@ -104,26 +104,35 @@ final class PageHtml {
                         .formatted(introduction, fields));
     }
 
-    static String status(Supervisor.Status status, Optional<Problems.Problem> last, ZoneId zone) {
+    static String status(Supervisor.Status status, Problems problems, ZoneId zone) {
+        String alarm =
+                Optional.ofNullable(problems.current().get(Problems.Kind.RECORD))
+                        .map(text -> "<p class=\"error\">" + escape(text) + "</p>")
+                        .orElse("");
         String problem =
-                last.map(one ->
+                problems.last()
+                        .map(one ->
                                 "<p class=\"error\">Last problem, %s: %s</p>"
                                         .formatted(
                                                 WHEN.format(one.since().atZone(zone)),
                                                 escape(one.message())))
-                        .orElse("<p>No problems since the worker started.</p>");
+                        .orElse(
+                                alarm.isEmpty()
+                                        ? "<p>No problems since the worker started.</p>"
+                                        : "");
         Contribution given = status.given();
         return DOCUMENT.formatted(
                 String.format(
                         Locale.ENGLISH,
                         """
                         <meta http-equiv="refresh" content="2">
-                        <p><strong>%s</strong></p>
+                        %s<p><strong>%s</strong></p>
                         <dl><div><dt>Tokens today</dt><dd>%,d</dd></div>
                         <div><dt>Tokens in total</dt><dd>%,d</dd></div>
                         <div><dt>Traffic this month</dt><dd>%s</dd></div></dl>
                         %s
                         """,
+                        alarm,
                         escape(status.activity()),
                         given.tokensToday(),
                         given.tokensInTotal(),

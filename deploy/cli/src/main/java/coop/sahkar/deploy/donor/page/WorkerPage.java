@@ -156,8 +156,7 @@ public final class WorkerPage implements AutoCloseable {
                         send(
                                 exchange,
                                 200,
-                                PageHtml.status(
-                                        status.get(), problems.last(), ZoneId.systemDefault()));
+                                PageHtml.status(status.get(), problems, ZoneId.systemDefault()));
                 case "POST pause", "POST resume", "POST limits" -> update(exchange, route);
                 default -> send(exchange, 404, PageHtml.message("There is no such page."));
             }

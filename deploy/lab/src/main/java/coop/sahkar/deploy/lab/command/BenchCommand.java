@@ -1,6 +1,7 @@
 package coop.sahkar.deploy.lab.command;
 
 import coop.sahkar.client.InferenceClient;
+import coop.sahkar.coordinator.common.CoordinatorException;
 import coop.sahkar.deploy.cli.model.ModelFile;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.ExitCode;
@@ -15,6 +16,7 @@ import coop.sahkar.deploy.lab.common.BenchException;
 import coop.sahkar.deploy.lab.load.GatewayReport;
 import coop.sahkar.deploy.lab.load.LogReport;
 import coop.sahkar.deploy.lab.load.PlannerBench;
+import coop.sahkar.deploy.lab.load.RecordBench;
 import coop.sahkar.deploy.lab.speed.BenchPlan;
 import coop.sahkar.deploy.lab.speed.BenchReport;
 import coop.sahkar.deploy.lab.speed.ChainBench;
@@ -75,6 +77,7 @@ import picocli.CommandLine.Option;
             "  sahkar bench --rounding --model other.gguf",
             "  sahkar bench --gateway",
             "  sahkar bench --log",
+            "  sahkar bench --record",
             "",
             "Keep the machine otherwise idle, with one core per worker thread."
         })
@@ -187,6 +190,12 @@ final class BenchCommand extends Subcommand {
                     "Measure the JIT warm-up, the planner's local search and the boundary log on disk instead, each with and without.")
     private boolean mechanisms;
 
+    @Option(
+            names = "--record",
+            description =
+                    "Benchmark the public record instead: its size after a year with 1,000 members, and the time to verify, back up, restore and replicate it.")
+    private boolean publicRecord;
+
     @Mixin private TurnsBenchOptions turns = new TurnsBenchOptions();
 
     @Mixin private GatewayBenchOptions gateway = new GatewayBenchOptions();
@@ -214,6 +223,9 @@ final class BenchCommand extends Subcommand {
         }
         if (mechanisms) {
             return benchMechanisms();
+        }
+        if (publicRecord) {
+            return benchRecord();
         }
         if (log.enabled()) {
             return benchLog();
@@ -368,6 +380,22 @@ final class BenchCommand extends Subcommand {
             out().flush();
         }
         return ExitCode.OK;
+    }
+
+    private int benchRecord() throws IOException, InterruptedException {
+        try (DemoFolder folder = DemoFolder.create(Path.of(System.getProperty("java.io.tmpdir")))) {
+            Map<String, Long> figures =
+                    new RecordBench(folder.path(), SahkarHome.launcher(), this::reportStep).run();
+            writeJson(figures);
+            if (!"-".equals(json)) {
+                figures.forEach((name, value) ->
+                        out().printf("%-18s %,12d%n", name.replace('_', ' '), value));
+                out().flush();
+            }
+            return ExitCode.OK;
+        } catch (BenchException | CoordinatorException e) {
+            throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
+        }
     }
 
     private int benchPlanner() throws IOException {

@@ -1,0 +1,115 @@
+package coop.sahkar.deploy.record;
+
+import static coop.sahkar.deploy.record.LogEntry.require;
+
+import coop.sahkar.governance.vote.Member;
+import coop.sahkar.governance.vote.SigningKey;
+import coop.sahkar.governance.vote.Statement;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.SortedMap;
+import java.util.SortedSet;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.function.UnaryOperator;
+
+/** Replays who has a vote and which devices sign for them, and verifies their statements. */
+final class MemberReplay {
+    private final String poolId;
+    private final SortedMap<String, Member> members = new TreeMap<>();
+
+    MemberReplay(String poolId) {
+        this.poolId = poolId;
+    }
+
+    Member get(String name) {
+        return members.getOrDefault(name, Member.NONE);
+    }
+
+    SortedSet<String> voters() {
+        SortedSet<String> voters = new TreeSet<>(members.keySet());
+        voters.removeIf(name -> !get(name).voting());
+        return voters;
+    }
+
+    void setVoting(String name, boolean voting) {
+        update(name, member -> member.withVoting(voting));
+    }
+
+    /** Verifies that the entry's member signed this content, and consumes the sequence number. */
+    void verifyStatement(LogEntry entry, Statement.Content expected) {
+        String name = entry.target();
+        Member member = get(name);
+        String text = entry.text("statement");
+        require(
+                member.devices().stream()
+                        .filter(key -> key.id().equals(entry.text("signer")))
+                        .anyMatch(key -> key.verifies(text, entry.text("signature"))),
+                "it has no valid signature from a device of " + name);
+        Statement statement = Statement.parse(text);
+        require(
+                statement.pool().equals(poolId) && statement.member().equals(name),
+                "its statement was signed for another pool or member");
+        require(
+                statement.content().equals(expected),
+                "it differs from the statement that %s signed".formatted(name));
+        require(
+                statement.sequence() > member.sequence(),
+                "its statement is replayed or out of order");
+        members.put(
+                name, member.withSequence(statement.sequence()).withReplacement(Optional.empty()));
+    }
+
+    void addDevice(LogEntry entry) {
+        SigningKey key = publicKey(entry);
+        List<SigningKey> devices = new ArrayList<>(get(entry.target()).devices());
+        if (!devices.isEmpty()) {
+            verifyStatement(entry, new Statement.AddDevice(key));
+        }
+        require(devices.size() < Member.MAX_DEVICES, "the member has too many devices");
+        devices.add(key);
+        update(entry.target(), member -> member.withDevices(devices));
+    }
+
+    void removeDevice(LogEntry entry) {
+        String id = entry.text("device");
+        verifyStatement(entry, new Statement.RemoveDevice(id));
+        List<SigningKey> remaining =
+                get(entry.target()).devices().stream().filter(key -> !key.id().equals(id)).toList();
+        require(!remaining.isEmpty(), "it removes the member's last device");
+        update(entry.target(), member -> member.withDevices(remaining));
+    }
+
+    void requestReplacement(LogEntry entry) {
+        long effectiveAt = Math.addExact(entry.number("at"), Member.REPLACEMENT_WAIT.toMillis());
+        require(entry.number("effective_at") == effectiveAt, "its waiting time is wrong");
+        var pending = new Member.Replacement(publicKey(entry), effectiveAt, entry.index());
+        update(entry.target(), member -> member.withReplacement(Optional.of(pending)));
+    }
+
+    void cancelReplacement(LogEntry entry) {
+        update(entry.target(), member -> member.withReplacement(Optional.empty()));
+    }
+
+    void completeReplacement(LogEntry entry) {
+        Member.Replacement pending =
+                get(entry.target())
+                        .replacement()
+                        .filter(request -> request.key().id().equals(entry.text("device")))
+                        .orElseThrow(() ->
+                                new IllegalArgumentException("no such replacement is pending"));
+        require(entry.number("at") >= pending.effectiveAtMillis(), "the waiting time was not over");
+        update(entry.target(), member -> member.replacedBy(pending.key(), entry.index()));
+    }
+
+    private static SigningKey publicKey(LogEntry entry) {
+        SigningKey key = new SigningKey(entry.text("public_key"));
+        require(key.id().equals(entry.text("device")), "its device id belongs to another key");
+        return key;
+    }
+
+    private void update(String name, UnaryOperator<Member> change) {
+        members.put(name, change.apply(get(name)));
+    }
+}
