@@ -163,13 +163,13 @@ class RecordVerifierTest {
     }
 
     @Test
-    void claimedCreditsVerifyBeforeAndAfterTheirPosting() {
-        List<LedgerAccount> claimed = List.of(account("ann", 0, 15), account("ben", 15, 0));
-        assertThat(verify().ledger().compare(claimed)).isEqualTo(3);
+    void aPostingMayBeNegativeAndTheLiveLedgerMayBeAhead() {
+        List<LedgerAccount> live = List.of(account("ann", 0, 15), account("ben", 15, 0));
+
         entries.add(
                 "{'type':'posting','at':1,'earned':{'ben':12,'worker/w1':-12},'spent':{}}"
                         .replace('\'', '"'));
-        assertThat(verify().ledger().compare(claimed)).isEqualTo(3);
+        assertThat(verify().ledger().compare(live)).isEqualTo(3);
         assertThat(findings.problems()).isEmpty();
     }
 

@@ -3,7 +3,6 @@ package coop.sahkar.deploy.record;
 import static coop.sahkar.deploy.record.LogEntry.require;
 
 import coop.sahkar.deploy.record.Findings.Count;
-import coop.sahkar.governance.ledger.AccountName;
 import coop.sahkar.proto.v1.LedgerAccount;
 import java.util.List;
 import java.util.Map;
@@ -51,8 +50,8 @@ public final class LedgerReplay {
 
     /**
      * Compares the totals with a ledger that was read after the checkpoint. That ledger includes
-     * usage since the last posting, so it may be ahead but never behind. Only a worker's own
-     * account can shrink, when its owner claims it.
+     * usage since the last posting, so it may be ahead but never behind: lifetime totals only grow,
+     * even when credits are withheld or claimed.
      *
      * @return the earnings that are not posted yet, in micro-credits
      */
@@ -84,7 +83,7 @@ public final class LedgerReplay {
     private void compareTotals(String verb, Map<String, Long> posted, Map<String, Long> live) {
         posted.forEach((name, micros) -> {
             long current = live.getOrDefault(name, 0L);
-            if (current < micros && !name.startsWith(AccountName.WORKER_PREFIX)) {
+            if (current < micros) {
                 findings.report(
                         null,
                         "%s has %s %s micro-credits in the record, but only %s in the live ledger"

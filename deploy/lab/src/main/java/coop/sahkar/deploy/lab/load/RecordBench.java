@@ -2,6 +2,7 @@ package coop.sahkar.deploy.lab.load;
 
 import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.CoordinatorOptions;
+import coop.sahkar.coordinator.LastKnownMembership;
 import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.log.PoolBackup;
@@ -56,7 +57,14 @@ public final class RecordBench {
         Path backup = folder.resolve("year.backup");
         Files.write(backup, measureState(simulateYear()));
         command("restore", "", "coordinator", "restore", backup.toString());
-        try (Coordinator first = Coordinator.start(options("coordinator"), Time.system());
+        String raft =
+                LastKnownMembership.read(folder.resolve("coordinator"))
+                        .orElseThrow()
+                        .raftEndpoint();
+        CoordinatorOptions restored =
+                options("coordinator")
+                        .withRaft("127.0.0.1", Integer.parseInt(raft.replaceFirst(".*:", "")));
+        try (Coordinator first = Coordinator.start(restored, Time.system());
                 Gateway gateway =
                         Gateway.start(
                                 first, GatewayOptions.defaults().withAddress("127.0.0.1", 0))) {
