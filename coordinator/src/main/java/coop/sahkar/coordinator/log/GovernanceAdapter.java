@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator.log;
 
+import com.google.protobuf.ByteString;
+import com.google.protobuf.UnsafeByteOperations;
 import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.state.command.Command.RegisterSigningKey;
 import coop.sahkar.coordinator.state.command.Command.SubmitStatement;
@@ -82,7 +84,7 @@ final class GovernanceAdapter {
                         .addAllApprovedModels(writePairs(governance.approvedModels()))
                         .setPosted(LedgerAdapter.write(governance.posted()));
         for (int i = 0; i < governance.record().size(); i++) {
-            entry.addRecord(governance.record().entry(i));
+            entry.addRecord(UnsafeByteOperations.unsafeWrap(governance.record().entryBytes(i)));
         }
         governance.members().forEach((id, member) -> entry.addMembers(write(id, member)));
         snapshot.setGovernance(entry);
@@ -90,8 +92,8 @@ final class GovernanceAdapter {
 
     static Governance read(GovernanceEntry entry) {
         MerkleLog record = MerkleLog.EMPTY;
-        for (String line : entry.getRecordList()) {
-            record = record.append(line);
+        for (ByteString line : entry.getRecordList()) {
+            record = record.append(line.toStringUtf8());
         }
         SortedMap<String, Member> members = new TreeMap<>();
         entry.getMembersList().forEach(member -> members.put(member.getAccountId(), read(member)));

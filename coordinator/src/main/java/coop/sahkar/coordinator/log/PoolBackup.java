@@ -5,6 +5,7 @@ import coop.sahkar.proto.Sha256;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
+import java.security.MessageDigest;
 import java.util.Arrays;
 
 /**
@@ -21,7 +22,7 @@ public final class PoolBackup {
     /** Returns the contents of a backup file for the state. */
     public static byte[] write(PoolState state) {
         byte[] snapshot = SnapshotCodec.write(state);
-        byte[] header = header(snapshot);
+        byte[] header = header(snapshot, 0);
         byte[] file = Arrays.copyOf(header, header.length + snapshot.length);
         System.arraycopy(snapshot, 0, file, header.length, snapshot.length);
         return file;
@@ -38,13 +39,14 @@ public final class PoolBackup {
             throw new LogFormatException(
                     "this file is not a pool backup that this release can read");
         }
-        byte[] snapshot = Arrays.copyOfRange(file, HEADER_BYTES, file.length);
-        if (!Arrays.equals(header(snapshot), Arrays.copyOf(file, HEADER_BYTES))) {
+
+        if (!Arrays.equals(header(file, HEADER_BYTES), Arrays.copyOf(file, HEADER_BYTES))) {
             throw new LogFormatException(
                     "the backup is damaged: its checksum does not match its content");
         }
         try {
-            return SnapshotCodec.read(new ByteArrayInputStream(snapshot));
+            return SnapshotCodec.read(
+                    new ByteArrayInputStream(file, HEADER_BYTES, file.length - HEADER_BYTES));
         } catch (IOException e) {
             throw new LogFormatException("the backup cannot be read: " + e.getMessage());
         }
@@ -54,8 +56,10 @@ public final class PoolBackup {
         return new String(file, 0, FIRST_LINE.length(), StandardCharsets.US_ASCII);
     }
 
-    private static byte[] header(byte[] snapshot) {
-        String checksum = Sha256.hexOf(snapshot);
+    private static byte[] header(byte[] bytes, int snapshotOffset) {
+        MessageDigest digest = Sha256.newDigest();
+        digest.update(bytes, snapshotOffset, bytes.length - snapshotOffset);
+        String checksum = Sha256.hex(digest);
         return (FIRST_LINE + checksum + "\n").getBytes(StandardCharsets.US_ASCII);
     }
 }

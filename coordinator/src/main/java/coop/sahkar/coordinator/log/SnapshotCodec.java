@@ -11,14 +11,15 @@ import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.TicketKeyRecord;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.coordinator.state.command.Command.PublishModel;
+import coop.sahkar.proto.Sha256;
 import coop.sahkar.proto.v1.AppliedEntry;
 import coop.sahkar.proto.v1.PoolSnapshot;
 import coop.sahkar.proto.v1.PublishEntry;
-import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;
-import java.io.UncheckedIOException;
+import java.security.DigestOutputStream;
+import java.security.MessageDigest;
 import java.util.List;
 import java.util.SortedMap;
 import java.util.TreeMap;
@@ -30,6 +31,14 @@ public final class SnapshotCodec {
     private SnapshotCodec() {}
 
     public static void write(PoolState state, OutputStream out) throws IOException {
+        toMessage(state).writeTo(out);
+    }
+
+    public static byte[] write(PoolState state) {
+        return toMessage(state).toByteArray();
+    }
+
+    private static PoolSnapshot toMessage(PoolState state) {
         PoolSnapshot.Builder snapshot =
                 PoolSnapshot.newBuilder()
                         .setFormat(FORMAT)
@@ -49,17 +58,14 @@ public final class SnapshotCodec {
                 .values()
                 .forEach(c -> snapshot.addCoordinators(EntryAdapter.write(c)));
         snapshot.setLevel(state.cluster().level());
-        snapshot.build().writeTo(out);
+        return snapshot.build();
     }
 
-    public static byte[] write(PoolState state) {
-        ByteArrayOutputStream out = new ByteArrayOutputStream();
-        try {
-            write(state, out);
-        } catch (IOException e) {
-            throw new UncheckedIOException("writing to memory cannot fail", e);
-        }
-        return out.toByteArray();
+    /** The SHA-256 of a state's snapshot, which is never held in memory. */
+    public static String checksum(PoolState state) throws IOException {
+        MessageDigest digest = Sha256.newDigest();
+        write(state, new DigestOutputStream(OutputStream.nullOutputStream(), digest));
+        return Sha256.hex(digest);
     }
 
     /**

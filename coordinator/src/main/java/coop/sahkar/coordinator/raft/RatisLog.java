@@ -20,7 +20,6 @@ import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.Arrays;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
@@ -215,7 +214,7 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
         }
         try (RatisLog log = open(node, directory, ids, Transport.OPEN, time)) {
             log.catchUp(timeoutMillis);
-            if (!Arrays.equals(SnapshotCodec.write(log.state()), SnapshotCodec.write(state))) {
+            if (!SnapshotCodec.checksum(log.state()).equals(SnapshotCodec.checksum(state))) {
                 throw new LogUnavailableException(
                         "the state restored to %s does not match the backup".formatted(directory));
             }

@@ -1,6 +1,7 @@
 package coop.sahkar.governance.record;
 
 import coop.sahkar.proto.record.Merkle;
+import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -53,6 +54,11 @@ public final class MerkleLog {
 
     public String entry(int index) {
         return new String(((Leaf) subtree(index, 1)).entry, StandardCharsets.UTF_8);
+    }
+
+    /** Returns a read-only view of an entry's UTF-8 bytes, without copying them. */
+    public ByteBuffer entryBytes(int index) {
+        return ByteBuffer.wrap(((Leaf) subtree(index, 1)).entry).asReadOnlyBuffer();
     }
 
     /** Returns an entry's leaf hash in hex. */

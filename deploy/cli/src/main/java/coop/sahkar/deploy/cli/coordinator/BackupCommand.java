@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.cli.coordinator;
 
+import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.common.AtomicFiles;
 import coop.sahkar.coordinator.log.LogFormatException;
 import coop.sahkar.coordinator.log.PoolBackup;
@@ -11,10 +12,11 @@ import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.v1.BackupPart;
 import coop.sahkar.proto.v1.BackupRequest;
-import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.Iterator;
+import java.util.List;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Parameters;
@@ -68,8 +70,8 @@ final class BackupCommand extends Subcommand {
     }
 
     private static byte[] concatenate(Iterator<BackupPart> parts) {
-        ByteArrayOutputStream bytes = new ByteArrayOutputStream();
-        parts.forEachRemaining(part -> bytes.writeBytes(part.getBytes().toByteArray()));
-        return bytes.toByteArray();
+        List<ByteString> chunks = new ArrayList<>();
+        parts.forEachRemaining(part -> chunks.add(part.getBytes()));
+        return ByteString.copyFrom(chunks).toByteArray();
     }
 }
