@@ -42,7 +42,6 @@ public final class PageFiles {
 
     private static final String[] APP_FILES = {
         "about.js",
-        "account.js",
         "api.js",
         "app.js",
         "chart.js",
@@ -50,34 +49,48 @@ public final class PageFiles {
         "chats.js",
         "completion.js",
         "composer.js",
-        "contributors.js",
         "controls.js",
-        "findings.js",
+        "database.js",
         "formulas.js",
-        "governance.js",
         "i18n.js",
         "install.js",
-        "invitations.js",
         "invite.js",
         "join.js",
-        "keys.js",
         "lib.js",
         "machines.js",
         "markdown.js",
+        "membership.js",
         "message.js",
-        "models.js",
-        "operate.js",
         "page.css",
-        "policy.js",
         "pool.js",
-        "proposal.js",
         "requests.js",
         "response.js",
         "ring.js",
         "sampling.js",
+        "served-by.js",
         "sidebar.js",
-        "snippets.js",
+        "signing.js",
         "translations.js",
+    };
+
+    /** The modules of the pages that app.js imports on first use. They are not preloaded. */
+    private static final String[] LAZY_FILES = {
+        "account.js",
+        "contributors.js",
+        "devices.js",
+        "findings.js",
+        "governance.js",
+        "invitations.js",
+        "keys.js",
+        "members.js",
+        "models.js",
+        "motion.js",
+        "operate.js",
+        "policy.js",
+        "proposal.js",
+        "record-entry.js",
+        "record.js",
+        "snippets.js",
     };
 
     private static final String NPM = "org.webjars.npm";
@@ -115,9 +128,9 @@ public final class PageFiles {
     /** Reads and compresses all files. */
     public static PageFiles read() {
         Map<String, byte[]> all = new LinkedHashMap<>();
-        for (String name : APP_FILES) {
-            all.put(name, bytes(name));
-        }
+        Stream.of(APP_FILES, LAZY_FILES)
+                .flatMap(Stream::of)
+                .forEach(name -> all.put(name, bytes(name)));
         LIBRARIES.forEach(library -> all.put(library.name(), bytes(library)));
         byte[] page = bytes(SHELL);
         MessageDigest hash = Sha256.newDigest();

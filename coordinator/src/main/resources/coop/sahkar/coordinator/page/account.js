@@ -1,19 +1,22 @@
-// The page for the user's own account: usage, API keys, machines and example requests.
+// The page for the user's own account: usage, API keys, devices, machines and example requests.
 
 import { AccountRequired } from "./about.js";
 import { sendJson, signOut } from "./api.js";
 import { Copyable, Figures, section, Table } from "./controls.js";
+import { Devices } from "./devices.js";
 import { AccountStatus } from "./governance.js";
-import { bidiIsolate, formatNumber, formatTime, t } from "./i18n.js";
+import { bidiIsolate, formatCredits, formatNumber, formatTime, t } from "./i18n.js";
 import { Invitations } from "./invitations.js";
 import { LendMachine } from "./join.js";
 import { h, useState } from "./lib.js";
+import { hasMemberRole } from "./membership.js";
 import { ConfirmButton, useAction, useFetch } from "./requests.js";
 import { renderMachineName } from "./ring.js";
+import { describeServedBy, ServedByInput, servedByField } from "./served-by.js";
 import { Snippets } from "./snippets.js";
 
-/** @typedef {{ id: string, label: string, created_at: number, current: boolean }} OwnKey */
-/** @typedef {{ id: string, joined_at: number, connected: boolean }} OwnMachine */
+/** @typedef {{ id: string, label: string, created_at: number, current: boolean, served_by: string[] }} OwnKey */
+/** @typedef {{ id: string, joined_at: number, connected: boolean, unclaimed_micros: number }} OwnMachine */
 
 const POLL_MILLIS = 5_000;
 
@@ -50,7 +53,12 @@ function OwnKeys() {
     const form = event.target;
     action.run(async () => {
       const label = form.elements.label.value.trim();
-      setLatest(await sendJson("POST", "v1/account/keys", { label }));
+      setLatest(
+        await sendJson("POST", "v1/account/keys", {
+          label,
+          ...servedByField(form.elements.served_by.value),
+        }),
+      );
       form.reset();
       list.reload();
     });
@@ -71,6 +79,7 @@ function OwnKeys() {
       [
         h("bdi", {}, key.label || key.id),
         key.current && [" ", h("span", { class: "good" }, t("thisBrowser"))],
+        h("small", {}, describeServedBy(key.served_by)),
       ],
       formatTime(key.created_at),
       // Revoking the only key would lock the user out for good.
@@ -93,6 +102,7 @@ function OwnKeys() {
       "form",
       { class: "fields", onSubmit: create },
       h("label", {}, t("keyNote"), h("input", { name: "label", maxLength: 64 })),
+      h(ServedByInput, null),
       h("button", { class: "primary", disabled: action.busy }, t("keyNew")),
     ),
     action.error,
@@ -111,6 +121,20 @@ function OwnMachines({ lends }) {
   const list = useFetch("v1/account/machines", POLL_MILLIS);
   /** @type {OwnMachine[]} */
   const machines = list.value?.data ?? [];
+  const pathOf = (/** @type {string} */ id) => `v1/account/machines/${encodeURIComponent(id)}`;
+  const renderClaim = (/** @type {string} */ id, /** @type {number} */ micros) => [
+    h("small", {}, t("unclaimedCredits")),
+    h(
+      "button",
+      {
+        type: "button",
+        disabled: action.busy,
+        onClick: () =>
+          action.run(() => sendJson("POST", `${pathOf(id)}/claim`, {}).then(list.reload)),
+      },
+      t("claimCredits", { credits: formatCredits(micros) }),
+    ),
+  ];
   return section(
     "machines",
     t("yourMachines"),
@@ -119,10 +143,10 @@ function OwnMachines({ lends }) {
     h(Table, {
       name: "own-machines",
       titles: [t("machine"), t("status"), t("since"), ""],
-      rows: machines.map(({ id, connected, joined_at }) => ({
+      rows: machines.map(({ id, connected, joined_at, unclaimed_micros }) => ({
         key: id,
         cells: [
-          renderMachineName(id),
+          [renderMachineName(id), unclaimed_micros > 0 && renderClaim(id, unclaimed_micros)],
           h(
             "span",
             { class: connected ? "good" : "state" },
@@ -135,7 +159,7 @@ function OwnMachines({ lends }) {
             disabled: action.busy,
             onConfirm: () =>
               action.run(async () => {
-                await sendJson("DELETE", `v1/account/machines/${encodeURIComponent(id)}`);
+                await sendJson("DELETE", pathOf(id));
                 list.reload();
               }),
           }),
@@ -149,9 +173,10 @@ function OwnMachines({ lends }) {
 
 /**
  * @param {{ about: import("./about.js").About | null,
- *     account: import("./governance.js").Account | null }} props
+ *     account: import("./governance.js").Account | null,
+ *     membership: import("./membership.js").Membership | null }} props
  */
-export function AccountPage({ about, account }) {
+export function AccountPage({ about, account, membership }) {
   return h(
     "main",
     { id: "content", class: "page", key: account?.account },
@@ -160,8 +185,9 @@ export function AccountPage({ about, account }) {
       ? [
           h(AccountStatus, { account, promptKey: "accountNeedsKey" }),
           h(Usage, {}),
-          (account.votes || account.role === "guest") && [
+          (hasMemberRole(account) || account.role === "guest") && [
             h(OwnKeys, {}),
+            membership && h(Devices, { membership }),
             h(OwnMachines, { lends: account.lends }),
           ],
           about && h(Snippets, { about }),

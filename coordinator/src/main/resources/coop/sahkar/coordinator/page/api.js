@@ -105,6 +105,29 @@ export async function sendJson(method, path, body) {
 }
 
 /**
+ * Posts without this browser's API key, which may have been revoked.
+ * @param {string} path
+ * @param {object} body
+ */
+export async function postAnonymously(path, body) {
+  const headers = { "content-type": "application/json" };
+  const response = await fetch(path, { method: "POST", headers, body: JSON.stringify(body) });
+  if (!response.ok) {
+    throw await ApiError.of(response);
+  }
+  return response.json();
+}
+
+/**
+ * Adds an operator's reason for the public record to a path.
+ * @param {string} path
+ * @param {string} reason
+ */
+export function withReason(path, reason) {
+  return reason.trim() ? `${path}?reason=${encodeURIComponent(reason.trim())}` : path;
+}
+
+/**
  * Reads the next chunk. A connection can drop silently, and a live coordinator always sends
  * something within the timeout.
  * @param {ReadableStreamDefaultReader<Uint8Array>} reader

@@ -1,17 +1,16 @@
 // Entry point: the page header, routing, and the subscription to pool state.
 
 import { HowToJoin, useAbout } from "./about.js";
-import { AccountPage } from "./account.js";
 import { ApiError, getApiKey, getJson, isValidKey, setApiKey, streamEvents } from "./api.js";
 import { ChatPage } from "./chat.js";
 import { chats } from "./chats.js";
-import { GovernancePage } from "./governance.js";
-import { getLanguage, setLanguage, t } from "./i18n.js";
+import { formatNumber, getLanguage, setLanguage, t } from "./i18n.js";
 import { InvitePage } from "./invite.js";
 import { JoinPage } from "./join.js";
 import { focusOnMount, h, render, useEffect, useState } from "./lib.js";
-import { OperatePage } from "./operate.js";
+import { RecoverAccount, ReplacementWarning, useMembership } from "./membership.js";
 import { PoolPage } from "./pool.js";
+import { useFetch } from "./requests.js";
 import { LANGUAGES } from "./translations.js";
 
 /** @typedef {"chat" | "pool" | "join" | "together" | "operate" | "account" | "invite"} Page */
@@ -19,6 +18,44 @@ import { LANGUAGES } from "./translations.js";
 const PAGES = /** @type {const} */ (["pool", "join", "together", "operate", "account", "invite"]);
 
 const RETRY_MILLIS = 3_000;
+
+/** The polling intervals for proposals and devices: on the page that lists them, and elsewhere. */
+const ACTIVE_POLL_MILLIS = 5_000;
+const IDLE_POLL_MILLIS = 60_000;
+
+/**
+ * Loads a page's modules on first use, which keeps the chat page small.
+ * @template {object} P
+ * @param {() => Promise<import("preact").FunctionComponent<P>>} load
+ * @returns {import("preact").FunctionComponent<P>}
+ */
+function lazyPage(load) {
+  /** @type {import("preact").FunctionComponent<P> | undefined} */
+  let component;
+  return function LazyPage(props) {
+    const [settled, setSettled] = useState(false);
+    useEffect(() => {
+      load().then(
+        (loaded) => {
+          component = loaded;
+          setSettled(true);
+        },
+        () => setSettled(true),
+      );
+    }, []);
+    return component
+      ? h(component, props)
+      : h(
+          "main",
+          { id: "content", class: "page" },
+          settled && h("p", { class: "error", role: "alert" }, t("pageNotLoaded")),
+        );
+  };
+}
+
+const AccountPage = lazyPage(async () => (await import("./account.js")).AccountPage);
+const GovernancePage = lazyPage(async () => (await import("./governance.js")).GovernancePage);
+const OperatePage = lazyPage(async () => (await import("./operate.js")).OperatePage);
 
 /** @returns {Page} */
 function currentPage() {
@@ -84,7 +121,30 @@ function useAccount() {
     addEventListener("sahkar-key-set", refresh);
     return () => removeEventListener("sahkar-key-set", refresh);
   }, []);
-  return account;
+  const reloadAccount = () => {
+    const key = getApiKey();
+    // On failure, the known account stays.
+    getJson("v1/account").then(
+      (latest) => key === getApiKey() && setAccount(latest),
+      () => {},
+    );
+  };
+  return { loadedAccount: account, reloadAccount };
+}
+
+/** Counts the proposals that await the user's vote. @param {{ proposals: import("./proposal.js").ProposalData[] }} props */
+function PendingVotes({ proposals }) {
+  const count = proposals.filter(
+    (proposal) => proposal.may_vote && proposal.own_vote === null,
+  ).length;
+  const label = t("pendingVotes", { count });
+  return count === 0
+    ? null
+    : h(
+        "span",
+        { class: "pending-votes", role: "img", title: label, "aria-label": label },
+        formatNumber(count),
+      );
 }
 
 /** @param {{ about: import("./about.js").About | null }} props */
@@ -130,6 +190,7 @@ function ApiKeyPrompt({ about }) {
     h("button", { class: "primary" }, t("keyUse")),
     h("button", { type: "button", onClick: () => setVisible(false) }, t("cancel")),
     invalid && h("p", { class: "error", role: "alert" }, t("keyInvalid")),
+    h(RecoverAccount, { onRecovered: submitKey }),
     h(HowToJoin, { about }),
   );
 }
@@ -165,9 +226,26 @@ function App() {
   const [, setLanguageState] = useState(getLanguage);
   const { pool, unreachable } = usePool(page === "pool" || page === "operate");
   const about = useAbout();
-  const loadedAccount = useAccount();
+  const { loadedAccount, reloadAccount } = useAccount();
   const account = loadedAccount ?? null;
   const loaded = loadedAccount !== undefined;
+  const pollMillis = (/** @type {Page} */ name) =>
+    page === name ? ACTIVE_POLL_MILLIS : IDLE_POLL_MILLIS;
+  const membership = useMembership(account, pollMillis("account"));
+  const proposals = useFetch(
+    membership || page === "together" ? "v1/proposals" : "",
+    pollMillis("together"),
+  );
+  /** @type {import("./proposal.js").ProposalData[]} */
+  const allProposals = proposals.value?.data ?? [];
+  const adopted = allProposals.filter((proposal) => proposal.outcome === "adopted");
+  useEffect(() => {
+    // An adopted proposal may have changed this account's vote or role.
+    if (membership && adopted.length > 0) {
+      reloadAccount();
+      membership.reload();
+    }
+  }, [adopted.map((proposal) => proposal.id).join()]);
   useEffect(() => {
     const onPopState = () => setPage(currentPage());
     addEventListener("popstate", onPopState);
@@ -182,7 +260,12 @@ function App() {
   });
   /** @param {Page} name @param {string} href */
   const link = (name, href) =>
-    h("a", { href, "aria-current": page === name ? "page" : undefined }, t(name));
+    h(
+      "a",
+      { href, "aria-current": page === name ? "page" : undefined },
+      t(name),
+      name === "together" && h(PendingVotes, { proposals: allProposals }),
+    );
   return [
     h("a", { class: "skip", href: "#content", onClick: skipToContent }, t("skip")),
     h(
@@ -221,13 +304,14 @@ function App() {
       ),
     ),
     unreachable && h("p", { class: "error offline", role: "status" }, t("coordinatorOffline")),
+    membership && h(ReplacementWarning, { membership }),
     page !== "invite" && h(ApiKeyPrompt, { about }),
     h(ChatPage, { about, hidden: page !== "chat" }),
     page === "pool" && h(PoolPage, { about, pool }),
     page === "join" && loaded && h(JoinPage, { about, account }),
-    page === "account" && loaded && h(AccountPage, { about, account }),
+    page === "account" && loaded && h(AccountPage, { about, account, membership }),
     h(InvitePage, { about, account, hidden: page !== "invite" }),
-    page === "together" && h(GovernancePage, { account }),
+    page === "together" && h(GovernancePage, { account, membership, proposals }),
     page === "operate" && h(OperatePage, { account, pool }),
   ];
 }

@@ -9,6 +9,7 @@ import { bidiIsolate, formatNumber, getLanguage, t } from "./i18n.js";
 import { h, useEffect, useLayoutEffect, useMemo, useRef, useState } from "./lib.js";
 import { ChatMessage } from "./message.js";
 import { SamplingSettings } from "./sampling.js";
+import { ServedBySetting } from "./served-by.js";
 import { ChatList } from "./sidebar.js";
 
 /** @typedef {import("./chats.js").Chat} Chat */
@@ -248,6 +249,7 @@ function ChatSettings({ models, model, chat, onChange }) {
       }),
     ),
     h(SamplingSettings, {}),
+    h(ServedBySetting, {}),
   );
 }
 

@@ -1,6 +1,8 @@
 // The user's chats. They are stored in this browser's IndexedDB and leave it only when the user
 // exports them to a file. The field names of Chat and Message are part of both formats.
 
+import { awaitRequest, openDatabase } from "./database.js";
+
 /**
  * A pipeline stage: a machine and its range of layers, [first, end).
  * @typedef {{ machine: string, blocks: [number, number] }} Stage
@@ -45,24 +47,6 @@ export function newId() {
     .join("");
 }
 
-/** @returns {Promise<IDBDatabase>} */
-function openDatabase() {
-  return new Promise((resolve, reject) => {
-    const request = indexedDB.open("sahkar", 1);
-    request.onupgradeneeded = () => request.result.createObjectStore("chats", { keyPath: "id" });
-    request.onsuccess = () => resolve(request.result);
-    request.onerror = () => reject(request.error);
-  });
-}
-
-/** @template T @param {IDBRequest<T>} request @returns {Promise<T>} */
-function awaitRequest(request) {
-  return new Promise((resolve, reject) => {
-    request.onsuccess = () => resolve(request.result);
-    request.onerror = () => reject(request.error);
-  });
-}
-
 /** @param {Chat} a @param {Chat} b */
 function newestFirst(a, b) {
   return b.changed - a.changed;
@@ -94,7 +78,7 @@ class ChatStore {
 
   async load() {
     try {
-      this.database = await openDatabase();
+      this.database = await openDatabase("sahkar", "chats");
       const store = this.database.transaction("chats").objectStore("chats");
       const stored = /** @type {Chat[]} */ (await awaitRequest(store.getAll()));
       this.all = stored

@@ -5,6 +5,7 @@ import { ApiError, streamEvents } from "./api.js";
 import { activeRequests, chats, titleOf } from "./chats.js";
 import { formatPercent, t } from "./i18n.js";
 import { samplingFields } from "./sampling.js";
+import { servedByField } from "./served-by.js";
 
 /** The minimum time between renders, however fast deltas arrive. */
 const RENDER_INTERVAL_MILLIS = 40;
@@ -168,6 +169,7 @@ export async function requestCompletion(id, model) {
             : apiMessages,
           ...(chat.quick && { enable_thinking: false }),
           ...samplingFields(),
+          ...servedByField(),
           stream: true,
           stream_options: { include_usage: true },
         }),

@@ -1,11 +1,14 @@
-// The governance page: proposals, the pool's policy, and contributors.
+// The governance page: proposals, the pool's policy, members, the public record, and contributors.
 
 import { sendJson, signOut } from "./api.js";
 import { Contributors } from "./contributors.js";
 import { bidiIsolate, formatNumber, t } from "./i18n.js";
 import { h } from "./lib.js";
+import { Members } from "./members.js";
+import { MotionForm } from "./motion.js";
 import { PolicyForm, settingValue, tierName } from "./policy.js";
 import { Proposal } from "./proposal.js";
+import { PublicRecord } from "./record.js";
 import { ConfirmButton, useAction, useFetch } from "./requests.js";
 
 /**
@@ -18,7 +21,7 @@ import { ConfirmButton, useAction, useFetch } from "./requests.js";
  * @property {boolean} invites whether the account may create invitations
  */
 
-const POLL_MILLIS = 15_000;
+const POLL_MILLIS = 60_000;
 const MAX_DECIDED_SHOWN = 10;
 
 /**
@@ -90,33 +93,61 @@ function PolicySummary({ settings }) {
         quorum: value("votes.quorum_percent"),
         approval: value("votes.approval_percent"),
       }),
+      ...(Number(settings["votes.quorum_scale"]) > 0
+        ? [t("ruleQuorumScale", { scale: value("votes.quorum_scale") })]
+        : []),
+      t("ruleEmergency"),
       t("ruleNoLogging"),
       t("ruleNotice", { notice: value("pool.withdrawal_notice_seconds") }),
     ].map((sentence) => h("li", { key: sentence }, sentence)),
   );
 }
 
-/** @param {{ account: Account | null }} props */
-export function GovernancePage({ account }) {
-  const proposals = useFetch("v1/proposals", POLL_MILLIS);
-  const policy = useFetch("v1/policy/settings");
+/**
+ * @param {{ account: Account | null, membership: import("./membership.js").Membership | null,
+ *     proposals: ReturnType<typeof useFetch> }} props
+ */
+export function GovernancePage({ account, membership, proposals }) {
   const action = useAction();
   /** @type {import("./proposal.js").ProposalData[]} */
   const allProposals = proposals.value?.data ?? [];
   const open = allProposals.filter((proposal) => proposal.outcome === "open");
   const decided = allProposals.filter((proposal) => proposal.outcome !== "open");
+  const signedIn = Boolean(account?.account);
+  const openIds = open.map((proposal) => proposal.id).join();
+  // A proposal that closes may have changed the policy or the members.
+  const policy = useFetch("v1/policy/settings", 0, openIds);
+  const members = useFetch(signedIn ? "v1/members" : "", POLL_MILLIS, openIds);
+  const member = membership?.member;
+  const mayPropose = member?.votes && member.own_key;
+  const propose = async (/** @type {object} */ body) => {
+    await sendJson("POST", "v1/proposals", body);
+    proposals.reload();
+    scrollTo({ top: 0 });
+  };
   const renderProposal = (/** @type {import("./proposal.js").ProposalData} */ proposal) =>
-    h(Proposal, { key: proposal.id, proposal, account, onVoted: proposals.reload });
+    h(Proposal, {
+      key: proposal.id,
+      listed: proposal,
+      signedIn,
+      membership,
+      onVoted: proposals.reload,
+    });
   return h(
     "main",
     { id: "content", class: "page" },
     h("h1", {}, t("governanceTitle")),
     h("p", { class: "lead" }, t("governanceIntro")),
     h(AccountStatus, { account, promptKey: "keyToVote" }),
+    member && !mayPropose && h("p", {}, t(member.own_key ? "candidateNote" : "issuedKeyNote")),
     proposals.error,
     h("h2", {}, t("openVotes")),
     proposals.value && open.length === 0 && h("p", { class: "muted" }, t("noVotes")),
     h("ul", { class: "cards" }, open.map(renderProposal)),
+    mayPropose && [
+      h("h2", {}, t("motionTitle")),
+      h(MotionForm, { members: members.value?.data ?? [], propose }),
+    ],
     h("h2", {}, t("policySummary")),
     policy.error,
     policy.value && [
@@ -130,12 +161,7 @@ export function GovernancePage({ account }) {
           submitLabel: "propose",
           busy: action.busy,
           requireReason: true,
-          onSave: (changes, reason) =>
-            action.run(async () => {
-              await sendJson("POST", "v1/proposals", { why: reason, changes });
-              proposals.reload();
-              scrollTo({ top: 0 });
-            }),
+          onSave: (changes, why) => action.run(() => propose({ why, changes })),
         }),
         action.error,
       ),
@@ -149,6 +175,13 @@ export function GovernancePage({ account }) {
         h("summary", {}, `${t("more")} (${formatNumber(decided.length - MAX_DECIDED_SHOWN)})`),
         h("ul", { class: "cards" }, decided.slice(MAX_DECIDED_SHOWN).map(renderProposal)),
       ),
+    members.error,
+    members.value && h(Members, { members: members.value.data }),
+    h(PublicRecord, {
+      signedIn,
+      revision: open.map(({ id, yes, no }) => [id, yes, no]).join(),
+      propose: mayPropose ? propose : null,
+    }),
     h(Contributors, { account }),
   );
 }

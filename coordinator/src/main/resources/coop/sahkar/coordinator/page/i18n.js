@@ -61,8 +61,9 @@ export function t(textKey, values = {}) {
 /**
  * The localized text for a coordinator's code; empty if the coordinator's own message should be
  * shown.
- * @param {"error" | "finding" | "remedy" | "invitation"} kind an API error, a finding, a finding's
- *     remedy, or the state of an invitation that has ended
+ * @param {"error" | "finding" | "remedy" | "invitation" | "motion" | "entry" | "action"} kind an API
+ *     error, a finding, a finding's remedy, the state of an invitation that has ended, a kind of
+ *     proposal, a type of record entry, or a recorded action
  * @param {string | null} [code]
  * @param {Record<string, string | number>} [values]
  */

@@ -5,15 +5,16 @@
 // reload. Only submitting the form uses up the invitation.
 
 import { AboutPool, apiBaseUrl, HowToJoin } from "./about.js";
-import { ApiError, getApiKey, setApiKey } from "./api.js";
+import { ApiError, getApiKey, postAnonymously, setApiKey } from "./api.js";
 import { Copyable, section } from "./controls.js";
 import { bidiIsolate, formatTime, t, textForCode } from "./i18n.js";
 import { LendMachine } from "./join.js";
-import { focusOnMount, h, useEffect, useState } from "./lib.js";
+import { focusOnMount, h, useEffect, useRef, useState } from "./lib.js";
+import { createDeviceKey } from "./signing.js";
 
 /** @typedef {import("./about.js").About} About */
 /** @typedef {{ invited_by: string | null, role: string, expires_at: number | null }} Invitation */
-/** @typedef {{ account: string, role: string, key: string }} NewAccount */
+/** @typedef {{ account: string, role: string, key: string, signs: boolean }} NewAccount */
 
 const SECRET_STORAGE_KEY = "sahkar.invitation";
 
@@ -44,20 +45,6 @@ function takeSecret() {
   }
 }
 
-/**
- * Posts without this browser's API key, which may have been revoked.
- * @param {string} path
- * @param {object} body
- */
-async function postAnonymously(path, body) {
-  const headers = { "content-type": "application/json" };
-  const response = await fetch(path, { method: "POST", headers, body: JSON.stringify(body) });
-  if (!response.ok) {
-    throw await ApiError.of(response);
-  }
-  return response.json();
-}
-
 /** Whether the link can never work, so that trying again is pointless. @param {unknown} error */
 function isDeadLink(error) {
   return error instanceof ApiError && (error.code ?? "").startsWith("invitation_");
@@ -77,6 +64,7 @@ function SignupForm({ secret, about, onCreated }) {
   const [invitation, setInvitation] = useState(/** @type {Invitation | null} */ (null));
   const [error, setError] = useState(/** @type {unknown} */ (null));
   const [busy, setBusy] = useState(false);
+  const signingKey = useRef(/** @type {import("./signing.js").DeviceKey | null} */ (null));
   useEffect(() => {
     if (secret) {
       postAnonymously("v1/signup/check", { secret }).then(setInvitation, setError);
@@ -90,8 +78,13 @@ function SignupForm({ secret, about, onCreated }) {
     setBusy(true);
     setError(null);
     const name = event.target.elements.account.value.trim();
-    await postAnonymously("v1/signup", secret ? { name, secret } : { name }).then(
-      onCreated,
+    if (secret) {
+      // A browser that cannot sign still gets an account.
+      signingKey.current ??= await createDeviceKey("").catch(() => null);
+    }
+    const request = secret ? { name, secret, signing_key: signingKey.current?.code } : { name };
+    await postAnonymously("v1/signup", request).then(
+      (created) => onCreated({ ...created, signs: signingKey.current !== null }),
       setError,
     );
     setBusy(false);
@@ -171,6 +164,19 @@ function AccountCreated({ about, created, account }) {
       h(Copyable, { id: "api-key", label: t("keyLabel"), text: created.key }),
       h(Copyable, { id: "base-url", label: t("baseUrl"), text: apiBaseUrl(about) }),
     ),
+    created.role !== "guest" &&
+      section(
+        "voting",
+        t("voting"),
+        h(
+          "p",
+          {},
+          created.signs
+            ? t("signingKeyCreated")
+            : `${t("signingUnavailable")} ${t("noSigningKey")}`,
+        ),
+        account && !account.votes && h("p", {}, t("candidateNote")),
+      ),
     section(
       "lend",
       t("lendOptional"),

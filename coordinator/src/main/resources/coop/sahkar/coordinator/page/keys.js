@@ -1,10 +1,11 @@
 // Creates, lists and revokes API keys.
 
-import { sendJson } from "./api.js";
+import { sendJson, withReason } from "./api.js";
 import { Copyable, section, Table } from "./controls.js";
 import { bidiIsolate, formatTime, t } from "./i18n.js";
 import { h, useState } from "./lib.js";
-import { ConfirmButton, useAction, useFetch } from "./requests.js";
+import { ConfirmButton, ReasonInput, useAction, useFetch } from "./requests.js";
+import { describeServedBy, ServedByInput, servedByField } from "./served-by.js";
 
 /**
  * @typedef {object} Key
@@ -13,6 +14,7 @@ import { ConfirmButton, useAction, useFetch } from "./requests.js";
  * @property {"member" | "guest" | "service" | "operator"} role
  * @property {string} tier
  * @property {string} label
+ * @property {string[]} served_by
  * @property {number} created_at
  * @property {number | null} revoked_at
  */
@@ -28,9 +30,10 @@ function NewKeyForm({ onCreated }) {
   const create = async (/** @type {any} */ event) => {
     event.preventDefault();
     const form = event.target;
-    const request = Object.fromEntries(new FormData(form));
+    const { reason, served_by, ...fields } = Object.fromEntries(new FormData(form));
+    const request = { ...fields, ...servedByField(String(served_by)) };
     const succeeded = await action.run(async () =>
-      setLatest(await sendJson("POST", "v1/keys", request)),
+      setLatest(await sendJson("POST", withReason("v1/keys", String(reason)), request)),
     );
     if (succeeded) {
       form.reset();
@@ -53,6 +56,8 @@ function NewKeyForm({ onCreated }) {
         ),
       ),
       h("label", {}, t("keyNote"), h("input", { name: "label", maxLength: 64 })),
+      h(ServedByInput, null),
+      h(ReasonInput, null),
       h("button", { class: "primary", disabled: action.busy }, t("keyNew")),
     ),
     action.error,
@@ -66,7 +71,8 @@ function NewKeyForm({ onCreated }) {
   ];
 }
 
-export function Keys() {
+/** @param {{ membersDecide: boolean }} props */
+export function Keys({ membersDecide }) {
   const keys = useFetch("v1/keys");
   const action = useAction();
   /** @type {Key[]} */
@@ -74,7 +80,11 @@ export function Keys() {
   const row = (/** @type {Key} */ apiKey) => ({
     key: apiKey.id,
     cells: [
-      [h("bdi", {}, apiKey.account), h("small", {}, h("bdi", {}, apiKey.label))],
+      [
+        h("bdi", {}, apiKey.account),
+        h("small", {}, h("bdi", {}, apiKey.label)),
+        h("small", {}, describeServedBy(apiKey.served_by)),
+      ],
       t(`role_${apiKey.role}`),
       formatTime(apiKey.created_at),
       apiKey.revoked_at === null
@@ -82,9 +92,10 @@ export function Keys() {
             label: t("revoke"),
             name: t("revokeNamed", { who: apiKey.account, id: apiKey.id }),
             disabled: action.busy,
-            onConfirm: () =>
+            reason: membersDecide ? "required" : "optional",
+            onConfirm: (reason) =>
               action.run(async () => {
-                await sendJson("DELETE", `v1/keys/${apiKey.id}`);
+                await sendJson("DELETE", withReason(`v1/keys/${apiKey.id}`, reason));
                 keys.reload();
               }),
           })

@@ -1,9 +1,9 @@
 // Model management for operators: publishing and withdrawing.
 
-import { sendJson } from "./api.js";
+import { sendJson, withReason } from "./api.js";
 import { formatBytes, formatPercent, formatTime, t } from "./i18n.js";
 import { h, useEffect, useState } from "./lib.js";
-import { ConfirmButton, useAction, useFetch } from "./requests.js";
+import { ConfirmButton, ReasonInput, useAction, useFetch } from "./requests.js";
 
 /** @typedef {import("./pool.js").Model} Model */
 
@@ -115,7 +115,8 @@ function Publishing({ models }) {
     event.preventDefault();
     const form = event.target;
     const request = { model: form.elements.model.value };
-    if (await action.run(() => sendJson("POST", "v1/publications", request))) {
+    const path = withReason("v1/publications", form.elements.reason.value);
+    if (await action.run(() => sendJson("POST", path, request))) {
       form.reset();
       response.reload();
     }
@@ -148,6 +149,7 @@ function Publishing({ models }) {
         { id: "files" },
         files.map((file) => h("option", { value: file, key: file })),
       ),
+      h(ReasonInput, null),
       h("button", { class: "primary", disabled: action.busy }, t("publishSubmit")),
     ),
     action.error,
@@ -172,19 +174,21 @@ function Publishing({ models }) {
   ];
 }
 
-/** @param {{ models: Model[] }} props */
-export function Models({ models }) {
+/** @param {{ models: Model[], membersDecide: boolean }} props */
+export function Models({ models, membersDecide }) {
   const action = useAction();
   return h(
     "section",
     { "aria-labelledby": "models" },
     h("h2", { id: "models" }, t("models")),
+    membersDecide && h("p", {}, t("membersChooseModels")),
     models.length === 0 && h("p", {}, t("noModels")),
     h(
       "ul",
       { class: "rows" },
       models.map((model) => {
         const path = `v1/models/${encodeURIComponent(model.id)}/withdrawal`;
+        const withdrawn = model.withdrawn_at > 0;
         return h(
           "li",
           { key: model.id },
@@ -192,25 +196,23 @@ export function Models({ models }) {
             "span",
             {},
             h("bdi", {}, model.name),
-            model.withdrawn_at > 0 &&
-              h("small", {}, t("withdrawn", { when: formatTime(model.withdrawn_at) })),
+            withdrawn && h("small", {}, t("withdrawn", { when: formatTime(model.withdrawn_at) })),
           ),
-          model.withdrawn_at > 0
-            ? h(
-                "button",
-                {
-                  type: "button",
-                  disabled: action.busy,
-                  onClick: () => action.run(() => sendJson("DELETE", path)),
-                },
-                t("cancelWithdrawal"),
-              )
-            : h(ConfirmButton, {
-                label: t("withdraw"),
-                name: t("withdrawNamed", { model: model.name }),
-                disabled: action.busy,
-                onConfirm: () => action.run(() => sendJson("POST", path, {})),
-              }),
+          !membersDecide &&
+            h(ConfirmButton, {
+              label: t(withdrawn ? "cancelWithdrawal" : "withdraw"),
+              name: withdrawn
+                ? `${t("cancelWithdrawal")}: ${model.name}`
+                : t("withdrawNamed", { model: model.name }),
+              reason: "optional",
+              disabled: action.busy,
+              onConfirm: (reason) =>
+                action.run(() =>
+                  withdrawn
+                    ? sendJson("DELETE", withReason(path, reason))
+                    : sendJson("POST", withReason(path, reason), {}),
+                ),
+            }),
         );
       }),
     ),

@@ -1,6 +1,6 @@
 // The operator page. Everything on it requires an operator's API key.
 
-import { apiFetch, sendJson } from "./api.js";
+import { apiFetch, sendJson, withReason } from "./api.js";
 import { Copyable, section } from "./controls.js";
 import { Findings } from "./findings.js";
 import { AccountStatus } from "./governance.js";
@@ -41,12 +41,15 @@ function PolicyEditor({ about }) {
         submitLabel: "applyRules",
         busy: action.busy,
         requireReason: false,
-        onSave: (changed) =>
+        onSave: (changed, reason) =>
           action.run(async () => {
             const expected = Object.fromEntries(
               Object.keys(changed).map((name) => [name, settings[name]]),
             );
-            await sendJson("POST", "v1/policy/settings", { settings: changed, expected });
+            await sendJson("POST", withReason("v1/policy/settings", reason), {
+              settings: changed,
+              expected,
+            });
             policy.reload();
             dispatchEvent(new Event("sahkar-policy-changed"));
           }),
@@ -55,36 +58,45 @@ function PolicyEditor({ about }) {
   );
 }
 
-/** @param {{ pool: import("./pool.js").Pool }} props */
-function Workers({ pool }) {
+/** @param {{ pool: import("./pool.js").Pool, membersDecide: boolean }} props */
+function Workers({ pool, membersDecide }) {
   const action = useAction();
   const [completedActions, setCompletedActions] = useState(0);
   const renderAction = (/** @type {import("./machines.js").Machine} */ machine) => {
     const machineName = machine.machine;
     const path = `v1/workers/${encodeURIComponent(machineName)}`;
-    const handlerFor = (/** @type {() => Promise<unknown>} */ request) => () =>
-      action.run(async () => {
-        await request();
-        setCompletedActions((count) => count + 1);
-      });
+    const handlerFor =
+      (/** @type {(reason: string) => Promise<unknown>} */ request) =>
+      (/** @type {string} */ reason) =>
+        action.run(async () => {
+          await request(reason);
+          setCompletedActions((count) => count + 1);
+        });
     if (machine.doing === "excluded") {
-      const readmit = handlerFor(() => sendJson("DELETE", `${path}/exclusion`));
-      return h("button", { type: "button", disabled: action.busy, onClick: readmit }, t("readmit"));
+      return h(ConfirmButton, {
+        label: t("readmit"),
+        name: `${t("readmit")}: ${machineName}`,
+        disabled: action.busy,
+        reason: membersDecide ? "required" : "optional",
+        onConfirm: handlerFor((reason) =>
+          sendJson("DELETE", withReason(`${path}/exclusion`, reason)),
+        ),
+      });
     }
     return machine.doing === "away"
       ? h(ConfirmButton, {
           label: t("forget"),
           name: t("forgetNamed", { who: machineName }),
           disabled: action.busy,
-          onConfirm: handlerFor(() => sendJson("DELETE", path)),
+          reason: "optional",
+          onConfirm: handlerFor((reason) => sendJson("DELETE", withReason(path, reason))),
         })
       : h(ConfirmButton, {
           label: t("exclude"),
           name: t("excludeNamed", { who: machineName }),
           disabled: action.busy,
-          onConfirm: handlerFor(() =>
-            sendJson("POST", `${path}/exclusion`, { reason: "kept out by an operator" }),
-          ),
+          reason: "required",
+          onConfirm: handlerFor((reason) => sendJson("POST", `${path}/exclusion`, { reason })),
         });
   };
   return [
@@ -124,11 +136,13 @@ function Sections({ pool }) {
   const [selected, setSelected] = useState(
     () => SECTIONS.find((name) => location.search === `?${name}`) ?? SECTIONS[0],
   );
+  const policy = useFetch("v1/policy/settings", 0, selected);
+  const membersDecide = policy.value?.settings["votes.members_decide"] === "on";
   const content = {
     overview: [h(AtAGlance, { pool }), h(Findings, { pool })],
-    people: [h(Invitations, {}), h(Keys, {})],
-    models: h(Models, { models: pool.models }),
-    machines: h(Workers, { pool }),
+    people: [h(Invitations, {}), h(Keys, { membersDecide })],
+    models: h(Models, { models: pool.models, membersDecide }),
+    machines: h(Workers, { pool, membersDecide }),
     settings: [h(PolicyEditor, { about: true }), h(PolicyEditor, { about: false })],
     backup: h(Backup, {}),
   };

@@ -2,6 +2,7 @@
 
 import { bidiIsolate, formatBytes, formatDuration, formatNumber, t } from "./i18n.js";
 import { h, useState } from "./lib.js";
+import { MAX_REASON_CHARS } from "./requests.js";
 import { TEXTS } from "./translations.js";
 
 /** @typedef {import("./i18n.js").TextKey} TextKey */
@@ -62,6 +63,15 @@ export function settingValue(name, value) {
     : formatNumber(amount);
 }
 
+/** @param {string} name @param {string} value @param {string | null} previous null to omit it */
+export function describeChange(name, value, previous) {
+  return t(previous === null ? "settingValue" : "settingChange", {
+    name: settingName(name),
+    now: settingValue(name, previous ?? ""),
+    value: settingValue(name, value),
+  });
+}
+
 /** @param {number} count */
 function formatChangeCount(count) {
   return count === 1 ? t("oneChange") : t("changes", { count });
@@ -116,6 +126,7 @@ export function PolicyForm({ settings, submitLabel, busy, requireReason, onSave 
       .map(([name, value]) => [name, value.trim()])
       .filter(([name, value]) => value !== settings[name]),
   );
+  const reasonLabel = t(requireReason ? "reason" : "publicReason");
   const count = Object.keys(changed).length;
   /** @type {Map<string, [string, string][]>} */
   const groups = new Map();
@@ -159,15 +170,14 @@ export function PolicyForm({ settings, submitLabel, busy, requireReason, onSave 
       h(
         "div",
         { class: "apply" },
-        requireReason &&
-          h("input", {
-            "aria-label": t("reason"),
-            placeholder: t("reason"),
-            value: reason,
-            maxLength: 500,
-            required: true,
-            onInput: (/** @type {any} */ event) => setReason(event.target.value),
-          }),
+        h("input", {
+          "aria-label": reasonLabel,
+          placeholder: reasonLabel,
+          value: reason,
+          maxLength: MAX_REASON_CHARS,
+          required: requireReason,
+          onInput: (/** @type {any} */ event) => setReason(event.target.value),
+        }),
         h(
           "button",
           { class: "primary", disabled: busy },

@@ -1,10 +1,12 @@
-// A proposed policy change, either open for voting or decided.
+// A proposal, either open for voting or decided.
 
 import { sendJson } from "./api.js";
 import { bidiIsolate, formatNumber, formatTime, t } from "./i18n.js";
 import { h } from "./lib.js";
-import { settingName, settingValue } from "./policy.js";
-import { useAction } from "./requests.js";
+import { describeChange } from "./policy.js";
+import { describeMotion, RecordEntry } from "./record-entry.js";
+import { useAction, useFetch } from "./requests.js";
+import { CAN_SIGN, leafHash, submitStatement } from "./signing.js";
 
 /**
  * @typedef {object} ProposalData
@@ -22,7 +24,50 @@ import { useAction } from "./requests.js";
  * @property {number | null} log_index
  * @property {boolean} may_vote
  * @property {boolean | null} own_vote
+ * @property {string} kind
+ * @property {string} subject
+ * @property {boolean} secret_ballots
+ * @property {string} record_entry empty until every coordinator supports the public record
+ * @property {number | null} overridden_at the index of the entry in which an operator overrode it
  */
+
+/** @typedef {import("./membership.js").Membership} Membership */
+
+/**
+ * Takes a proposal's content from its record entry, so that a ballot signs the text on the page.
+ * @param {ProposalData} listed
+ * @returns {ProposalData}
+ */
+function withRecordedContent(listed) {
+  if (!listed.record_entry) {
+    return listed;
+  }
+  const entry = JSON.parse(listed.record_entry);
+  return {
+    ...listed,
+    id: entry.id,
+    author: entry.author,
+    why: entry.reason,
+    kind: entry.kind,
+    subject: entry.subject ?? "",
+    closes_at: entry.closes_at / 1000,
+    secret_ballots: entry.secret,
+    changes: Object.entries(entry.changes).map(([name, value]) => ({
+      name,
+      value,
+      now: listed.changes.find((change) => change.name === name)?.now ?? null,
+    })),
+  };
+}
+
+/** The action that a proposal would overturn. @param {{ index: number }} props */
+function ContestedEntry({ index }) {
+  const { value, error } = useFetch(`v1/record?from=${index}&limit=1`);
+  const text = value?.data[0]?.entry;
+  return text
+    ? h("p", { class: "byline" }, h(RecordEntry, { index, entry: JSON.parse(text) }))
+    : error;
+}
 
 /** @param {{ proposal: ProposalData }} props */
 function Changes({ proposal }) {
@@ -33,16 +78,9 @@ function Changes({ proposal }) {
     h(
       "ul",
       { class: "changes" },
+      proposal.kind !== "policy" && h("li", {}, describeMotion(proposal.kind, proposal.subject)),
       proposal.changes.map(({ name, value, now }) =>
-        h(
-          "li",
-          { key: name },
-          t(open && now !== null ? "settingChange" : "settingValue", {
-            name: settingName(name),
-            now: settingValue(name, now ?? ""),
-            value: settingValue(name, value),
-          }),
-        ),
+        h("li", { key: name }, describeChange(name, value, open ? now : null)),
       ),
     ),
   ];
@@ -63,9 +101,19 @@ function TallyBar({ proposal }) {
   );
 }
 
-/** @param {{ proposal: ProposalData, onVoted: () => void }} props */
-function VoteButtons({ proposal, onVoted }) {
+/** @param {{ proposal: ProposalData, membership: Membership, onVoted: () => void }} props */
+function VoteButtons({ proposal, membership, onVoted }) {
   const action = useAction();
+  const { member, signs } = membership;
+  if (!signs && member.devices.length > 0) {
+    return h(
+      "p",
+      {},
+      t(CAN_SIGN ? "deviceNotRegistered" : "signingUnavailable"),
+      " ",
+      h("a", { href: "account" }, t("accountTitle")),
+    );
+  }
   /** @param {boolean} inFavour */
   const button = (inFavour) =>
     h(
@@ -76,13 +124,25 @@ function VoteButtons({ proposal, onVoted }) {
         "aria-pressed": proposal.own_vote === inFavour,
         onClick: () =>
           action.run(async () => {
-            await sendJson("POST", `v1/proposals/${proposal.id}/vote`, { in_favour: inFavour });
+            if (signs) {
+              const hash = await leafHash(proposal.record_entry);
+              await submitStatement(`ballot ${proposal.id} ${hash} ${inFavour ? "yes" : "no"}`);
+            } else {
+              await sendJson("POST", `v1/proposals/${proposal.id}/vote`, { in_favour: inFavour });
+            }
             onVoted();
           }),
       },
       t(inFavour ? "yes" : "no"),
     );
   return [
+    h(
+      "p",
+      { class: "ballot-note" },
+      t(proposal.secret_ballots ? "ballotHidden" : "ballotPublic"),
+      " ",
+      t(signs ? "ballotSigned" : "ballotUnsigned"),
+    ),
     h(
       "div",
       { class: "toggle-group vote", role: "group", "aria-label": proposal.why },
@@ -95,10 +155,11 @@ function VoteButtons({ proposal, onVoted }) {
 }
 
 /**
- * @param {{ proposal: ProposalData, account: import("./governance.js").Account | null,
+ * @param {{ listed: ProposalData, signedIn: boolean, membership: Membership | null,
  *     onVoted: () => void }} props
  */
-export function Proposal({ proposal, account, onVoted }) {
+export function Proposal({ listed, signedIn, membership, onVoted }) {
+  const proposal = withRecordedContent(listed);
   const { outcome, yes, no, members } = proposal;
   const open = outcome === "open";
   return h(
@@ -110,13 +171,21 @@ export function Proposal({ proposal, account, onVoted }) {
       h("bdi", {}, proposal.why),
       " ",
       !open && h("span", { class: outcome === "adopted" ? "good" : "state" }, t(outcome)),
+      proposal.overridden_at !== null && [" ", h("span", { class: "bad" }, t("overridden"))],
     ),
     h(
       "p",
       { class: "muted" },
       t("proposedBy", { who: bidiIsolate(proposal.author), when: formatTime(proposal.opened_at) }),
+      ` · ${proposal.id}`,
     ),
     h(Changes, { proposal }),
+    open &&
+      signedIn &&
+      proposal.kind === "overturn" &&
+      h(ContestedEntry, { index: Number(proposal.subject) }),
+    proposal.overridden_at !== null &&
+      h("p", {}, t("overriddenAt", { index: String(proposal.overridden_at) })),
     h(TallyBar, { proposal }),
     h("p", {}, t("tally", { yes, no, members })),
     open &&
@@ -125,9 +194,10 @@ export function Proposal({ proposal, account, onVoted }) {
         { class: "muted" },
         t("quorum", { needed: proposal.votes_needed, when: formatTime(proposal.closes_at) }),
       ),
-    open && proposal.may_vote && h(VoteButtons, { proposal, onVoted }),
+    open && proposal.may_vote && membership && h(VoteButtons, { proposal, membership, onVoted }),
     open &&
-      account?.votes &&
+      membership?.member.votes &&
+      membership.member.own_key &&
       !proposal.may_vote &&
       h("p", { class: "muted" }, t("joinedAfterProposal")),
     proposal.log_index !== null &&

@@ -4,6 +4,17 @@ import { ApiError, getJson } from "./api.js";
 import { t, textForCode } from "./i18n.js";
 import { focusOnMount, h, useEffect, useState } from "./lib.js";
 
+export const MAX_REASON_CHARS = 500;
+
+/** A failure in the browser, as opposed to a failed request. */
+export class LocalError extends Error {
+  /** @param {import("./i18n.js").TextKey} textKey */
+  constructor(textKey) {
+    super(textKey);
+    this.textKey = textKey;
+  }
+}
+
 /**
  * Renders an API error: a localized text if there is one for its code, and the coordinator's more
  * detailed message.
@@ -27,7 +38,11 @@ function renderError(error) {
   }
   return error instanceof ApiError
     ? renderApiError(error.message, error.code)
-    : h("p", { class: "error", role: "alert" }, t("coordinatorOffline"));
+    : h(
+        "p",
+        { class: "error", role: "alert" },
+        t(error instanceof LocalError ? error.textKey : "coordinatorOffline"),
+      );
 }
 
 /** @param {unknown} error */
@@ -78,7 +93,7 @@ export function useFetch(path, pollMillis = 0, dependency = null) {
       active = false;
       clearInterval(timer);
     };
-  }, [path, attempt, dependency]);
+  }, [path, pollMillis, attempt, dependency]);
   useEffect(() => {
     addEventListener("sahkar-key-set", reload);
     return () => removeEventListener("sahkar-key-set", reload);
@@ -111,13 +126,45 @@ export function useAction() {
   return { busy, error: renderError(error), run };
 }
 
+/** The `reason` field of an operator's form. @param {{ required?: boolean, focus?: boolean }} props */
+export function ReasonInput({ required = false, focus = false }) {
+  return h(
+    "label",
+    {},
+    t(required ? "publicReason" : "publicReasonOptional"),
+    h("input", {
+      name: "reason",
+      required,
+      pattern: required ? ".*\\S.*" : undefined,
+      maxLength: MAX_REASON_CHARS,
+      ref: focus ? focusOnMount : undefined,
+    }),
+  );
+}
+
 /**
  * A button that asks for confirmation, for actions that are hard or impossible to undo.
  * @param {{ label: string, name: string, warning?: string, disabled: boolean,
- *     onConfirm: () => void }} props `name` is the accessible name; `onConfirm` runs after confirmation
+ *     reason?: "optional" | "required", onConfirm: (reason: string) => void }} props `name` is the
+ *     accessible name; `reason` asks for a reason for the public record
  */
-export function ConfirmButton({ label, name, warning, disabled, onConfirm }) {
+export function ConfirmButton({ label, name, warning, disabled, reason, onConfirm }) {
   const [step, setStep] = useState(/** @type {"" | "confirming" | "closed"} */ (""));
+  const cancel = h("button", { type: "button", onClick: () => setStep("closed") }, t("cancel"));
+  if (step === "confirming" && reason) {
+    const onSubmit = (/** @type {any} */ event) => {
+      event.preventDefault();
+      setStep("closed");
+      onConfirm(event.target.elements.reason.value.trim());
+    };
+    return h(
+      "form",
+      { class: "fields", onSubmit },
+      h(ReasonInput, { required: reason === "required", focus: true }),
+      h("button", { class: "danger", disabled }, t("confirm")),
+      cancel,
+    );
+  }
   return step === "confirming"
     ? h(
         "span",
@@ -132,12 +179,12 @@ export function ConfirmButton({ label, name, warning, disabled, onConfirm }) {
             disabled,
             onClick: () => {
               setStep("closed");
-              onConfirm();
+              onConfirm("");
             },
           },
           t("confirm"),
         ),
-        h("button", { type: "button", onClick: () => setStep("closed") }, t("cancel")),
+        cancel,
       )
     : h(
         "button",

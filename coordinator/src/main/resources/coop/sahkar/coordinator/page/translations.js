@@ -19,6 +19,11 @@ export const TEXTS = {
     "यह समन्वयक उत्तर नहीं दे रहा। फिर से कोशिश हो रही है …",
   ],
 
+  pageNotLoaded: [
+    "This page could not be loaded. Reload it.",
+    "यह पन्ना लोड नहीं हो पाया। इसे फिर से लोड करें।",
+  ],
+
   keyRequired: ["An API key is required.", "इसके लिए API कुंजी चाहिए।"],
   keyLabel: ["API key", "API कुंजी"],
   keyStored: ["It is kept in this browser.", "यह इसी ब्राउज़र में रखी जाती है।"],
@@ -27,6 +32,12 @@ export const TEXTS = {
     "यह कुंजी यहाँ मान्य नहीं, या रद्द हो चुकी है। उसे जाँच लें, या पूल चलाने वाले से दूसरी माँगें।",
   ],
   keyUse: ["Use this key", "यह कुंजी इस्तेमाल करें"],
+
+  recoverIntro: [
+    "Was your API key revoked? This browser can still sign for {name}.",
+    "आपकी API कुंजी रद्द हो गई? यह ब्राउज़र अब भी {name} के लिए हस्ताक्षर कर सकता है।",
+  ],
+  recover: ["Sign in with my signing key", "मेरी हस्ताक्षर कुंजी से साइन इन करें"],
 
   chats: ["Chats", "बातचीतें"],
   newChat: ["New chat", "नई बातचीत"],
@@ -104,6 +115,15 @@ export const TEXTS = {
   sampling_max_tokens_hint: ["Limits the response length.", "उत्तर की लंबाई सीमित करता है।"],
   sampling_seed: ["Seed", "सीड"],
   sampling_seed_hint: ["Makes sampling repeatable.", "सैंपलिंग को दोहराने योग्य बनाता है।"],
+  servedBySetting: ["Choose whose machines serve you", "चुनें कि किसकी मशीनें उत्तर दें"],
+  servedByAccounts: ["Only machines of these accounts", "केवल इन खातों की मशीनें"],
+  servedByAny: ["any account", "कोई भी खाता"],
+  servedByOnly: ["Only machines of {names}", "केवल {names} की मशीनें"],
+  servedByHint: [
+    "Separate names with commas. This applies to all chats in this browser, and a request fails if these machines cannot serve it. Their owners can read your text, and the coordinator still sees it.",
+    "नामों के बीच अल्पविराम लगाएँ। यह इस ब्राउज़र की सभी बातचीतों पर लागू है; ये मशीनें उत्तर न दे सकें तो अनुरोध विफल होता है। इनके मालिक आपका लिखा पढ़ सकते हैं, और समन्वयक भी उसे देखता है।",
+  ],
+
   model: ["Model", "मॉडल"],
   noModel: [
     "No model can answer now. The pool page says what is missing.",
@@ -461,6 +481,77 @@ export const TEXTS = {
   removeMachine: ["Remove", "हटाएँ"],
   removeMachineNamed: ["Remove {id} from the pool", "{id} को पूल से हटाएँ"],
   online: ["online", "ऑनलाइन"],
+  unclaimedCredits: [
+    "It earned credits before it had an owner.",
+    "मालिक तय होने से पहले इसने क्रेडिट कमाए थे।",
+  ],
+  claimCredits: ["Claim {credits}", "{credits} अपने खाते में लें"],
+
+  voting: ["Voting", "मतदान"],
+  signingKeyCreated: [
+    "This browser holds the key that signs your ballots. Clearing its site data deletes the key, so add a second device on the Account page.",
+    "आपके मतपत्रों पर हस्ताक्षर करने वाली कुंजी इसी ब्राउज़र में है। साइट का डेटा मिटाने से वह भी मिट जाती है, इसलिए खाता पन्ने पर दूसरा डिवाइस जोड़ लें।",
+  ],
+  signingUnavailable: [
+    "This browser cannot sign ballots here: that needs HTTPS or localhost, and permission to store site data. To sign on the command line, run “sahkar member register”.",
+    "यह ब्राउज़र यहाँ मतपत्रों पर हस्ताक्षर नहीं कर सकता: उसके लिए HTTPS या localhost, और साइट का डेटा रखने की अनुमति चाहिए। कमांड लाइन से हस्ताक्षर करने के लिए “sahkar member register” चलाएँ।",
+  ],
+  noSigningKey: [
+    "Until you register a signing key, you vote with your API key. After that, only signed ballots count.",
+    "हस्ताक्षर कुंजी दर्ज करने तक आप अपनी API कुंजी से मत देते हैं। उसके बाद केवल हस्ताक्षरित मतपत्र गिने जाते हैं।",
+  ],
+  devices: ["Signing devices", "हस्ताक्षर करने वाले डिवाइस"],
+  devicesIntro: [
+    "Each device signs your ballots with a key that never leaves it.",
+    "हर डिवाइस आपके मतपत्रों पर ऐसी कुंजी से हस्ताक्षर करता है जो उससे बाहर कभी नहीं जाती।",
+  ],
+  device: ["Device", "डिवाइस"],
+  deviceRegister: ["Register a signing key", "हस्ताक्षर कुंजी दर्ज करें"],
+  deviceShowCode: ["Add this browser", "यह ब्राउज़र जोड़ें"],
+  deviceCode: ["Code of device {id}", "डिवाइस {id} का कोड"],
+  deviceCodeHint: [
+    "On a registered device, enter this code on the Account page, or run “sahkar member add-device CODE”.",
+    "किसी दर्ज डिवाइस के खाता पन्ने पर यह कोड डालें, या वहाँ “sahkar member add-device CODE” चलाएँ।",
+  ],
+  deviceCodeOfNew: ["Code of the new device", "नए डिवाइस का कोड"],
+  deviceCodeInvalid: [
+    "This is not a device code. Copy the whole code, which starts with MFkw.",
+    "यह डिवाइस का कोड नहीं है। पूरा कोड कॉपी करें; वह MFkw से शुरू होता है।",
+  ],
+  deviceAdd: ["Add the device", "डिवाइस जोड़ें"],
+  deviceAddHint: [
+    "To get the code, open this page on the new device, or run “sahkar member register” there. Never enter a code from another person: they could vote and sign in as you.",
+    "कोड पाने के लिए नए डिवाइस पर यह पन्ना खोलें, या वहाँ “sahkar member register” चलाएँ। किसी और का दिया कोड कभी न डालें: वह आपके नाम से मत दे सकेगा और साइन इन कर सकेगा।",
+  ],
+  deviceRemoveNamed: ["Remove the device {id}", "डिवाइस {id} हटाएँ"],
+  deviceNotRegistered: [
+    "This browser is not one of your signing devices. Use one of them, or add this one to your account.",
+    "यह ब्राउज़र आपके हस्ताक्षर करने वाले डिवाइसों में नहीं है। उनमें से कोई इस्तेमाल करें, या इसे अपने खाते में जोड़ें।",
+  ],
+  replacementIntro: ["Lost every device?", "सारे डिवाइस खो गए?"],
+  replacementStart: ["Replace my signing keys", "मेरी हस्ताक्षर कुंजियाँ बदलें"],
+  replacementConfirm: [
+    "The request is public and takes seven days. Then only this browser signs, and only on later proposals.",
+    "यह अनुरोध सार्वजनिक है और इसमें सात दिन लगते हैं। फिर केवल यही ब्राउज़र हस्ताक्षर करेगा, और केवल बाद के प्रस्तावों पर।",
+  ],
+  replacementHere: [
+    "This browser’s key will replace all your signing keys ({when}).",
+    "इस ब्राउज़र की कुंजी आपकी सारी हस्ताक्षर कुंजियों की जगह ले लेगी ({when})।",
+  ],
+  replacementElsewhere: [
+    "Device {device} will replace all your signing keys ({when}). If you did not request this, cancel it now, or that device will vote in your name.",
+    "डिवाइस {device} आपकी सारी हस्ताक्षर कुंजियों की जगह ले लेगा ({when})। यह अनुरोध आपका नहीं है तो इसे अभी रद्द करें, वरना वह डिवाइस आपके नाम से मत देगा।",
+  ],
+  replacementCancel: ["Cancel the replacement", "कुंजी बदलना रद्द करें"],
+  replacementHowToCancel: [
+    "To cancel it, use a registered device, or ask the members to overturn it.",
+    "रद्द करने के लिए कोई दर्ज डिवाइस इस्तेमाल करें, या सदस्यों से इसे पलटने को कहें।",
+  ],
+  replacementRegisterToCancel: [
+    "To cancel it, register a signing key with an API key of your own, or ask the members to overturn it.",
+    "रद्द करने के लिए अपनी खुद की API कुंजी से हस्ताक्षर कुंजी दर्ज करें, या सदस्यों से इसे पलटने को कहें।",
+  ],
+
   useApi: ["Use the API", "API का उपयोग"],
   useApiIntro: [
     "The pool is compatible with OpenAI’s API. The examples read your key from the environment variable {variable}.",
@@ -503,8 +594,8 @@ export const TEXTS = {
 
   governanceTitle: ["Decide together", "मिलकर तय करें"],
   governanceIntro: [
-    "This pool belongs to those who lend and use it. Every member can propose a change to its rules, and has one vote.",
-    "यह पूल उन्हीं का है जो इसे चलाते और इस्तेमाल करते हैं। हर सदस्य नियम बदलने का प्रस्ताव रख सकता है, और सबका एक-एक मत है।",
+    "This pool belongs to those who lend and use it. Every member can make proposals about its rules, models, members and operators, and has one vote.",
+    "यह पूल उन्हीं का है जो इसे चलाते और इस्तेमाल करते हैं। हर सदस्य इसके नियमों, मॉडलों, सदस्यों और संचालकों के बारे में प्रस्ताव रख सकता है, और सबका एक-एक मत है।",
   ],
   youAre: ["You are {name}.", "आप {name} हैं।"],
   serviceKeyNote: [
@@ -524,8 +615,8 @@ export const TEXTS = {
   noVotes: ["Nothing is being voted on.", "अभी किसी बात पर मतदान नहीं हो रहा।"],
   proposedBy: ["Proposed by {who}, {when}", "प्रस्ताव: {who}, {when}"],
   ifPasses: ["If it passes:", "पारित होने पर:"],
-  changed: ["It changed:", "इससे बदला:"],
-  wouldChange: ["It would have changed:", "इससे बदलता:"],
+  changed: ["The members decided:", "सदस्यों का निर्णय:"],
+  wouldChange: ["The proposal was:", "प्रस्ताव यह था:"],
   settingChange: ["{name}: {now} → {value}", "{name}: {now} → {value}"],
   settingValue: ["{name}: {value}", "{name}: {value}"],
   yes: ["Yes", "हाँ"],
@@ -540,8 +631,8 @@ export const TEXTS = {
   ],
   yourVote: ["Your vote; you can change it until the end.", "आपका मत; अंत तक बदल सकते हैं।"],
   joinedAfterProposal: [
-    "You became a member after this was proposed, so you have no vote on it.",
-    "आप इस प्रस्ताव के बाद सदस्य बने, इसलिए इस पर आपका मत नहीं है।",
+    "You became a member or replaced your signing keys after this was proposed, so you have no vote on it.",
+    "आप इस प्रस्ताव के बाद सदस्य बने या आपकी हस्ताक्षर कुंजियाँ बाद में बदलीं, इसलिए इस पर आपका मत नहीं है।",
   ],
   decidedVotes: ["Decided", "जो तय हुआ"],
   adopted: ["adopted", "पारित"],
@@ -553,6 +644,217 @@ export const TEXTS = {
     "समन्वयकों के लॉग की प्रविष्टि {index} में दर्ज; वह हर समन्वयक के पास एक जैसी है।",
   ],
 
+  pendingVotes: ["Proposals that await your vote: {count}", "आपके मत की प्रतीक्षा में प्रस्ताव: {count}"],
+  candidateNote: [
+    "You can use the pool now. To get a vote, ask a member to propose your admission.",
+    "आप पूल अभी से इस्तेमाल कर सकते हैं। मताधिकार के लिए किसी सदस्य से अपनी सदस्यता का प्रस्ताव रखने को कहें।",
+  ],
+  issuedKeyNote: [
+    "Another account issued this API key, so it cannot vote, propose or register a first signing key. Sign in with a key of your own.",
+    "यह API कुंजी किसी और खाते ने जारी की है, इसलिए इससे मत देना, प्रस्ताव रखना या पहली हस्ताक्षर कुंजी दर्ज करना संभव नहीं। अपनी खुद की कुंजी से साइन इन करें।",
+  ],
+  ballotPublic: [
+    "Your ballot is public: everyone who can read the record sees your name and your vote.",
+    "आपका मतपत्र सार्वजनिक है: अभिलेख पढ़ सकने वाला हर व्यक्ति आपका नाम और मत देखेगा।",
+  ],
+  ballotHidden: [
+    "Your ballot stays out of the public record, but the people who run coordinators can read it.",
+    "आपका मतपत्र सार्वजनिक अभिलेख में नहीं जाता, पर समन्वयक चलाने वाले उसे पढ़ सकते हैं।",
+  ],
+  ballotSigned: ["This browser signs it.", "यह ब्राउज़र उस पर हस्ताक्षर करता है।"],
+  ballotUnsigned: [
+    "It is unsigned until you register a signing key on the Account page.",
+    "खाता पन्ने पर हस्ताक्षर कुंजी दर्ज करने तक वह बिना हस्ताक्षर का रहता है।",
+  ],
+  overridden: ["overridden", "बाद में बदला गया"],
+  overriddenAt: [
+    "An operator has since changed this: see entry #{index} of the record.",
+    "बाद में एक संचालक ने इसे बदल दिया: अभिलेख की प्रविष्टि #{index} देखें।",
+  ],
+
+  motionTitle: ["Make a proposal", "प्रस्ताव रखें"],
+  motionKind: ["Proposal", "प्रस्ताव"],
+  motionSubmit: ["Put it to the vote", "मतदान के लिए रखें"],
+  motionPolicyHint: [
+    "To propose a change to the rules, edit the settings below.",
+    "नियम बदलने का प्रस्ताव रखने के लिए नीचे की सेटिंग बदलें।",
+  ],
+  subjectAccounts: ["Accounts, separated by commas", "खाते, अल्पविराम से अलग"],
+  subjectModelReference: ["The model’s hub name or URL", "हब पर मॉडल का नाम या URL"],
+  subjectEntry: ["Entry number in the record", "अभिलेख में प्रविष्टि की संख्या"],
+  kind_admit: ["Admit members", "सदस्य बनाएँ"],
+  kind_expel: ["Expel a member", "सदस्य को निकालें"],
+  kind_appoint: ["Appoint an operator", "संचालक नियुक्त करें"],
+  kind_recall: ["Recall an operator", "संचालक को पद से हटाएँ"],
+  kind_publish: ["Publish a model", "मॉडल प्रकाशित करें"],
+  kind_withdraw: ["Withdraw a model", "मॉडल हटाएँ"],
+  kind_overturn: ["Overturn an action", "कार्रवाई पलटें"],
+  motion_policy: ["Change the rules", "नियम बदले जाएँ"],
+  motion_admit: ["Admit {subject}, with a vote", "{subject} को मताधिकार के साथ सदस्य बनाया जाए"],
+  motion_expel: [
+    "Expel {subject}, and revoke their API keys",
+    "{subject} को निकाला जाए और उनकी API कुंजियाँ रद्द हों",
+  ],
+  motion_appoint: ["Appoint {subject} as an operator", "{subject} को संचालक बनाया जाए"],
+  motion_recall: ["Recall {subject} as an operator", "{subject} को संचालक पद से हटाया जाए"],
+  motion_publish: ["Publish the model {subject}", "मॉडल {subject} प्रकाशित किया जाए"],
+  motion_withdraw: ["Withdraw the model {subject}", "मॉडल {subject} हटाया जाए"],
+  motion_overturn: [
+    "Overturn entry #{subject} of the record",
+    "अभिलेख की प्रविष्टि #{subject} पलटी जाए",
+  ],
+
+  members: ["Members", "सदस्य"],
+  members_voters: ["With a vote: {count}", "मताधिकार वाले: {count}"],
+  members_operators: ["Operators: {count}", "संचालक: {count}"],
+  members_candidates: ["Candidates for admission: {count}", "सदस्यता के उम्मीदवार: {count}"],
+  memberUnsigned: ["no signing key", "हस्ताक्षर कुंजी नहीं"],
+  memberReplacing: ["key replacement due {when}", "कुंजी बदलने का समय: {when}"],
+
+  record: ["The public record", "सार्वजनिक अभिलेख"],
+  recordIntro: [
+    "Proposals, ballots, operators’ actions and ledger postings, as this coordinator reports them. To check the signatures and recount the votes, run:",
+    "प्रस्ताव, मतपत्र, संचालकों की कार्रवाइयाँ और बही की प्रविष्टियाँ, जैसी यह समन्वयक बताता है। हस्ताक्षर जाँचने और मत दोबारा गिनने के लिए यह चलाएँ:",
+  ],
+  recordShow: ["Show the record", "अभिलेख दिखाएँ"],
+  recordShowAll: ["Include ballots and ledger postings", "मतपत्र और बही की प्रविष्टियाँ भी दिखाएँ"],
+  newer: ["Newer", "नई"],
+  older: ["Older", "पुरानी"],
+  overturn: ["Propose to overturn", "पलटने का प्रस्ताव रखें"],
+  listAndMore: ["{shown} and {count} more", "{shown} और {count} अन्य"],
+  signed: ["signed", "हस्ताक्षरित"],
+  unsigned: ["unsigned", "बिना हस्ताक्षर"],
+  entryBy: ["by {who}", "{who} द्वारा"],
+  entryByVote: ["by the vote on {proposal}", "{proposal} पर मतदान से"],
+  entryIssuedKey: ["with an API key that {who} issued", "{who} की जारी की हुई API कुंजी से"],
+  entryReason: ["Reason: {reason}", "कारण: {reason}"],
+  entryOverrides: [
+    "This overrides the vote on {proposals}.",
+    "इससे {proposals} पर मतदान का निर्णय बदल गया।",
+  ],
+
+  // Keyed by a record entry's type (entry_) or action (action_). Most placeholders are its fields.
+  entry_start: [
+    "The record started. Members: {members}. Operators: {operators}. Models: {models}.",
+    "अभिलेख शुरू हुआ। सदस्य: {members}। संचालक: {operators}। मॉडल: {models}।",
+  ],
+  entry_coordinator_key: [
+    "The coordinator key {key_id} may now sign checkpoints.",
+    "समन्वयक की कुंजी {key_id} अब चेकपॉइंट पर हस्ताक्षर कर सकती है।",
+  ],
+  entry_posting: [
+    "Ledger posting. Earned: {earned}. Spent: {spent}.",
+    "बही की प्रविष्टि। कमाए: {earned}। खर्च किए: {spent}।",
+  ],
+  entry_proposal: [
+    "{author} opened proposal {id}: {motion}.",
+    "{author} ने प्रस्ताव {id} रखा: {motion}।",
+  ],
+  entry_ballot_yes: [
+    "{member} voted for {proposal} ({signed}).",
+    "{member} ने {proposal} के पक्ष में मत दिया ({signed})।",
+  ],
+  entry_ballot_no: [
+    "{member} voted against {proposal} ({signed}).",
+    "{member} ने {proposal} के विरोध में मत दिया ({signed})।",
+  ],
+  entry_result: [
+    "Result of {proposal}: {outcome}. {tally}",
+    "{proposal} का परिणाम: {outcome}। {tally}",
+  ],
+  entry_member_joined: [
+    "{member} became a member with a vote.",
+    "{member} को सदस्यता और मताधिकार मिला।",
+  ],
+  entry_member_left: ["{member} no longer has a vote.", "{member} का मताधिकार समाप्त हुआ।"],
+  entry_device_added: [
+    "{member} added the signing device {device}.",
+    "{member} ने हस्ताक्षर के लिए डिवाइस {device} जोड़ा।",
+  ],
+  entry_device_removed: [
+    "{member} removed the signing device {device}.",
+    "{member} ने हस्ताक्षर वाला डिवाइस {device} हटाया।",
+  ],
+  entry_api_key_recovered: [
+    "{member} used a signing key to get the API key {key}.",
+    "{member} ने हस्ताक्षर कुंजी से API कुंजी {key} ली।",
+  ],
+  entry_replacement_requested: [
+    "Device {device} asked to replace the signing keys of {member}, effective {when}.",
+    "डिवाइस {device} ने {member} की हस्ताक्षर कुंजियाँ बदलने का अनुरोध किया, जो {when} से लागू होगा।",
+  ],
+  entry_replacement_cancelled: [
+    "The replacement of the signing keys of {member} was cancelled.",
+    "{member} की हस्ताक्षर कुंजियाँ बदलने का अनुरोध रद्द हुआ।",
+  ],
+  entry_replacement_completed: [
+    "Device {device} replaced the signing keys of {member}.",
+    "डिवाइस {device} ने {member} की हस्ताक्षर कुंजियों की जगह ली।",
+  ],
+  action_policy: ["The rules were changed.", "नियम बदले गए।"],
+  action_publish: ["The model {subject} was published.", "मॉडल {subject} प्रकाशित हुआ।"],
+  action_withdraw: [
+    "The model {subject} was withdrawn, effective {when}.",
+    "मॉडल {subject} को {when} से हटाना तय हुआ।",
+  ],
+  action_cancel_withdrawal: [
+    "The withdrawal of the model {subject} was cancelled.",
+    "मॉडल {subject} को हटाना रद्द हुआ।",
+  ],
+  action_remove_model: ["The model {subject} was removed.", "मॉडल {subject} हटाया गया।"],
+  action_draft_model: [
+    "The draft model of {subject} was set to: {value}",
+    "{subject} का ड्राफ़्ट मॉडल अब यह है: {value}",
+  ],
+  action_exclude_worker: [
+    "The machine {subject} was excluded.",
+    "मशीन {subject} को बाहर किया गया।",
+  ],
+  action_readmit_worker: [
+    "The machine {subject} was readmitted.",
+    "मशीन {subject} को वापस लिया गया।",
+  ],
+  action_forget_worker: [
+    "The offline machine {subject} was removed from the list.",
+    "ऑफ़लाइन मशीन {subject} सूची से हटाई गई।",
+  ],
+  action_revoke_node: [
+    "The certificate of the machine {subject} was revoked.",
+    "मशीन {subject} का प्रमाणपत्र रद्द हुआ।",
+  ],
+  action_issue_key: [
+    "The API key {key} ({role}) was issued for {subject}.",
+    "{subject} के लिए API कुंजी {key} ({role}) जारी हुई।",
+  ],
+  action_revoke_key: [
+    "The API key {key} of {subject} was revoked.",
+    "{subject} की API कुंजी {key} रद्द हुई।",
+  ],
+  action_create_account: [
+    "The account {subject} ({role}) was created.",
+    "खाता {subject} ({role}) बनाया गया।",
+  ],
+  action_change_tier: [
+    "The tier of {subject} was changed from {before} to {value}.",
+    "{subject} की श्रेणी {before} से {value} की गई।",
+  ],
+  action_appoint: ["{subject} became an operator.", "{subject} को संचालक बनाया गया।"],
+  action_recall: ["{subject} is no longer an operator.", "{subject} अब संचालक नहीं हैं।"],
+  action_add_coordinator: ["The coordinator {subject} joined.", "समन्वयक {subject} जुड़ा।"],
+  action_remove_coordinator: [
+    "The coordinator {subject} was removed.",
+    "समन्वयक {subject} हटाया गया।",
+  ],
+  action_restore_backup: [
+    "The pool was restored from a backup. Entries made after that backup are missing.",
+    "पूल बैकअप से बहाल किया गया। उस बैकअप के बाद बनी प्रविष्टियाँ इसमें नहीं हैं।",
+  ],
+  action_overturn: ["Entry #{subject} was overturned.", "प्रविष्टि #{subject} पलटी गई।"],
+  action_claim_credits: [
+    "{by} claimed the credits that the machine {subject} earned before it had an owner.",
+    "{by} ने वे क्रेडिट लिए जो मशीन {subject} ने मालिक तय होने से पहले कमाए थे।",
+  ],
+
   policySummary: ["The rules in plain words", "नियम, सीधे शब्दों में"],
   ruleAnonymous: [
     "Anyone may send requests, even without a key.",
@@ -560,16 +862,24 @@ export const TEXTS = {
   ],
   ruleKeys: ["Requests require an API key.", "केवल कुंजी वाले पूछ सकते हैं।"],
   ruleMembers: [
-    "The members decide about these rules, and nobody else.",
-    "इन नियमों का फ़ैसला केवल सदस्य करते हैं।",
+    "Only the members decide on the rules, the models, new members and the operators.",
+    "नियम, मॉडल, नए सदस्य और संचालक केवल सदस्य ही तय करते हैं।",
   ],
   ruleOperators: [
-    "The operators can change these rules too, until they leave that to the members.",
-    "संचालक भी ये नियम बदल सकते हैं, जब तक वे यह काम सदस्यों को न सौंप दें।",
+    "The operators can also change the rules, models, members and operators, until they leave that to the members.",
+    "संचालक भी नियम, मॉडल, सदस्य और संचालक बदल सकते हैं, जब तक वे यह काम सदस्यों को न सौंप दें।",
   ],
   ruleVotes: [
-    "A vote lasts {open}. It counts if {quorum} of the members vote, and passes with more than {approval} of the votes.",
-    "मतदान {open} चलता है। {quorum} सदस्यों के मत देने पर वह मान्य है, और {approval} से ज़्यादा मत पक्ष में हों तो प्रस्ताव पारित होता है।",
+    "A vote lasts {open}, and passes with more than {approval} of the votes cast. At least {quorum} of the members must vote.",
+    "मतदान {open} चलता है, और {approval} से ज़्यादा मत पक्ष में हों तो प्रस्ताव पारित होता है। कम से कम {quorum} सदस्यों का मत देना ज़रूरी है।",
+  ],
+  ruleQuorumScale: [
+    "The quorum is also at least {scale} × the square root of the number of members, or a majority of them if that is less.",
+    "कोरम सदस्य-संख्या के वर्गमूल का कम से कम {scale} गुना भी होता है; सदस्यों का बहुमत इससे कम हो तो बहुमत काफ़ी है।",
+  ],
+  ruleEmergency: [
+    "Operators can exclude a machine or revoke a key. Each such action is in the record, and a vote can overturn it.",
+    "संचालक किसी मशीन को बाहर या किसी कुंजी को रद्द कर सकते हैं। ऐसी हर कार्रवाई अभिलेख में दर्ज होती है और मतदान से पलटी जा सकती है।",
   ],
   ruleLimits: ["{tier}: {limits}.", "{tier}: {limits}।"],
   limit: ["{value} {limit}", "{limit} {value}"],
@@ -757,6 +1067,13 @@ export const TEXTS = {
     "इनका फ़ैसला सदस्य करते हैं; बदलाव का प्रस्ताव “मिलकर” पन्ने पर रखें।",
   ],
 
+  publicReason: ["Reason, for the public record", "कारण, सार्वजनिक अभिलेख के लिए"],
+  publicReasonOptional: ["Public reason (optional)", "सार्वजनिक कारण (वैकल्पिक)"],
+  membersChooseModels: [
+    "The members choose the models; propose a change on the Together page.",
+    "मॉडल सदस्य चुनते हैं; “मिलकर” पन्ने पर बदलाव का प्रस्ताव रखें।",
+  ],
+
   publish: ["Publish a model", "मॉडल प्रकाशित करें"],
   publishIntro: [
     "Enter the model’s name on a hub such as Hugging Face. This coordinator reads the whole model once; workers then download their parts from the hub.",
@@ -896,11 +1213,18 @@ export const TEXTS = {
     "Recent contribution that earns the midpoint queue weight, in millionths of a credit",
     "कतार में बीच की प्राथमिकता के लिए हाल का योगदान, क्रेडिट के दस लाखवें हिस्सों में",
   ],
-  rule_votes_members_decide: ["Policy changes require a member vote", "ये नियम केवल सदस्य बदलते हैं"],
+  rule_votes_members_decide: [
+    "Only votes change the rules, models, members and operators",
+    "नियम, मॉडल, सदस्य और संचालक केवल मतदान से बदलते हैं",
+  ],
   rule_votes_open_minutes: ["Voting period", "मतदान की अवधि"],
   rule_votes_quorum_percent: [
     "Quorum: share of members who must vote",
     "कितने सदस्यों का मत देना ज़रूरी",
+  ],
+  rule_votes_quorum_scale: [
+    "Quorum: multiple of the square root of the number of members",
+    "कोरम: सदस्य-संख्या के वर्गमूल का गुणक",
   ],
   rule_votes_approval_percent: [
     "Share of yes votes that a proposal must exceed",

@@ -8,7 +8,6 @@ import com.microsoft.playwright.Page;
 import com.microsoft.playwright.options.ColorScheme;
 import com.microsoft.playwright.options.WaitForSelectorState;
 import coop.sahkar.coordinator.FreePort;
-import coop.sahkar.coordinator.accounts.HostKey;
 import coop.sahkar.deploy.cli.InProcessCli;
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.testing.ManualTime;
@@ -21,7 +20,6 @@ import java.util.Map;
 import java.util.concurrent.CopyOnWriteArrayList;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
-import tools.jackson.databind.ObjectMapper;
 
 /** The invitation and account pages of a pool that requires API keys. */
 class AccountPagesIT extends InBrowser {
@@ -271,11 +269,6 @@ class AccountPagesIT extends InBrowser {
         member.screenshot("join");
     }
 
-    private static void signUp(Page page, String name) {
-        page.locator("#signup-name").fill(name);
-        page.locator("#signup-name").press("Enter");
-    }
-
     private static String snippet(Page page, String language) {
         page.locator(".toggle-group").getByText(language).click();
         page.locator(".codebar").getByText(language).waitFor();
@@ -286,19 +279,5 @@ class AccountPagesIT extends InBrowser {
         ProcessBuilder builder = new ProcessBuilder(command).redirectErrorStream(true);
         builder.environment().put("SAHKAR_API_KEY", key);
         return new String(builder.start().getInputStream().readAllBytes(), StandardCharsets.UTF_8);
-    }
-
-    /** Creates an invitation, and returns the secret part of its link. */
-    private static String invite(Pool pool) throws Exception {
-        String key = HostKey.read(pool.scratch().resolve("coordinator/coordinator")).orElseThrow();
-        String body =
-                new Http(pool.address(), "authorization", "Bearer " + key)
-                        .post("/v1/invitations", "{}")
-                        .body();
-        return fragment(new ObjectMapper().readTree(body).get("link").asString());
-    }
-
-    private static String fragment(String link) {
-        return link.substring(link.indexOf('#') + 1);
     }
 }

@@ -137,8 +137,7 @@ class BrowserPagesIT extends InBrowser {
             proposal.locator("[aria-pressed=true]").waitFor();
             proposal.getByText("For it: 1. Against: 0.").waitFor();
             assertThat(pool().run("vote")).contains(reason);
-            page.locator("header").scrollIntoViewIfNeeded();
-            asha.screenshot("together");
+            proposal.getByText("It is unsigned").waitFor();
 
             page.getByLabel("Members, requests per minute").fill("60");
             page.getByPlaceholder("Why?").fill("so that <b>more</b> can ask");

@@ -55,6 +55,41 @@ class ChatsPageIT extends InBrowser {
             """;
 
     @Test
+    void theChosenAccountsAreRememberedAndSentUntilTheFieldIsCleared() throws Exception {
+        try (Visitor ila = visitor(1000, 720, ColorScheme.LIGHT)) {
+            Page page = ila.page();
+            ila.open("/");
+            Locator summary = page.locator(".served-by summary");
+            Locator field = page.locator(".served-by input");
+            summary.click();
+            field.fill("asha, bela");
+            page.getByText("the coordinator still sees it").waitFor();
+            ila.assertNoProblems();
+            ila.screenshot("served-by");
+
+            page.reload();
+            assertThat(summary.textContent()).contains("asha, bela");
+            assertThat(requestBody(ila)).contains("\"served_by\":[\"asha\",\"bela\"]");
+            summary.click();
+            field.fill(",");
+            assertThat(requestBody(ila))
+                    .as("a typo must not allow every worker")
+                    .contains("\"served_by\":[]");
+            field.clear();
+            assertThat(requestBody(ila)).doesNotContain("served_by");
+        }
+    }
+
+    private static String requestBody(Visitor visitor) {
+        String body =
+                visitor.page()
+                        .waitForRequest("**/v1/chat/completions", () -> visitor.ask("Hello"))
+                        .postData();
+        visitor.awaitReply();
+        return body;
+    }
+
+    @Test
     void aStarterPromptIsSentWithTheRememberedSamplingSettings() throws Exception {
         try (Visitor hema = visitor(1000, 720, ColorScheme.LIGHT)) {
             Page page = hema.page();

@@ -1,0 +1,134 @@
+// Registers, lists, removes and replaces the devices that sign a member's ballots.
+
+import { sendJson } from "./api.js";
+import { Copyable, section, Table } from "./controls.js";
+import { t } from "./i18n.js";
+import { h } from "./lib.js";
+import { ConfirmButton, LocalError, useAction } from "./requests.js";
+import {
+  CAN_SIGN,
+  createDeviceKey,
+  findDeviceKey,
+  MEMBER_PATH,
+  submitStatement,
+} from "./signing.js";
+
+/** @typedef {import("./membership.js").Membership} Membership */
+
+const DEVICE_CODE = /^MFkw[\w-]{118}$/;
+
+/** @param {{ onAdded: () => void }} props */
+function AddDeviceForm({ onAdded }) {
+  const action = useAction();
+  const add = (/** @type {any} */ event) => {
+    event.preventDefault();
+    const form = event.target;
+    const code = form.elements.code.value.replace(/\s/g, "");
+    action.run(async () => {
+      if (!DEVICE_CODE.test(code)) {
+        throw new LocalError("deviceCodeInvalid");
+      }
+      await submitStatement(`add-device ${code}`);
+      form.reset();
+      onAdded();
+    });
+  };
+  return [
+    h(
+      "form",
+      { class: "fields", onSubmit: add },
+      h(
+        "label",
+        {},
+        t("deviceCodeOfNew"),
+        h("input", { name: "code", required: true, autocomplete: "off", spellcheck: false }),
+      ),
+      h("button", { disabled: action.busy }, t("deviceAdd")),
+    ),
+    action.error,
+    h("p", { class: "muted" }, t("deviceAddHint")),
+  ];
+}
+
+/** The ways to register this browser. @param {{ membership: Membership }} props */
+function RegisterBrowser({ membership }) {
+  const { member, key, reload } = membership;
+  const action = useAction();
+  const ensureKey = async () => (await findDeviceKey(member)) ?? createDeviceKey(member.name);
+  const register = (/** @type {boolean} */ replace) =>
+    action.run(async () => {
+      await sendJson("POST", MEMBER_PATH, { public_key: (await ensureKey()).code, replace });
+      reload();
+    });
+  const button = (/** @type {string} */ label, /** @type {() => void} */ onClick) =>
+    h("button", { type: "button", class: "primary", disabled: action.busy, onClick }, label);
+  if (member.devices.length === 0 && member.own_key) {
+    return [
+      h("p", {}, t("noSigningKey")),
+      button(t("deviceRegister"), () => register(false)),
+      action.error,
+    ];
+  }
+  return [
+    member.devices.length === 0
+      ? h("p", {}, t("issuedKeyNote"))
+      : key
+        ? [
+            h("p", {}, t("deviceCodeHint")),
+            h(Copyable, {
+              id: "device-code",
+              label: t("deviceCode", { id: key.id }),
+              text: key.code,
+            }),
+          ]
+        : h(
+            "p",
+            {},
+            button(t("deviceShowCode"), () => action.run(() => ensureKey().then(reload))),
+          ),
+    (!key || member.replacement?.device !== key.id) &&
+      h(
+        "p",
+        {},
+        t("replacementIntro"),
+        " ",
+        h(ConfirmButton, {
+          label: t("replacementStart"),
+          name: t("replacementStart"),
+          warning: t("replacementConfirm"),
+          disabled: action.busy,
+          onConfirm: () => register(true),
+        }),
+      ),
+    action.error,
+  ];
+}
+
+/** @param {{ membership: Membership }} props */
+export function Devices({ membership }) {
+  const { member, key, signs, reload } = membership;
+  const action = useAction();
+  const row = (/** @type {string} */ id) => ({
+    key: id,
+    cells: [
+      [h("code", {}, id), id === key?.id && [" ", h("span", { class: "good" }, t("thisBrowser"))]],
+      signs &&
+        member.devices.length > 1 &&
+        h(ConfirmButton, {
+          label: t("removeMachine"),
+          name: t("deviceRemoveNamed", { id }),
+          disabled: action.busy,
+          onConfirm: () => action.run(() => submitStatement(`remove-device ${id}`).then(reload)),
+        }),
+    ],
+  });
+  return section(
+    "devices",
+    t("devices"),
+    h("p", {}, t("devicesIntro")),
+    h(Table, { name: "devices", titles: [t("device"), ""], rows: member.devices.map(row) }),
+    action.error,
+    signs && h(AddDeviceForm, { onAdded: reload }),
+    !signs && (CAN_SIGN ? h(RegisterBrowser, { membership }) : h("p", {}, t("signingUnavailable"))),
+  );
+}

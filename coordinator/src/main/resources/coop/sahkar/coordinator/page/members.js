@@ -1,0 +1,45 @@
+// Lists the members, the operators and the candidates for admission.
+
+import { section } from "./controls.js";
+import { formatTime, t } from "./i18n.js";
+import { h, useState } from "./lib.js";
+import { Pagination } from "./machines.js";
+
+/**
+ * @typedef {Pick<import("./signing.js").Member, "name" | "votes" | "devices" | "replacement">
+ *     & { operator: boolean }} ListedMember
+ */
+
+const PAGE_SIZE = 50;
+
+/** @param {ListedMember} member */
+function renderMember({ name, devices, replacement }) {
+  const note = replacement
+    ? t("memberReplacing", { when: formatTime(replacement.effective_at) })
+    : devices.length === 0 && t("memberUnsigned");
+  return h("li", { key: name }, name, note && h("small", {}, ` (${note})`));
+}
+
+/** @param {{ group: "voters" | "operators" | "candidates", members: ListedMember[] }} props */
+function Group({ group, members }) {
+  const [requested, setFirst] = useState(0);
+  const total = members.length;
+  const first = requested < total ? requested : 0;
+  const data = members.slice(first, first + PAGE_SIZE);
+  return [
+    h("h3", {}, t(`members_${group}`, { count: total })),
+    h("ul", { id: group, class: "members" }, data.map(renderMember)),
+    h(Pagination, { page: { total, first, data }, pageSize: PAGE_SIZE, onNavigate: setFirst }),
+  ];
+}
+
+/** @param {{ members: ListedMember[] }} props */
+export function Members({ members }) {
+  return section(
+    "members",
+    t("members"),
+    h(Group, { group: "voters", members: members.filter((member) => member.votes) }),
+    h(Group, { group: "operators", members: members.filter((member) => member.operator) }),
+    h(Group, { group: "candidates", members: members.filter((member) => !member.votes) }),
+  );
+}

@@ -1,0 +1,135 @@
+// The signed-in member's devices, the warning about a pending key replacement, and recovery from a
+// revoked API key.
+
+import { getApiKey } from "./api.js";
+import { bidiIsolate, formatTime, t } from "./i18n.js";
+import { h, useEffect, useState } from "./lib.js";
+import { useAction, useFetch } from "./requests.js";
+import { CAN_SIGN, findDeviceKey, MEMBER_PATH, recoverApiKey, submitStatement } from "./signing.js";
+
+/**
+ * @typedef {object} Membership
+ * @property {import("./signing.js").Member} member
+ * @property {import("./signing.js").DeviceKey | null} key this browser's key
+ * @property {boolean} signs whether that key is registered
+ * @property {() => void} reload
+ */
+
+/** The name of the coordinator's own API key, which has no account. */
+const HOST_OPERATOR = "operator-of-the-host";
+
+const SIGNER_STORAGE_KEY = "sahkar.signer";
+
+/** Remembers for whom this browser signs. @param {import("./signing.js").Member | null} member */
+function storeSigner(member) {
+  try {
+    localStorage.setItem(SIGNER_STORAGE_KEY, JSON.stringify(member));
+  } catch {
+    // Recovery is not offered.
+  }
+}
+
+/** @returns {import("./signing.js").Member | null} */
+function loadSigner() {
+  try {
+    return JSON.parse(localStorage.getItem(SIGNER_STORAGE_KEY) ?? "null");
+  } catch {
+    return null;
+  }
+}
+
+// The next user of this browser is not offered the account of a member who signed out.
+addEventListener("sahkar-key-set", () => storeSigner(null));
+
+/**
+ * Whether the account is a member or a candidate for admission.
+ * @param {import("./governance.js").Account | null} account
+ */
+export function hasMemberRole(account) {
+  return (
+    account?.role === "member" ||
+    (account?.role === "operator" && account.account !== HOST_OPERATOR)
+  );
+}
+
+/**
+ * @param {import("./governance.js").Account | null} account
+ * @param {number} pollMillis
+ * @returns {Membership | null} null while loading, and for other roles
+ */
+export function useMembership(account, pollMillis) {
+  const { value: member, reload } = useFetch(hasMemberRole(account) ? MEMBER_PATH : "", pollMillis);
+  const [membership, setMembership] = useState(/** @type {Membership | null} */ (null));
+  useEffect(() => {
+    let active = true;
+    if (member) {
+      findDeviceKey(member).then((key) => {
+        if (active) {
+          const signs = CAN_SIGN && member.devices.includes(key?.id);
+          storeSigner(signs ? member : null);
+          setMembership({ member, key, signs, reload });
+        }
+      });
+    }
+    return () => {
+      active = false;
+    };
+  }, [member]);
+  return member && membership?.member.name === account?.account ? membership : null;
+}
+
+/** Shown on every page: an unnoticed replacement takes the member's vote. @param {{ membership: Membership }} props */
+export function ReplacementWarning({ membership }) {
+  const { member, key, signs, reload } = membership;
+  const action = useAction();
+  if (!member.replacement) {
+    return null;
+  }
+  const { device, effective_at } = member.replacement;
+  const values = { device, when: formatTime(effective_at) };
+  const cancel = () => action.run(() => submitStatement("cancel-replacement").then(reload));
+  return h(
+    "div",
+    { class: "error replacement-warning", role: "alert" },
+    h(
+      "p",
+      {},
+      h("strong", {}, t(device === key?.id ? "replacementHere" : "replacementElsewhere", values)),
+    ),
+    signs
+      ? h(
+          "button",
+          { type: "button", class: "danger", disabled: action.busy, onClick: cancel },
+          t("replacementCancel"),
+        )
+      : h(
+          "p",
+          {},
+          t(member.devices.length > 0 ? "replacementHowToCancel" : "replacementRegisterToCancel"),
+        ),
+    action.error,
+  );
+}
+
+/**
+ * Gets a new API key, so that an operator cannot silence a member by revoking theirs.
+ * @param {{ onRecovered: (apiKey: string) => void }} props
+ */
+export function RecoverAccount({ onRecovered }) {
+  const action = useAction();
+  const member = loadSigner();
+  if (!member || !getApiKey()) {
+    return null;
+  }
+  const recover = () => action.run(() => recoverApiKey(member).then(onRecovered));
+  return [
+    h(
+      "p",
+      {},
+      t("recoverIntro", { name: bidiIsolate(member.name) }),
+      " ",
+      h("button", { type: "button", disabled: action.busy, onClick: recover }, t("recover")),
+    ),
+    action.error,
+  ];
+}
