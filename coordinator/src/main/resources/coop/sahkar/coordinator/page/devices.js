@@ -59,6 +59,9 @@ function RegisterBrowser({ membership }) {
     action.run(async () => {
       await sendJson("POST", MEMBER_PATH, { public_key: (await ensureKey()).code, replace });
       reload();
+      if (replace) {
+        scrollTo({ top: 0 }); // to the warning
+      }
     });
   const button = (/** @type {string} */ label, /** @type {() => void} */ onClick) =>
     h("button", { type: "button", class: "primary", disabled: action.busy, onClick }, label);

@@ -43,7 +43,7 @@ function NewKeyForm({ onCreated }) {
   return [
     h(
       "form",
-      { class: "fields", onSubmit: create },
+      { class: "fields wide", onSubmit: create },
       h("label", {}, t("keyOwner"), h("input", { name: "account", required: true, maxLength: 64 })),
       h(
         "label",

@@ -3,7 +3,7 @@
 import { sendJson, withReason } from "./api.js";
 import { formatBytes, formatPercent, formatTime, t } from "./i18n.js";
 import { h, useEffect, useState } from "./lib.js";
-import { ConfirmButton, ReasonInput, useAction, useFetch } from "./requests.js";
+import { ConfirmButton, useAction, useFetch } from "./requests.js";
 
 /** @typedef {import("./pool.js").Model} Model */
 
@@ -115,8 +115,7 @@ function Publishing({ models }) {
     event.preventDefault();
     const form = event.target;
     const request = { model: form.elements.model.value };
-    const path = withReason("v1/publications", form.elements.reason.value);
-    if (await action.run(() => sendJson("POST", path, request))) {
+    if (await action.run(() => sendJson("POST", "v1/publications", request))) {
       form.reset();
       response.reload();
     }
@@ -149,7 +148,6 @@ function Publishing({ models }) {
         { id: "files" },
         files.map((file) => h("option", { value: file, key: file })),
       ),
-      h(ReasonInput, null),
       h("button", { class: "primary", disabled: action.busy }, t("publishSubmit")),
     ),
     action.error,
@@ -200,6 +198,7 @@ export function Models({ models, membersDecide }) {
           ),
           !membersDecide &&
             h(ConfirmButton, {
+              key: String(withdrawn),
               label: t(withdrawn ? "cancelWithdrawal" : "withdraw"),
               name: withdrawn
                 ? `${t("cancelWithdrawal")}: ${model.name}`

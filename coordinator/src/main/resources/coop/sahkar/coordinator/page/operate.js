@@ -74,6 +74,7 @@ function Workers({ pool, membersDecide }) {
         });
     if (machine.doing === "excluded") {
       return h(ConfirmButton, {
+        key: "readmit",
         label: t("readmit"),
         name: `${t("readmit")}: ${machineName}`,
         disabled: action.busy,

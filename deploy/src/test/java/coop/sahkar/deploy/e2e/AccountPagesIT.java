@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import com.microsoft.playwright.Locator;
 import com.microsoft.playwright.Page;
+import com.microsoft.playwright.Route;
 import com.microsoft.playwright.options.ColorScheme;
 import com.microsoft.playwright.options.WaitForSelectorState;
 import coop.sahkar.coordinator.FreePort;
@@ -18,6 +19,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -174,6 +176,45 @@ class AccountPagesIT extends InBrowser {
                     .waitFor(new Locator.WaitForOptions().setState(WaitForSelectorState.DETACHED));
             assertThat(run(key, "sh", "-c", snippet(page, "curl"))).contains("invalid_api_key");
         }
+    }
+
+    /** The machine is mocked: only a pool with TLS has proven owners. */
+    @Test
+    void aMemberClaimsCreditsAndRestrictsANewKey() throws Exception {
+        AtomicLong unclaimed = new AtomicLong(2_500_000);
+        try (Visitor ila = visitor(1000, 900, ColorScheme.LIGHT)) {
+            Page page = ila.page();
+            page.route(
+                    "**/v1/account/machines",
+                    route ->
+                            route.fulfill(
+                                    new Route.FulfillOptions()
+                                            .setBody(machineList(unclaimed.get()))));
+            page.route(
+                    "**/v1/account/machines/attic/claim",
+                    route -> {
+                        unclaimed.set(0);
+                        route.fulfill(new Route.FulfillOptions().setBody("{}"));
+                    });
+            ila.setApiKey(pool().createKey("ila"));
+            ila.open("/account");
+            page.locator("main.page").getByLabel("Only machines of").fill("ila");
+            page.getByText("Make a key").click();
+            page.locator(".keys").getByText("Only machines of \u2068ila").waitFor();
+
+            Locator claim = page.locator(".own-machines").getByText("Claim");
+            assertThat(claim.textContent()).isEqualTo("Claim 2.5 credits");
+            claim.scrollIntoViewIfNeeded();
+            ila.screenshot("claim");
+            assertThat(page.waitForRequest("**/claim", claim::click).method()).isEqualTo("POST");
+            page.waitForCondition(() -> claim.count() == 0);
+            ila.assertNoProblems();
+        }
+    }
+
+    private static String machineList(long unclaimedMicros) {
+        return "{\"data\":[{\"id\":\"attic\",\"joined_at\":1,\"connected\":true,\"unclaimed_micros\":%s}]}"
+                .formatted(unclaimedMicros);
     }
 
     @Test

@@ -238,6 +238,39 @@ class GovernancePagesIT extends InBrowser {
         }
     }
 
+    @Test
+    void anOperatorsReasonsForModelsAndMachinesAreRecorded(@TempDir Path folder) throws Exception {
+        try (InProcessPool pool = InProcessPool.start(folder, ManualTime.START);
+                Visitor jai = visitor(pool, 1000, 800, ColorScheme.LIGHT)) {
+            pool.serve(1);
+            Page page = jai.page();
+            jai.setApiKey(pool.createKey("jai", "--role", "operator"));
+            jai.open("/operate?models");
+            confirm(page.locator(".rows"), "Withdraw ", "outdated");
+            confirm(page.locator(".rows"), "Keep it after all", "still in use");
+            page.locator(".rows").getByLabel("Withdraw ").waitFor();
+
+            page.locator(".tabs").getByText("Machines").click();
+            Locator machines = page.locator("[aria-labelledby=machines]");
+            confirm(machines, "Exclude", "wrong results");
+            confirm(machines, "Readmit", "repaired");
+            awaitGone(machines.getByLabel("Readmit"));
+
+            assertThat(readRecord(jai))
+                    .contains(
+                            "Reason: outdated",
+                            "Reason: still in use",
+                            "excluded.\nReason: wrong results",
+                            "readmitted.\nReason: repaired");
+        }
+    }
+
+    private static void confirm(Locator list, String action, String reason) {
+        list.getByLabel(action).click();
+        submit(list.getByLabel("reason"), reason);
+        awaitGone(list.getByLabel("reason"));
+    }
+
     private Visitor join(Pool pool, String name) throws Exception {
         Visitor member = visitor(pool, 1000, 900, ColorScheme.LIGHT);
         member.open("/invite#" + invite(pool));
