@@ -272,7 +272,7 @@ class GovernancePagesIT extends InBrowser {
     }
 
     private Visitor join(Pool pool, String name) throws Exception {
-        Visitor member = visitor(pool, 1000, 900, ColorScheme.LIGHT);
+        Visitor member = visitor(pool, 1000, 870, ColorScheme.LIGHT);
         member.open("/invite#" + invite(pool));
         signUp(member.page(), name);
         member.page().getByText("holds the key that signs your ballots").waitFor();

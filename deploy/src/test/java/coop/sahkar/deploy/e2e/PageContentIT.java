@@ -296,6 +296,7 @@ class PageContentIT extends InBrowser {
                                 "parts",
                                 List.of(part)));
         fields.put("relayed", true);
+        fields.put("links", List.of());
         return fields;
     }
 
