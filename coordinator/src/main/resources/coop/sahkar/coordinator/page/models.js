@@ -1,6 +1,6 @@
 // Model management for operators: publishing and withdrawing.
 
-import { sendJson } from "./api.js";
+import { sendJson, withReason } from "./api.js";
 import { formatBytes, formatPercent, formatTime, t } from "./i18n.js";
 import { h, useEffect, useState } from "./lib.js";
 import { ConfirmButton, useAction, useFetch } from "./requests.js";
@@ -172,19 +172,21 @@ function Publishing({ models }) {
   ];
 }
 
-/** @param {{ models: Model[] }} props */
-export function Models({ models }) {
+/** @param {{ models: Model[], membersDecide: boolean }} props */
+export function Models({ models, membersDecide }) {
   const action = useAction();
   return h(
     "section",
     { "aria-labelledby": "models" },
     h("h2", { id: "models" }, t("models")),
+    membersDecide && h("p", {}, t("membersChooseModels")),
     models.length === 0 && h("p", {}, t("noModels")),
     h(
       "ul",
       { class: "rows" },
       models.map((model) => {
         const path = `v1/models/${encodeURIComponent(model.id)}/withdrawal`;
+        const withdrawn = model.withdrawn_at > 0;
         return h(
           "li",
           { key: model.id },
@@ -192,25 +194,24 @@ export function Models({ models }) {
             "span",
             {},
             h("bdi", {}, model.name),
-            model.withdrawn_at > 0 &&
-              h("small", {}, t("withdrawn", { when: formatTime(model.withdrawn_at) })),
+            withdrawn && h("small", {}, t("withdrawn", { when: formatTime(model.withdrawn_at) })),
           ),
-          model.withdrawn_at > 0
-            ? h(
-                "button",
-                {
-                  type: "button",
-                  disabled: action.busy,
-                  onClick: () => action.run(() => sendJson("DELETE", path)),
-                },
-                t("cancelWithdrawal"),
-              )
-            : h(ConfirmButton, {
-                label: t("withdraw"),
-                name: t("withdrawNamed", { model: model.name }),
-                disabled: action.busy,
-                onConfirm: () => action.run(() => sendJson("POST", path, {})),
-              }),
+          !membersDecide &&
+            h(ConfirmButton, {
+              key: String(withdrawn),
+              label: t(withdrawn ? "cancelWithdrawal" : "withdraw"),
+              name: withdrawn
+                ? `${t("cancelWithdrawal")}: ${model.name}`
+                : t("withdrawNamed", { model: model.name }),
+              reason: "optional",
+              disabled: action.busy,
+              onConfirm: (reason) =>
+                action.run(() =>
+                  withdrawn
+                    ? sendJson("DELETE", withReason(path, reason))
+                    : sendJson("POST", withReason(path, reason), {}),
+                ),
+            }),
         );
       }),
     ),

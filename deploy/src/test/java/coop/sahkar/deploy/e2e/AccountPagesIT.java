@@ -5,10 +5,10 @@ import static org.awaitility.Awaitility.await;
 
 import com.microsoft.playwright.Locator;
 import com.microsoft.playwright.Page;
+import com.microsoft.playwright.Route;
 import com.microsoft.playwright.options.ColorScheme;
 import com.microsoft.playwright.options.WaitForSelectorState;
 import coop.sahkar.coordinator.FreePort;
-import coop.sahkar.coordinator.accounts.HostKey;
 import coop.sahkar.deploy.cli.InProcessCli;
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.testing.ManualTime;
@@ -19,9 +19,9 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
-import tools.jackson.databind.ObjectMapper;
 
 /** The invitation and account pages of a pool that requires API keys. */
 class AccountPagesIT extends InBrowser {
@@ -178,6 +178,45 @@ class AccountPagesIT extends InBrowser {
         }
     }
 
+    /** The machine is mocked: only a pool with TLS has proven owners. */
+    @Test
+    void aMemberClaimsCreditsAndRestrictsANewKey() throws Exception {
+        AtomicLong unclaimed = new AtomicLong(2_500_000);
+        try (Visitor ila = visitor(1000, 900, ColorScheme.LIGHT)) {
+            Page page = ila.page();
+            page.route(
+                    "**/v1/account/machines",
+                    route ->
+                            route.fulfill(
+                                    new Route.FulfillOptions()
+                                            .setBody(machineList(unclaimed.get()))));
+            page.route(
+                    "**/v1/account/machines/attic/claim",
+                    route -> {
+                        unclaimed.set(0);
+                        route.fulfill(new Route.FulfillOptions().setBody("{}"));
+                    });
+            ila.setApiKey(pool().createKey("ila"));
+            ila.open("/account");
+            page.locator("main.page").getByLabel("Only machines of").fill("ila");
+            page.getByText("Make a key").click();
+            page.locator(".keys").getByText("Only machines of \u2068ila").waitFor();
+
+            Locator claim = page.locator(".own-machines").getByText("Claim");
+            assertThat(claim.textContent()).isEqualTo("Claim 2.5 credits");
+            claim.scrollIntoViewIfNeeded();
+            ila.screenshot("claim");
+            assertThat(page.waitForRequest("**/claim", claim::click).method()).isEqualTo("POST");
+            page.waitForCondition(() -> claim.count() == 0);
+            ila.assertNoProblems();
+        }
+    }
+
+    private static String machineList(long unclaimedMicros) {
+        return "{\"data\":[{\"id\":\"attic\",\"joined_at\":1,\"connected\":true,\"unclaimed_micros\":%s}]}"
+                .formatted(unclaimedMicros);
+    }
+
     @Test
     void aPoolWithTlsGivesEachMachineItsOwnInstallCommand(@TempDir Path folder) throws Exception {
         String address = Pool.LOOPBACK + ":" + FreePort.pick(Pool.LOOPBACK);
@@ -271,11 +310,6 @@ class AccountPagesIT extends InBrowser {
         member.screenshot("join");
     }
 
-    private static void signUp(Page page, String name) {
-        page.locator("#signup-name").fill(name);
-        page.locator("#signup-name").press("Enter");
-    }
-
     private static String snippet(Page page, String language) {
         page.locator(".toggle-group").getByText(language).click();
         page.locator(".codebar").getByText(language).waitFor();
@@ -286,19 +320,5 @@ class AccountPagesIT extends InBrowser {
         ProcessBuilder builder = new ProcessBuilder(command).redirectErrorStream(true);
         builder.environment().put("SAHKAR_API_KEY", key);
         return new String(builder.start().getInputStream().readAllBytes(), StandardCharsets.UTF_8);
-    }
-
-    /** Creates an invitation, and returns the secret part of its link. */
-    private static String invite(Pool pool) throws Exception {
-        String key = HostKey.read(pool.scratch().resolve("coordinator/coordinator")).orElseThrow();
-        String body =
-                new Http(pool.address(), "authorization", "Bearer " + key)
-                        .post("/v1/invitations", "{}")
-                        .body();
-        return fragment(new ObjectMapper().readTree(body).get("link").asString());
-    }
-
-    private static String fragment(String link) {
-        return link.substring(link.indexOf('#') + 1);
     }
 }
