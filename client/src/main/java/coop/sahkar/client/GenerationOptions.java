@@ -34,6 +34,8 @@ import java.util.TreeSet;
  *     the same text faster. It is not sent to other providers
  * @param drafts whether a pool may use speculative decoding. Batched tokens round differently in
  *     the last bits; if false, each token is computed on its own
+ * @param servedBy the names of the accounts whose workers may serve the request; empty for all that
+ *     the API key allows
  */
 public record GenerationOptions(
         int maxTokens,
@@ -51,7 +53,8 @@ public record GenerationOptions(
         Map<Integer, Float> logitBias,
         OptionalLong seed,
         String prediction,
-        boolean drafts) {
+        boolean drafts,
+        List<String> servedBy) {
 
     private static final int DEFAULT_PENALTY_WINDOW = 64;
 
@@ -60,6 +63,7 @@ public record GenerationOptions(
 
     public GenerationOptions {
         stop = List.copyOf(stop);
+        servedBy = List.copyOf(servedBy);
         logitBias = Map.copyOf(logitBias);
         requireNonNegative("maxTokens", maxTokens);
         requireNonNegative("topK", topK);
@@ -67,6 +71,44 @@ public record GenerationOptions(
         if (timeout.filter(t -> t.isZero() || t.isNegative()).isPresent()) {
             throw new IllegalArgumentException("timeout must be positive, not " + timeout.get());
         }
+    }
+
+    /** Creates options without a {@code servedBy} list. */
+    public GenerationOptions(
+            int maxTokens,
+            List<String> stop,
+            Optional<Duration> timeout,
+            float temperature,
+            int topK,
+            float topP,
+            float minP,
+            float typicalP,
+            float repetitionPenalty,
+            float frequencyPenalty,
+            float presencePenalty,
+            int penaltyWindow,
+            Map<Integer, Float> logitBias,
+            OptionalLong seed,
+            String prediction,
+            boolean drafts) {
+        this(
+                maxTokens,
+                stop,
+                timeout,
+                temperature,
+                topK,
+                topP,
+                minP,
+                typicalP,
+                repetitionPenalty,
+                frequencyPenalty,
+                presencePenalty,
+                penaltyWindow,
+                logitBias,
+                seed,
+                prediction,
+                drafts,
+                List.of());
     }
 
     public static Builder builder() {
@@ -88,6 +130,7 @@ public record GenerationOptions(
         addIf(names, "presence_penalty", presencePenalty != 0);
         addIf(names, "penalty_window", penaltyWindow != DEFAULT_PENALTY_WINDOW);
         addIf(names, "logit_bias", !logitBias.isEmpty());
+        addIf(names, "served_by", !servedBy.isEmpty());
         return names;
     }
 
@@ -121,6 +164,7 @@ public record GenerationOptions(
         private OptionalLong seed = OptionalLong.empty();
         private String prediction = "";
         private boolean drafts = true;
+        private List<String> servedBy = List.of();
 
         private Builder() {}
 
@@ -232,6 +276,22 @@ public record GenerationOptions(
             return this;
         }
 
+        /**
+         * Restricts the request to the workers of these accounts. It fails rather than use another
+         * worker, an older coordinator or an HTTP provider. The coordinator still sees the text.
+         *
+         * @throws IllegalArgumentException if no account is named, or a name is blank
+         */
+        public Builder servedBy(String... accounts) {
+            List<String> names = List.of(accounts);
+            if (names.isEmpty() || names.stream().anyMatch(String::isBlank)) {
+                throw new IllegalArgumentException(
+                        "served_by needs account names; leave it out to allow any worker");
+            }
+            servedBy = names;
+            return this;
+        }
+
         public GenerationOptions build() {
             return new GenerationOptions(
                     maxTokens,
@@ -249,7 +309,8 @@ public record GenerationOptions(
                     logitBias,
                     seed,
                     prediction,
-                    drafts);
+                    drafts,
+                    servedBy);
         }
     }
 }

@@ -131,7 +131,10 @@ public final class InferenceClient implements AutoCloseable {
     public int countTokens(InferenceRequest request) {
         for (Provider provider : dispatcher.providers()) {
             var offer = provider.profile().offer(request.model());
-            if (offer.isPresent()) {
+            boolean allowed =
+                    request.options().servedBy().isEmpty()
+                            || provider.profile().parameters().contains("served_by");
+            if (offer.isPresent() && allowed) {
                 return provider.countTokens(request, offer.get().model())
                         .orElseGet(() -> estimateTokens(request));
             }

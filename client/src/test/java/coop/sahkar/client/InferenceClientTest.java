@@ -6,6 +6,8 @@ import static org.assertj.core.api.Assertions.catchThrowableOfType;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.client.http.OpenAiProvider;
+import coop.sahkar.client.pool.PoolProvider;
+import coop.sahkar.client.provider.Offer;
 import coop.sahkar.client.routing.Policy;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.Span;
@@ -49,6 +51,36 @@ class InferenceClientTest {
             assertThat(completion.tokensPerSecond()).isEqualTo(1.0);
             assertThat(completion.answering().modelId()).isEqualTo("tiny@00");
             assertThat(completion.answering().route()).hasSize(1);
+        }
+    }
+
+    /** The fake pool, like an older coordinator, has only the unrestricted service. */
+    @Test
+    void restrictedRequestReachesNeitherAnOlderCoordinatorNorAFallback() throws IOException {
+        InferenceRequest restricted =
+                REQUEST.with(GenerationOptions.builder().servedBy("asha").build());
+        try (FakePool pool = FakePool.streaming("x");
+                InferenceClient client =
+                        InferenceClient.builder()
+                                .providers(
+                                        OpenAiProvider.at(
+                                                        "http://"
+                                                                + CoordinatorAddress.parse(
+                                                                        pool.address()))
+                                                .offers(Offer.of("tiny"))
+                                                .build(),
+                                        PoolProvider.at(
+                                                PoolProvider.NAME,
+                                                List.of(CoordinatorAddress.parse(pool.address())),
+                                                TestDefaults.HANG))
+                                .policy(Policy.FALLBACK)
+                                .build()) {
+            assertThatThrownBy(() -> client.complete(restricted))
+                    .hasMessageContainingAll(
+                            "does not accept served_by", "not a compatible coordinator");
+            assertThatThrownBy(() -> client.countTokens(restricted))
+                    .hasMessageContaining("not a compatible coordinator");
+            assertThat(pool.requests).isEmpty();
         }
     }
 

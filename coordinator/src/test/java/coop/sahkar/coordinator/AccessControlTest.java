@@ -16,6 +16,7 @@ import coop.sahkar.proto.v1.GenerationGrpc;
 import coop.sahkar.proto.v1.GetManifestRequest;
 import coop.sahkar.proto.v1.ModelsGrpc;
 import coop.sahkar.proto.v1.NodeReference;
+import coop.sahkar.proto.v1.RestrictedGenerationGrpc;
 import coop.sahkar.testing.TestDefaults;
 import io.grpc.CallOptions;
 import io.grpc.ClientCall;
@@ -75,7 +76,9 @@ class AccessControlTest extends TlsCoordinatorTest {
         "Models/List",
         "Pool/Status",
         "PublicRecord/GetCheckpoint",
-        "PublicRecord/GetEntries"
+        "PublicRecord/GetEntries",
+        "RestrictedGeneration/CountTokens",
+        "RestrictedGeneration/Generate"
     };
 
     private static final MethodDescriptor.Marshaller<byte[]> BYTES =
@@ -131,6 +134,7 @@ class AccessControlTest extends TlsCoordinatorTest {
                                 .map(s -> s.bindService().getServiceDescriptor()),
                         Stream.of(
                                 GenerationGrpc.getServiceDescriptor(),
+                                RestrictedGenerationGrpc.getServiceDescriptor(),
                                 AccountsGrpc.getServiceDescriptor()));
         services.flatMap(service -> service.getMethods().stream())
                 .forEach(method -> statuses.put(method.getFullMethodName(), call(channel, method)));

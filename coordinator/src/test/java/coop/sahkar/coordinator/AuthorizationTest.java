@@ -51,7 +51,7 @@ class AuthorizationTest extends TlsCoordinatorTest {
                 .isEqualTo(Status.Code.UNAUTHENTICATED);
         assertThat(statusOf(() -> ClusterGrpc.newBlockingStub(channel(operator)).remove(remove)))
                 .isEqualTo(Status.Code.NOT_FOUND);
-        assertThat(user.group(GroupRequest.getDefaultInstance()).getMembersList()).hasSize(1);
+        assertThat(worker.group(GroupRequest.getDefaultInstance()).getMembersList()).hasSize(1);
         assertThat(
                         statusOf(() ->
                                 LimitsGrpc.newBlockingStub(channels.getFirst())
@@ -60,13 +60,14 @@ class AuthorizationTest extends TlsCoordinatorTest {
     }
 
     @Test
-    void usersReadTheLedgerButNeedAnApiKeyForAccounts() throws Exception {
+    void usersNeedAnApiKeyForTheLedgerAndAccounts() throws Exception {
         ManagedChannel user = channel(user());
         assertThat(
-                        LedgerGrpc.newBlockingStub(user)
-                                .read(LedgerRequest.getDefaultInstance())
-                                .hasNext())
-                .isTrue();
+                        statusOf(() ->
+                                LedgerGrpc.newBlockingStub(user)
+                                        .read(LedgerRequest.getDefaultInstance())
+                                        .next()))
+                .isEqualTo(Status.Code.UNAUTHENTICATED);
         assertThat(
                         statusOf(() ->
                                 AccountsGrpc.newBlockingStub(user)

@@ -450,7 +450,8 @@ class CoordinatorTest {
         String model = publish(1);
         awaitReady();
         RouteQuery query =
-                new RouteQuery(model, 64, Set.of(), List.of(), null, 0, "", List.of("top_a"));
+                new RouteQuery(
+                        model, 64, Set.of(), List.of(), null, 0, "", List.of("top_a"), List.of());
         assertThat(coordinator.routes().select(query))
                 .isInstanceOfSatisfying(
                         RouteResult.NoRoute.class,

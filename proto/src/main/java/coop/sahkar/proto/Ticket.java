@@ -20,6 +20,8 @@ import java.util.List;
  *     repairs must preserve this
  * @param tailKey the public key to which the head encrypts what only the tail needs; empty if the
  *     route has no middle stage, or a worker that lacks this feature
+ * @param servedBy the names of the accounts whose workers may serve the session; empty for any.
+ *     Repairs must preserve this
  */
 public record Ticket(
         SessionId session,
@@ -32,9 +34,10 @@ public record Ticket(
         long expiresAtMillis,
         long generation,
         boolean extendedSampling,
-        ByteString tailKey) {
+        ByteString tailKey,
+        List<String> servedBy) {
 
-    /** A ticket without a tail key. */
+    /** A ticket without a tail key, which any worker may serve. */
     public Ticket(
             SessionId session,
             int epoch,
@@ -57,7 +60,8 @@ public record Ticket(
                 expiresAtMillis,
                 generation,
                 extendedSampling,
-                ByteString.EMPTY);
+                ByteString.EMPTY,
+                List.of());
     }
 
     /** A ticket whose route may include workers without extended sampling. */
@@ -92,6 +96,8 @@ public record Ticket(
      */
     public Ticket {
         stages = List.copyOf(stages);
+        servedBy = List.copyOf(servedBy);
+        require(servedBy.size() <= Limits.MAX_SERVED_BY, "a ticket's served_by count");
         require(epoch >= 1, "a ticket's epoch starts at 1");
         require(blockCount >= 1 && blockCount <= Limits.MAX_BLOCKS, "a ticket's block count");
         require(maxPositions >= 1 && maxPositions <= Limits.MAX_POSITIONS, "a ticket's positions");
@@ -117,7 +123,42 @@ public record Ticket(
                 expiresAtMillis,
                 generation,
                 extendedSampling,
-                key);
+                key,
+                servedBy);
+    }
+
+    /** Returns a copy that only the workers of these accounts may serve. */
+    public Ticket withServedBy(List<String> accounts) {
+        return new Ticket(
+                session,
+                epoch,
+                modelId,
+                blockCount,
+                stages,
+                account,
+                maxPositions,
+                expiresAtMillis,
+                generation,
+                extendedSampling,
+                tailKey,
+                accounts);
+    }
+
+    /** Returns a copy with another route, and therefore without a tail key. */
+    public Ticket withRoute(int newEpoch, List<RouteStage> route) {
+        return new Ticket(
+                session,
+                newEpoch,
+                modelId,
+                blockCount,
+                route,
+                account,
+                maxPositions,
+                expiresAtMillis,
+                generation,
+                extendedSampling,
+                ByteString.EMPTY,
+                servedBy);
     }
 
     public RouteStage head() {

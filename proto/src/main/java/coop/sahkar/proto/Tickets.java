@@ -160,6 +160,7 @@ public final class Tickets {
                 .setGeneration(ticket.generation())
                 .setExtendedSampling(ticket.extendedSampling())
                 .setTailKey(ticket.tailKey())
+                .addAllServedBy(ticket.servedBy())
                 .build();
     }
 
@@ -181,7 +182,8 @@ public final class Tickets {
                 wire.getExpiresAtMillis(),
                 wire.getGeneration(),
                 wire.getExtendedSampling(),
-                wire.getTailKey());
+                wire.getTailKey(),
+                wire.getServedByList());
     }
 
     private static Refused refused(Problem.Kind kind, String message) {

@@ -73,6 +73,10 @@ abstract sealed class ServiceBuilder<B extends ServiceBuilder<B>>
 
     /** Declares supported options beyond the common ones, for example {@code top_k}. */
     public B takes(String... names) {
+        if (Arrays.asList(names).contains("served_by")) {
+            throw new IllegalArgumentException(
+                    "an HTTP provider cannot enforce served_by; use a PoolProvider");
+        }
         parameters.addAll(Arrays.asList(names));
         return self();
     }

@@ -5,9 +5,12 @@ import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.GenerationGrpc;
+import coop.sahkar.proto.v1.RestrictedGenerationGrpc;
+import io.grpc.CallOptions;
 import io.grpc.Deadline;
 import io.grpc.Status;
 import io.grpc.stub.ClientCallStreamObserver;
+import io.grpc.stub.ClientCalls;
 import io.grpc.stub.ClientResponseObserver;
 import java.time.Duration;
 import org.jspecify.annotations.Nullable;
@@ -45,8 +48,15 @@ final class CoordinatorCall implements ClientResponseObserver<GenerateRequest, G
             @Nullable Deadline deadline,
             Time time) {
         CoordinatorCall call = new CoordinatorCall(coordinator, time);
-        GenerationGrpc.GenerationStub stub = GenerationGrpc.newStub(coordinator.channel());
-        (deadline == null ? stub : stub.withDeadline(deadline)).generate(request, call);
+        // An older coordinator would ignore served_by; it lacks the restricted service.
+        var method =
+                request.getServedByCount() == 0
+                        ? GenerationGrpc.getGenerateMethod()
+                        : RestrictedGenerationGrpc.getGenerateMethod();
+        ClientCalls.asyncServerStreamingCall(
+                coordinator.channel().newCall(method, CallOptions.DEFAULT.withDeadline(deadline)),
+                request,
+                call);
         return call;
     }
 

@@ -58,7 +58,10 @@ final class PoolMessages {
      * @param delivered text already delivered to the caller; appended to a raw prompt
      */
     static GenerateRequest.Builder input(InferenceRequest request, String model, String delivered) {
-        GenerateRequest.Builder message = GenerateRequest.newBuilder().setModel(model);
+        GenerateRequest.Builder message =
+                GenerateRequest.newBuilder()
+                        .setModel(model)
+                        .addAllServedBy(request.options().servedBy());
         return request.input() instanceof Input.Conversation conversation
                 ? message.setChat(chat(conversation.messages(), request.tools()))
                 : message.setPrompt(((Input.Prompt) request.input()).text() + delivered);

@@ -19,9 +19,12 @@ import coop.sahkar.proto.v1.CountTokensReply;
 import coop.sahkar.proto.v1.GenerationGrpc;
 import coop.sahkar.proto.v1.ListModelsRequest;
 import coop.sahkar.proto.v1.ModelsGrpc;
+import coop.sahkar.proto.v1.RestrictedGenerationGrpc;
+import io.grpc.CallOptions;
 import io.grpc.Channel;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
+import io.grpc.stub.ClientCalls;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -52,7 +55,8 @@ public final class PoolProvider implements Provider {
                     "frequency_penalty",
                     "presence_penalty",
                     "penalty_window",
-                    "logit_bias");
+                    "logit_bias",
+                    "served_by");
 
     private static final Set<Feature> FEATURES =
             Set.of(
@@ -186,12 +190,19 @@ public final class PoolProvider implements Provider {
 
     @Override
     public OptionalInt countTokens(InferenceRequest request, String model) {
+        var method =
+                request.options().servedBy().isEmpty()
+                        ? GenerationGrpc.getCountTokensMethod()
+                        : RestrictedGenerationGrpc.getCountTokensMethod();
         CountTokensReply reply =
                 callAnyCoordinator(channel ->
-                        GenerationGrpc.newBlockingStub(channel)
-                                .withDeadlineAfter(
-                                        time.stretch(RPC_TIMEOUT.toMillis()), TimeUnit.MILLISECONDS)
-                                .countTokens(PoolMessages.input(request, model, "").build()));
+                        ClientCalls.blockingUnaryCall(
+                                channel,
+                                method,
+                                CallOptions.DEFAULT.withDeadlineAfter(
+                                        time.stretch(RPC_TIMEOUT.toMillis()),
+                                        TimeUnit.MILLISECONDS),
+                                PoolMessages.input(request, model, "").build()));
         if (reply.hasProblem()) {
             throw InferenceException.of(
                     PoolMessages.failure(coop.sahkar.proto.Wire.fromWire(reply.getProblem())));

@@ -8,6 +8,7 @@ import coop.sahkar.governance.ApiKey;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.tls.HalfOpen;
 import java.net.InetAddress;
+import java.util.List;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -78,6 +79,16 @@ public final class ApiKeyAuthenticator {
                                 + " 'Authorization: Bearer "
                                 + ApiKeyFormat.PREFIX
                                 + "...'.");
+    }
+
+    /** Narrows the caller's {@code served_by} list to the accounts that a request names. */
+    public Result restrict(Caller caller, List<String> servedBy) {
+        try {
+            return new Result.Accepted(ServedBy.narrow(log.state(), caller, servedBy));
+        } catch (AccountService.RefusedException invalid) {
+            return new Result.Refused(
+                    Problem.inField(ServedBy.FIELD, String.valueOf(invalid.getMessage())));
+        }
     }
 
     /** Returns the API key in a request's headers; empty if there is none. */

@@ -79,6 +79,14 @@ public record Caller(
                 Tier.unlimited(AccessPolicy.MEMBER));
     }
 
+    /**
+     * Identifies the requests that may share cached state: those of one account with the same
+     * {@code served_by} list.
+     */
+    public String cacheOwner() {
+        return servedBy.isEmpty() ? account : account + servedBy;
+    }
+
     public boolean isOperator() {
         return authenticated && role == Role.OPERATOR;
     }

@@ -284,7 +284,7 @@ public final class Gateway implements AutoCloseable {
                 builder,
                 pool,
                 metrics,
-                PublicPoolGate.install(builder, pool, options, visibility),
+                VisibilityGate.install(builder, pool, options, visibility),
                 certificates,
                 new GenerationService(runner, metrics, authenticator, rateLimiter));
         InstallerRoutes.mount(builder, pool, options, certificates::coversBaseUrl);
@@ -535,6 +535,7 @@ public final class Gateway implements AutoCloseable {
                 services.addServices(pool.services())
                         .addServices(certificates.services())
                         .addService(generation)
+                        .addService(generation.restricted())
                         .addService(new AccountsGrpcService(pool.accessControl(), pool::status))
                         .supportedSerializationFormats(GrpcSerializationFormats.PROTO)
                         .maxRequestMessageLength(GatewayLimits.MAX_GRPC_MESSAGE_BYTES)

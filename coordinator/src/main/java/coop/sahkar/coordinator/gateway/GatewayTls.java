@@ -25,6 +25,7 @@ import coop.sahkar.proto.v1.PoolGrpc;
 import coop.sahkar.proto.v1.PublicRecordGrpc;
 import coop.sahkar.proto.v1.PublishersGrpc;
 import coop.sahkar.proto.v1.RelayGrpc;
+import coop.sahkar.proto.v1.RestrictedGenerationGrpc;
 import coop.sahkar.proto.v1.RoutesGrpc;
 import coop.sahkar.proto.v1.WorkerControlGrpc;
 import io.grpc.MethodDescriptor;
@@ -50,6 +51,7 @@ final class GatewayTls {
     private static final Set<String> PUBLIC_METHODS =
             Set.of(
                     GenerationGrpc.SERVICE_NAME,
+                    RestrictedGenerationGrpc.SERVICE_NAME,
                     PoolGrpc.SERVICE_NAME,
                     LedgerGrpc.SERVICE_NAME,
                     PublicRecordGrpc.SERVICE_NAME,

@@ -14,6 +14,7 @@ import coop.sahkar.coordinator.gateway.generation.GenerationRun;
 import coop.sahkar.coordinator.gateway.generation.GenerationRunner;
 import coop.sahkar.coordinator.gateway.generation.TokenizerClient;
 import coop.sahkar.coordinator.gateway.http.Callers;
+import coop.sahkar.coordinator.gateway.http.ServedByReader;
 import coop.sahkar.coordinator.gateway.request.GrpcResponseFormat;
 import coop.sahkar.coordinator.gateway.request.ToolCallHistory;
 import coop.sahkar.proto.Problem;
@@ -22,7 +23,9 @@ import coop.sahkar.proto.v1.CountTokensReply;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.GenerationGrpc;
+import coop.sahkar.proto.v1.RestrictedGenerationGrpc;
 import coop.sahkar.proto.v1.TokenizeRequest;
+import io.grpc.BindableService;
 import io.grpc.Deadline;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.StreamObserver;
@@ -74,10 +77,41 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
         StreamListener listener =
                 new StreamListener((ServerCallStreamObserver<GenerationEvent>) observer);
         ServiceRequestContext context = ServiceRequestContext.current();
-        switch (Callers.authenticate(authenticator, context)) {
+        switch (authenticate(request)) {
             case ApiKeyAuthenticator.Result.Refused(Problem problem) -> listener.refuse(problem);
             case ApiKeyAuthenticator.Result.Accepted(Caller caller) ->
                     resolveAndStart(completed, caller, deadline(context), listener);
+        }
+    }
+
+    /** Returns the same methods under the service name that older coordinators lack. */
+    BindableService restricted() {
+        return new RestrictedGenerationGrpc.RestrictedGenerationImplBase() {
+            @Override
+            public void generate(
+                    GenerateRequest request, StreamObserver<GenerationEvent> observer) {
+                GenerationService.this.generate(request, observer);
+            }
+
+            @Override
+            public void countTokens(
+                    GenerateRequest request, StreamObserver<CountTokensReply> observer) {
+                GenerationService.this.countTokens(request, observer);
+            }
+        };
+    }
+
+    private ApiKeyAuthenticator.Result authenticate(GenerateRequest request) {
+        ServiceRequestContext context = ServiceRequestContext.current();
+        if (Callers.authenticate(authenticator, context)
+                instanceof ApiKeyAuthenticator.Result.Refused refused) {
+            return refused;
+        }
+        try {
+            return new ApiKeyAuthenticator.Result.Accepted(
+                    ServedByReader.applyToGrpc(context, request.getServedByList()));
+        } catch (InvalidRequestException invalid) {
+            return new ApiKeyAuthenticator.Result.Refused(invalid.problem());
         }
     }
 
@@ -124,22 +158,22 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
 
     @Override
     public void countTokens(GenerateRequest request, StreamObserver<CountTokensReply> observer) {
-        switch (Callers.authenticate(authenticator, ServiceRequestContext.current())) {
+        switch (authenticate(request)) {
             case ApiKeyAuthenticator.Result.Refused(Problem problem) ->
                     respond(observer, countFailure(problem));
             case ApiKeyAuthenticator.Result.Accepted(Caller caller) -> {
                 var _ =
                         rateLimiter
                                 .acquireWithoutSession(caller)
-                                .thenCompose(
-                                        admission -> count(withPairedCalls(request), admission))
+                                .thenCompose(admission ->
+                                        count(withPairedCalls(request), caller, admission))
                                 .thenAccept(reply -> respond(observer, reply));
             }
         }
     }
 
     private CompletableFuture<CountTokensReply> count(
-            GenerateRequest request, RateLimiter.Decision admission) {
+            GenerateRequest request, Caller caller, RateLimiter.Decision admission) {
         Problem problem =
                 admission instanceof RateLimiter.Decision.Rejected(Problem limited, var _)
                         ? limited
@@ -159,7 +193,7 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
         } else {
             tokenize.setText(request.getPrompt()).setAddSpecial(true);
         }
-        return heads.tokenize(request.getModel(), tokenize)
+        return heads.tokenize(request.getModel(), caller.servedBy(), tokenize)
                 .thenApply(reply ->
                         reply.hasProblem()
                                 ? CountTokensReply.newBuilder()

@@ -44,7 +44,14 @@ public final class WorkerPseudonyms {
             hello.setWorkerId(pseudonym(hello.getWorkerId())).clearEndpoint().clearOwner();
             worker.getLatenciesBuilderList()
                     .forEach(peer -> peer.setWorkerId(pseudonym(peer.getWorkerId())));
-            worker.getShardsBuilderList().forEach(shard -> shard.clearFailure());
+            worker.getShardsBuilderList()
+                    .forEach(shard -> shard.clearFailure().clearDraftProblem());
+            for (var shard : worker.getAssignedBuilderList()) {
+                shard.clearSources();
+                if (shard.hasDraft()) {
+                    shard.getDraftBuilder().clearSources();
+                }
+            }
         }
         for (RepairStatus.Builder repair : redacted.getRepairsBuilder().getLastBuilderList()) {
             var lost = repair.getLostWorkersList().stream().map(this::pseudonym).toList();

@@ -78,7 +78,9 @@ public final class PoolRouteRepairer implements RouteRepairer {
         request.lost().forEach(id -> losses.recordLoss(current, id, liveness.clockMillis()));
         List<RouteStage> surviving = surviving(state, current, request.lost());
         SortedMap<String, WorkerPresence> holders = liveness.holders(model.id());
-        List<StageOffer> all = outdated(current).removeFrom(StageOffers.of(state, model, holders));
+        AllowedWorkers allowed = new AllowedWorkers(state, current.servedBy());
+        List<StageOffer> all =
+                outdated(current).removeFrom(allowed.filter(StageOffers.of(state, model, holders)));
         List<StageOffer> offers = without(all, request.lost());
         List<StageOffer> staying = StageOffers.withoutLeaving(offers, holders);
         Optional<List<StageOffer>> route =
@@ -87,10 +89,7 @@ public final class PoolRouteRepairer implements RouteRepairer {
             return new RouteResult.Found(sign(state, current, route.get(), request.epoch()));
         }
         return new RouteResult.NoRoute(
-                outdated(current)
-                        .explain(
-                                explainNoRoute(
-                                        state, model, surviving, offers, current.maxPositions())),
+                outdated(current).explain(explainNoRoute(state, model, surviving, offers, current)),
                 outlook(state, request, surviving, all));
     }
 
@@ -100,7 +99,9 @@ public final class PoolRouteRepairer implements RouteRepairer {
 
     private List<RouteStage> surviving(PoolState state, Ticket current, Set<String> excluded) {
         Set<String> outdated = outdated(current).ids();
+        AllowedWorkers allowed = new AllowedWorkers(state, current.servedBy());
         return current.stages().stream()
+                .filter(stage -> allowed.contains(stage.workerId()))
                 .filter(stage -> !outdated.contains(stage.workerId()))
                 .filter(stage -> !excluded.contains(stage.workerId()))
                 .filter(stage -> stillHoldsSession(liveness.of(stage.workerId()), current, stage))
@@ -247,16 +248,17 @@ public final class PoolRouteRepairer implements RouteRepairer {
                         .toList();
         Ticket next =
                 new Ticket(
-                        current.session(),
-                        epoch,
-                        current.modelId(),
-                        current.blockCount(),
-                        stages,
-                        current.account(),
-                        current.maxPositions(),
-                        unixMillis.getAsLong() + state.policy().ticketLifetimeMillis(),
-                        state.placement().generation(),
-                        current.extendedSampling());
+                                current.session(),
+                                epoch,
+                                current.modelId(),
+                                current.blockCount(),
+                                stages,
+                                current.account(),
+                                current.maxPositions(),
+                                unixMillis.getAsLong() + state.policy().ticketLifetimeMillis(),
+                                state.placement().generation(),
+                                current.extendedSampling())
+                        .withServedBy(current.servedBy());
         liveness.leases().onRerouted(current, next, liveness.clockMillis());
         return new SignedRoute(sealer.seal(next.withTailKey(liveness.leases().tailKey(stages))));
     }
@@ -266,9 +268,14 @@ public final class PoolRouteRepairer implements RouteRepairer {
             ModelRecord model,
             List<RouteStage> surviving,
             List<StageOffer> offers,
-            int positions) {
+            Ticket current) {
+        int positions = current.maxPositions();
         String name = model.manifest().name();
         List<Span> missing = missing(model, surviving, offers);
+        if (!missing.isEmpty() && !current.servedBy().isEmpty()) {
+            return new AllowedWorkers(state, current.servedBy())
+                    .noRoute(model, missing, RETRY_MILLIS);
+        }
         if (!missing.isEmpty()) {
             String shortfall = shortfalls.apply(model.id());
             String message =

@@ -12,6 +12,7 @@ import coop.sahkar.proto.PoolClock;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SessionId;
+import coop.sahkar.proto.Span;
 import coop.sahkar.proto.Ticket;
 import java.time.Instant;
 import java.util.Comparator;
@@ -109,7 +110,7 @@ public final class PoolRouteSelector implements RouteSelector {
             return new RouteResult.NoRoute(
                     needsUpgrade
                             ? unsupported(request.extendedSampling(), outdated)
-                            : explainNoRoute(state, model, offers, multiStage, positions));
+                            : explainNoRoute(state, model, request, offers, multiStage, positions));
         }
         List<StageOffer> stages = route.get().stages();
         return new RouteResult.Found(sign(state, model, stages, id, request, positions));
@@ -121,11 +122,14 @@ public final class PoolRouteSelector implements RouteSelector {
             SortedMap<String, WorkerPresence> holders,
             RouteQuery request) {
         SessionId session = request.session();
-        return StageOffers.of(state, model, holders).stream()
-                .filter(o -> !request.avoid().contains(o.workerId()))
-                .map(o ->
-                        session == null ? o : o.plusReserved(reservedPositions(o, session, model)))
-                .toList();
+        return new AllowedWorkers(state, request.servedBy())
+                .filter(StageOffers.of(state, model, holders)).stream()
+                        .filter(o -> !request.avoid().contains(o.workerId()))
+                        .map(o ->
+                                session == null
+                                        ? o
+                                        : o.plusReserved(reservedPositions(o, session, model)))
+                        .toList();
     }
 
     private int reservedPositions(StageOffer offer, SessionId session, ModelRecord model) {
@@ -157,16 +161,17 @@ public final class PoolRouteSelector implements RouteSelector {
                         .toList();
         Ticket ticket =
                 new Ticket(
-                        session,
-                        request.epoch() + 1,
-                        model.id(),
-                        model.manifest().blockCount(),
-                        stages,
-                        request.cacheScope(),
-                        positions,
-                        clock.latestUnixMillis() + state.policy().ticketLifetimeMillis(),
-                        state.placement().generation(),
-                        !request.extendedSampling().isEmpty());
+                                session,
+                                request.epoch() + 1,
+                                model.id(),
+                                model.manifest().blockCount(),
+                                stages,
+                                request.cacheScope(),
+                                positions,
+                                clock.latestUnixMillis() + state.policy().ticketLifetimeMillis(),
+                                state.placement().generation(),
+                                !request.extendedSampling().isEmpty())
+                        .withServedBy(request.servedBy());
         liveness.leases().onRouted(ticket, liveness.clockMillis());
         return new SignedRoute(sealer.seal(ticket.withTailKey(liveness.leases().tailKey(stages))));
     }
@@ -201,6 +206,7 @@ public final class PoolRouteSelector implements RouteSelector {
     private Problem explainNoRoute(
             PoolState state,
             ModelRecord model,
+            RouteQuery request,
             List<StageOffer> offers,
             SortedSet<String> multiStage,
             int positions) {
@@ -217,6 +223,14 @@ public final class PoolRouteSelector implements RouteSelector {
             int max = maxPositions(model, offers, multiStage, positions);
             return tooLong(
                     model, positions, "the workers' caches hold at most %d now".formatted(max));
+        }
+        if (!request.servedBy().isEmpty()) {
+            List<Span> missing =
+                    Coverage.missing(
+                            model.manifest().blockCount(),
+                            offers.stream().map(StageOffer::span).toList());
+            return new AllowedWorkers(state, request.servedBy())
+                    .noRoute(model, missing, RETRY_MILLIS);
         }
         Readiness readiness =
                 Readiness.of(

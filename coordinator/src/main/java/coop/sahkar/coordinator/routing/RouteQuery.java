@@ -20,6 +20,7 @@ import org.jspecify.annotations.Nullable;
  * @param cacheScope identifies the session's owner in tickets; empty for none. Workers share cached
  *     prefixes among sessions with the same value
  * @param extendedSampling the request's parameters that need workers with extended sampling
+ * @param servedBy the names of the accounts whose workers may be used; empty for any
  */
 public record RouteQuery(
         String model,
@@ -29,7 +30,8 @@ public record RouteQuery(
         @Nullable SessionId session,
         int epoch,
         String cacheScope,
-        List<String> extendedSampling) {
+        List<String> extendedSampling,
+        List<String> servedBy) {
 
     /**
      * The bonus for keeping a stage that holds the session, in microseconds per token: 200 ms of
@@ -41,6 +43,7 @@ public record RouteQuery(
         avoid = Set.copyOf(avoid);
         prefer = List.copyOf(prefer);
         extendedSampling = List.copyOf(extendedSampling);
+        servedBy = List.copyOf(servedBy);
     }
 
     /** Creates a request that workers of any release can serve. */
@@ -52,7 +55,7 @@ public record RouteQuery(
             @Nullable SessionId session,
             int epoch,
             String cacheScope) {
-        this(model, positions, avoid, prefer, session, epoch, cacheScope, List.of());
+        this(model, positions, avoid, prefer, session, epoch, cacheScope, List.of(), List.of());
     }
 
     /** Returns a request for the first route of a new session. */
@@ -71,7 +74,8 @@ public record RouteQuery(
                 cachedSession,
                 lastEpoch,
                 cacheScope,
-                extendedSampling);
+                extendedSampling,
+                servedBy);
     }
 
     /**
@@ -80,16 +84,45 @@ public record RouteQuery(
      */
     public RouteQuery withSharedPrefix(List<PreferredStage> holders) {
         return new RouteQuery(
-                model, positions, avoid, holders, session, epoch + 1, cacheScope, extendedSampling);
+                model,
+                positions,
+                avoid,
+                holders,
+                session,
+                epoch + 1,
+                cacheScope,
+                extendedSampling,
+                servedBy);
     }
 
     public RouteQuery withCacheScope(String scope) {
         return new RouteQuery(
-                model, positions, avoid, prefer, session, epoch, scope, extendedSampling);
+                model, positions, avoid, prefer, session, epoch, scope, extendedSampling, servedBy);
     }
 
     public RouteQuery withPositions(int newPositions) {
         return new RouteQuery(
-                model, newPositions, avoid, prefer, session, epoch, cacheScope, extendedSampling);
+                model,
+                newPositions,
+                avoid,
+                prefer,
+                session,
+                epoch,
+                cacheScope,
+                extendedSampling,
+                servedBy);
+    }
+
+    public RouteQuery withServedBy(List<String> accounts) {
+        return new RouteQuery(
+                model,
+                positions,
+                avoid,
+                prefer,
+                session,
+                epoch,
+                cacheScope,
+                extendedSampling,
+                accounts);
     }
 }

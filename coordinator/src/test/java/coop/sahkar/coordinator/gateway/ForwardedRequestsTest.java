@@ -11,6 +11,8 @@ import coop.sahkar.proto.v1.ClusterGrpc;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.GenerationGrpc;
 import coop.sahkar.proto.v1.GroupRequest;
+import coop.sahkar.proto.v1.PoolGrpc;
+import coop.sahkar.proto.v1.PoolStatusRequest;
 import coop.sahkar.proto.v1.RemoveRequest;
 import coop.sahkar.testing.TestDefaults;
 import io.grpc.ManagedChannel;
@@ -121,7 +123,12 @@ class ForwardedRequestsTest {
             ManagedChannel channel = forwardingChannel(gateway);
             try {
                 ClusterGrpc.ClusterBlockingStub cluster = ClusterGrpc.newBlockingStub(channel);
-                assertThat(cluster.group(GroupRequest.getDefaultInstance()).getCoordinatorId())
+                assertThatThrownBy(() -> cluster.group(GroupRequest.getDefaultInstance()))
+                        .hasMessageContaining("API key");
+                assertThat(
+                                PoolGrpc.newBlockingStub(channel)
+                                        .status(PoolStatusRequest.getDefaultInstance())
+                                        .getCoordinatorId())
                         .isEqualTo("c1");
                 assertThatThrownBy(() -> cluster.remove(RemoveRequest.getDefaultInstance()))
                         .hasMessageContaining("PERMISSION_DENIED: a proxy is in the way");

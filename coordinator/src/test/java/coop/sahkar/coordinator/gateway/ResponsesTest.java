@@ -206,7 +206,7 @@ class ResponsesTest {
         ResponseStore store = new ResponseStore();
         ArrayNode messages = Json.object().putArray("a").add("x".repeat(100_000));
         ResponseStore.StoredResponse stored =
-                new ResponseStore.StoredResponse("me", messages, Json.object());
+                new ResponseStore.StoredResponse("me", messages, Json.object(), List.of());
         int fits = (int) (GatewayLimits.MAX_RESPONSE_STORE_BYTES / 100_010);
         for (int i = 0; i <= fits; i++) {
             store.put("id" + i, stored, 0);
@@ -217,13 +217,14 @@ class ResponsesTest {
         assertThat(store.find("id" + fits, "me", GatewayLimits.STORED_RESPONSE_TTL_MILLIS))
                 .isNull();
         ArrayNode huge = Json.object().putArray("a").add("x".repeat(300_000));
-        store.put("huge", new ResponseStore.StoredResponse("me", huge, Json.object()), 0);
+        store.put(
+                "huge", new ResponseStore.StoredResponse("me", huge, Json.object(), List.of()), 0);
         assertThat(store.find("huge", "me", 0)).isNull();
         for (int i = 0; i <= GatewayLimits.MAX_STORED_RESPONSES; i++) {
             store.put(
                     "small" + i,
                     new ResponseStore.StoredResponse(
-                            "me", Json.object().putArray("a"), Json.object()),
+                            "me", Json.object().putArray("a"), Json.object(), List.of()),
                     0);
         }
         assertThat(store.find("small0", "me", 0)).isNull();

@@ -86,6 +86,9 @@ public final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepa
     final Set<String> gone = new CopyOnWriteArraySet<>();
     public volatile @Nullable Problem refusal;
 
+    /** Replaces {@link #refusal} for requests with a {@code served_by} list. */
+    public volatile @Nullable Problem restrictedRefusal;
+
     /** The key that signs tickets; null disables signing. */
     public volatile @Nullable KeyPair signer;
 
@@ -134,6 +137,7 @@ public final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepa
         modelFailures.clear();
         gone.clear();
         refusal = null;
+        restrictedRefusal = null;
         signer = null;
         outlook = RouteOutlook.NONE;
         ready = true;
@@ -162,7 +166,7 @@ public final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepa
         modelFailures.add(cause);
     }
 
-    synchronized void add(String worker, String endpoint) {
+    public synchronized void add(String worker, String endpoint) {
         endpoints.put(worker, endpoint);
     }
 
@@ -176,7 +180,7 @@ public final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepa
         Set<String> avoid = query.avoid();
         selections.add(
                 new Selection(model, query.positions(), avoid, query.session(), query.epoch()));
-        Problem refused = refusal;
+        Problem refused = query.servedBy().isEmpty() ? refusal : restrictedRefusal;
         if (refused != null) {
             return new RouteResult.NoRoute(refused);
         }

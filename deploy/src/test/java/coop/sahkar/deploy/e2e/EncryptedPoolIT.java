@@ -200,7 +200,9 @@ class EncryptedPoolIT {
         assertThat(runAsOperator(first, "identity", "list"))
                 .contains("worker/w1", "client/publisher", "coordinator/c2")
                 .doesNotContain("worker/w2");
-        await().until(() -> run("ledger", "-c", second.gateway(), "--ca", ca).contains("w1"));
+        await().until(() ->
+                run("ledger", "-c", second.gateway(), "--data", scratch.resolve("w1").toString())
+                        .contains("w1"));
         for (Process process : processes) {
             assertThat(process.info().commandLine().orElse("")).doesNotContain("sahkar-join-");
         }
@@ -309,15 +311,18 @@ class EncryptedPoolIT {
         InProcessCli.Run usage = // served by the leader
                 runRemotely(first, List.of("usage", "-c", others), operator);
         assertThat(usage.exitCode()).as(usage.err()).isZero();
-        for (List<String> args : List.of(List.of("models"), List.of("status"), List.of("ledger"))) {
+        for (List<String> args : List.of(List.of("models"), List.of("status"))) {
             assertThat(runRemotely(first, args, "")).matches(run -> run.exitCode() == 0);
         }
+        assertThat(runExpectingRefusal(first, List.of("ledger"), "")).contains("API key");
+        assertThat(runRemotely(first, List.of("coordinator", "status"), key).out())
+                .contains("leads");
         String ledgerFile = scratch.resolve("ledger.csv").toString();
-        assertThat(runRemotely(first, List.of("ledger", "export", ledgerFile), "").exitCode())
+        assertThat(runRemotely(first, List.of("ledger", "export", ledgerFile), key).exitCode())
                 .isZero();
         await("the usage to reach the ledger")
                 .until(() ->
-                        runRemotely(first, List.of("ledger", "statement", "w1"), "").exitCode()
+                        runRemotely(first, List.of("ledger", "statement", "w1"), key).exitCode()
                                 == 0);
         assertThat(Path.of(ledgerFile)).isNotEmptyFile();
     }

@@ -51,6 +51,8 @@ final class PoolMachine implements AutoCloseable {
             arguments.addAll(List.of("--data", data.toString(), "--expose-without-encryption"));
             if (command.equals("worker")) {
                 arguments.addAll(List.of("--memory", "1G", "--threads", "1"));
+            } else {
+                arguments.addAll(List.of("--public-visibility", "names"));
             }
             node = Node.start(commandInNamespace(arguments), id + "-" + command, scratch);
             exitedNanos = 0;

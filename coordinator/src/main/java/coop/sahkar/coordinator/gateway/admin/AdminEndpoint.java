@@ -109,6 +109,11 @@ final class AdminEndpoint extends JsonService {
         }
     }
 
+    @Override
+    protected boolean usesWorkers() {
+        return false;
+    }
+
     private static int status(SignupProblem problem) {
         return switch (problem) {
             case NAME_INVALID -> 400;

@@ -77,7 +77,7 @@ public final class CompletionDispatcher {
         FillInMiddle fillInMiddle = original.prompts().fillInMiddle();
         if (fillInMiddle != null) {
             return HttpResponse.of(
-                    fillIn.apply(resolved, fillInMiddle)
+                    fillIn.apply(resolved, fillInMiddle, caller.servedBy())
                             .thenApply(filled -> start(filled, format, caller))
                             .exceptionally(thrown ->
                                     format.errorResponse(InvalidRequestException.unwrap(thrown))));

@@ -146,16 +146,17 @@ public final class ResumeTokens {
 
     private static Ticket withAccount(Ticket ticket, String account) {
         return new Ticket(
-                ticket.session(),
-                ticket.epoch(),
-                ticket.modelId(),
-                ticket.blockCount(),
-                ticket.stages(),
-                account,
-                ticket.maxPositions(),
-                ticket.expiresAtMillis(),
-                ticket.generation(),
-                ticket.extendedSampling());
+                        ticket.session(),
+                        ticket.epoch(),
+                        ticket.modelId(),
+                        ticket.blockCount(),
+                        ticket.stages(),
+                        account,
+                        ticket.maxPositions(),
+                        ticket.expiresAtMillis(),
+                        ticket.generation(),
+                        ticket.extendedSampling())
+                .withServedBy(ticket.servedBy());
     }
 
     /** Hashes the caller, the request and every field of the token except its proof. */

@@ -48,7 +48,15 @@ public final class AdmissionController {
     private record Entry(
             Applicant applicant, String account, RouteQuery request, long sinceMillis) {
         Waiter<Entry> waiter() {
-            return new Waiter<>(this, account, request.model(), sinceMillis);
+            return new Waiter<>(this, account, lane(), sinceMillis);
+        }
+
+        /**
+         * Requests that wait for a few accounts' workers must not block the rest of the model's
+         * requests.
+         */
+        String lane() {
+            return request.model() + request.servedBy();
         }
     }
 
@@ -85,13 +93,13 @@ public final class AdmissionController {
         List<Reply> replies = new ArrayList<>();
         synchronized (this) {
             Entry entry = new Entry(applicant, account, request, clockMillis.getAsLong());
-            boolean othersWaiting = queue.hasWaiters(request.model());
+            boolean othersWaiting = queue.hasWaiters(entry.lane());
             queue.add(entry.waiter());
             Map<String, Problem> full = othersWaiting ? Map.of() : admitWaiting(replies);
             if (!admitted.containsKey(applicant)
                     && (closed || queue.isOverLimit(account, pool.maxWaitingGenerations()))) {
                 queue.removeIf(waiter -> waiter.item().equals(entry));
-                replies.add(new Reply(applicant, reject(full.get(request.model()))));
+                replies.add(new Reply(applicant, reject(full.get(entry.lane()))));
             }
             schedulePoll();
         }
@@ -169,7 +177,7 @@ public final class AdmissionController {
     /**
      * Admits requests in queue order until capacity runs out.
      *
-     * @return the models without capacity, each with the reason
+     * @return the lanes without capacity, each with the reason
      */
     private Map<String, Problem> admitWaiting(List<Reply> replies) {
         Map<String, Problem> full = new LinkedHashMap<>();
@@ -179,8 +187,8 @@ public final class AdmissionController {
             Entry entry = next.get().item();
             Problem rejection = tryAdmit(next.get(), entry, replies);
             if (rejection != null) {
-                full.put(entry.request().model(), rejection);
-                skipped.add(entry.request().model());
+                full.put(entry.lane(), rejection);
+                skipped.add(entry.lane());
             }
             next = queue.next(skipped);
         }

@@ -23,8 +23,8 @@ import org.jspecify.annotations.Nullable;
  * inversely proportional to its weight. Ties go to the account that has waited longer. No account
  * starves, because passes only grow. Within an account, the oldest request goes first.
  *
- * <p>If a model has no capacity for the next request, later requests for that model wait too, so
- * that small requests cannot starve a large one. Other models are unaffected.
+ * <p>If a lane has no capacity for the next request, later requests for that lane wait too, so that
+ * small requests cannot starve a large one. Other lanes are unaffected.
  *
  * @param <T> the queued item
  */
@@ -56,10 +56,11 @@ final class AdmissionQueue<T> {
      * A queued request.
      *
      * @param account the account used for fair queuing
-     * @param model the requested model
+     * @param lane identifies the workers that can serve it: its model and its {@code served_by}
+     *     list
      * @param sinceMillis when it started waiting
      */
-    record Waiter<T>(T item, String account, String model, long sinceMillis) {}
+    record Waiter<T>(T item, String account, String lane, long sinceMillis) {}
 
     /** One account's requests and its pass, which orders the accounts. */
     private static final class AccountQueue<T> {
@@ -124,12 +125,12 @@ final class AdmissionQueue<T> {
     /**
      * Returns the next request to admit, without removing it.
      *
-     * @param fullModels the models to skip because they have no capacity
+     * @param fullLanes the lanes to skip because they have no capacity
      */
-    Optional<Waiter<T>> next(Set<String> fullModels) {
+    Optional<Waiter<T>> next(Set<String> fullLanes) {
         for (AccountQueue<T> queue : byPass) {
             for (Waiter<T> waiter : queue.waiters) {
-                if (!fullModels.contains(waiter.model())) {
+                if (!fullLanes.contains(waiter.lane())) {
                     return Optional.of(waiter);
                 }
             }
@@ -171,10 +172,10 @@ final class AdmissionQueue<T> {
         return removed;
     }
 
-    boolean hasWaiters(String model) {
+    boolean hasWaiters(String lane) {
         return byPass.stream()
                 .flatMap(queue -> queue.waiters.stream())
-                .anyMatch(waiter -> waiter.model().equals(model));
+                .anyMatch(waiter -> waiter.lane().equals(lane));
     }
 
     int size() {

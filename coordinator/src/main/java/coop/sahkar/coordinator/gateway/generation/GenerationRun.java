@@ -90,7 +90,7 @@ public final class GenerationRun implements AdmissionController.Applicant {
                         request,
                         tierLimit == 0 ? estimate : Math.min(estimate, tierLimit),
                         runner.contextLength(request.getModel(), caller),
-                        resumed,
+                        resumed == null ? null : HiddenRoutes.reveal(pool, resumed),
                         now());
     }
 

@@ -64,7 +64,8 @@ public final class GenerationRunner implements AutoCloseable {
     /**
      * Starts a generation. Every outcome, including a rejection, is reported to the listener.
      *
-     * @param caller the account used for fair queuing
+     * @param caller the account used for fair queuing; its {@code served_by} list replaces the
+     *     request's
      * @param deadline the caller's deadline; null for none
      */
     public void start(
@@ -72,7 +73,11 @@ public final class GenerationRunner implements AutoCloseable {
             Caller caller,
             @Nullable Deadline deadline,
             GenerationListener listener) {
-        GenerateRequest request = withModelId(original);
+        GenerateRequest request =
+                withModelId(original).toBuilder()
+                        .clearServedBy()
+                        .addAllServedBy(caller.servedBy())
+                        .build();
         GenerateRequest clamped =
                 RequestRules.clampToContext(request, contextLength(request.getModel(), caller));
         GenerateRequest bounded =
@@ -116,6 +121,7 @@ public final class GenerationRunner implements AutoCloseable {
             problem =
                     ResumePoints.validate(
                             request.getResume(),
+                            request.getServedByList(),
                             pool.verifyTicket(request.getResume().getPoint().getTicket()));
         }
         if (problem != null) {
@@ -144,7 +150,7 @@ public final class GenerationRunner implements AutoCloseable {
         }
         return PrefixReuse.of(
                 conversations,
-                PrefixHasher.of(chatKey, caller.account(), request),
+                PrefixHasher.of(chatKey, caller.cacheOwner(), request),
                 SharedPrefix.of(chatKey, caller, request),
                 sessionCacheMillis,
                 time.monotonicMillis());

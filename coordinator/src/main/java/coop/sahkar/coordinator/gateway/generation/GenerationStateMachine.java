@@ -458,7 +458,8 @@ public final class GenerationStateMachine {
                 plan.session(),
                 plan.epoch(),
                 "",
-                ExtendedSampling.used(request.getSampling()));
+                ExtendedSampling.used(request.getSampling()),
+                request.getServedByList());
     }
 
     private void onNoRoute(RouteResult.NoRoute noRoute) {
@@ -973,17 +974,9 @@ public final class GenerationStateMachine {
             }
             try {
                 ticket =
-                        new Ticket(
-                                current.session(),
+                        current.withRoute(
                                 rerouted.getEpoch(),
-                                current.modelId(),
-                                current.blockCount(),
-                                rerouted.getRouteList().stream().map(Wire::fromWire).toList(),
-                                current.account(),
-                                current.maxPositions(),
-                                current.expiresAtMillis(),
-                                current.generation(),
-                                current.extendedSampling());
+                                rerouted.getRouteList().stream().map(Wire::fromWire).toList());
             } catch (IllegalArgumentException e) {
                 return new EventAction.Violation("switched to an invalid route");
             }

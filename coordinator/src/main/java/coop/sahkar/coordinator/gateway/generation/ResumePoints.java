@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.generation;
 
+import coop.sahkar.coordinator.accounts.ServedBy;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SealedTicket;
@@ -62,11 +63,17 @@ public final class ResumePoints {
      *
      * @param ticket the request's ticket; null unless a coordinator of the pool signed it
      */
-    static @Nullable Problem validate(Resume resume, @Nullable Ticket ticket) {
+    static @Nullable Problem validate(
+            Resume resume, List<String> servedBy, @Nullable Ticket ticket) {
         if (ticket == null) {
             return Problem.of(
                     Problem.Kind.UNAUTHORIZED,
                     "The resume ticket was not signed by a coordinator of this pool, or it is too old.");
+        }
+        if (!ticket.servedBy().equals(servedBy)) {
+            return Problem.inField(
+                    ServedBy.FIELD,
+                    "served_by differs from that of the original request; resume with the same list and API key.");
         }
         boolean valid =
                 resume.getCommittedCount() <= ticket.maxPositions()

@@ -43,7 +43,10 @@ final class SessionSizer {
     /** Exact positions for a chat and its completion; the whole context if no head can count. */
     CompletableFuture<Integer> measure(GenerateRequest request, int context) {
         String model = request.getModel();
-        return heads.tokenize(model, TokenizeRequest.newBuilder().setChat(PROBE))
+        return heads.tokenize(
+                        model,
+                        request.getServedByList(),
+                        TokenizeRequest.newBuilder().setChat(PROBE))
                 .thenCompose(probe -> {
                     if (!probe.hasProblem()) {
                         if (templateTokens.size() >= MAX_MODELS) {
@@ -52,7 +55,9 @@ final class SessionSizer {
                         templateTokens.put(model, probe.getTokensCount());
                     }
                     return heads.tokenize(
-                            model, TokenizeRequest.newBuilder().setChat(request.getChat()));
+                            model,
+                            request.getServedByList(),
+                            TokenizeRequest.newBuilder().setChat(request.getChat()));
                 })
                 .thenApply(reply ->
                         reply.hasProblem()

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.generation;
 
+import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.Problems;
 import coop.sahkar.coordinator.routing.RouteQuery;
@@ -46,8 +47,8 @@ public final class TokenizerClient {
     }
 
     public CompletableFuture<TokenizeReply> tokenize(
-            String model, TokenizeRequest.Builder request) {
-        return tokenize(selectRoute(model), request);
+            String model, List<String> servedBy, TokenizeRequest.Builder request) {
+        return tokenize(selectRoute(model, servedBy), request);
     }
 
     /** Tokenizes at the head of a route from {@link #awaitRoute}. */
@@ -61,9 +62,9 @@ public final class TokenizerClient {
     }
 
     public CompletableFuture<DetokenizeReply> detokenize(
-            String model, DetokenizeRequest.Builder request) {
+            String model, List<String> servedBy, DetokenizeRequest.Builder request) {
         return call(
-                selectRoute(model),
+                selectRoute(model, servedBy),
                 problem -> DetokenizeReply.newBuilder().setProblem(Wire.toWire(problem)).build(),
                 (head, future) ->
                         head.stub().detokenize(request.setTicket(head.ticket()).build(), future));
@@ -72,15 +73,15 @@ public final class TokenizerClient {
     /**
      * Returns a route for any number of calls; waits in the admission queue while the pool is full.
      */
-    public CompletableFuture<RouteResult> awaitRoute(String model, String account) {
-        RouteResult immediate = selectRoute(model);
+    public CompletableFuture<RouteResult> awaitRoute(String model, Caller caller) {
+        RouteResult immediate = selectRoute(model, caller.servedBy());
         if (!(immediate instanceof RouteResult.NoRoute(Problem problem, var _))
                 || problem.kind() != Problem.Kind.OVERLOADED) {
             return CompletableFuture.completedFuture(immediate);
         }
         CompletableFuture<RouteResult> admitted = new CompletableFuture<>();
         AdmissionController.Applicant applicant = admitted::complete;
-        runner.admission().enqueue(applicant, account, RouteQuery.newSession(modelId(model), 1));
+        runner.admission().enqueue(applicant, caller.account(), query(model, caller.servedBy()));
         return admitted.thenApply(route -> {
             release(route);
             runner.admission().release(applicant);
@@ -89,10 +90,14 @@ public final class TokenizerClient {
     }
 
     /** A route for any number of questions, or why there is none right now. */
-    public RouteResult selectRoute(String model) {
-        RouteResult route = runner.pool().routes().select(RouteQuery.newSession(modelId(model), 1));
+    public RouteResult selectRoute(String model, List<String> servedBy) {
+        RouteResult route = runner.pool().routes().select(query(model, servedBy));
         release(route);
         return route;
+    }
+
+    private RouteQuery query(String model, List<String> servedBy) {
+        return RouteQuery.newSession(modelId(model), 1).withServedBy(servedBy);
     }
 
     private void release(RouteResult route) {

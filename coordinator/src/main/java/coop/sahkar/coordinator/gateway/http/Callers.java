@@ -6,7 +6,9 @@ import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.accounts.ApiKeyFormat;
 import coop.sahkar.coordinator.accounts.Caller;
+import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import io.netty.util.AttributeKey;
+import java.util.List;
 import java.util.Objects;
 
 /** Authenticates the caller of an HTTP request and stores it in the request context. */
@@ -16,6 +18,9 @@ public final class Callers {
 
     private static final AttributeKey<Caller> CALLER =
             AttributeKey.valueOf(Callers.class, "CALLER");
+
+    private static final AttributeKey<ApiKeyAuthenticator> AUTHENTICATOR =
+            AttributeKey.valueOf(Callers.class, "AUTHENTICATOR");
 
     private Callers() {}
 
@@ -43,7 +48,23 @@ public final class Callers {
                         context.clientAddress());
         if (result instanceof ApiKeyAuthenticator.Result.Accepted(Caller caller)) {
             context.setAttr(CALLER, caller);
+            context.setAttr(AUTHENTICATOR, authenticator);
         }
         return result;
+    }
+
+    /**
+     * Narrows the stored caller's {@code served_by} list.
+     *
+     * @throws InvalidRequestException if the list is invalid, or no account is left
+     */
+    static void restrict(ServiceRequestContext context, List<String> servedBy) {
+        switch (Objects.requireNonNull(context.attr(AUTHENTICATOR))
+                .restrict(of(context), servedBy)) {
+            case ApiKeyAuthenticator.Result.Accepted(Caller caller) ->
+                    context.setAttr(CALLER, caller);
+            case ApiKeyAuthenticator.Result.Refused(var problem) ->
+                    throw new InvalidRequestException(problem);
+        }
     }
 }

@@ -10,6 +10,7 @@ import com.linecorp.armeria.common.MediaType;
 import com.linecorp.armeria.server.HttpService;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
+import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import java.io.IOException;
 import java.io.InputStream;
 import java.util.Locale;
@@ -46,7 +47,7 @@ public abstract class JsonService implements HttpService {
         String encoding = aggregated.headers().get(HttpHeaderNames.CONTENT_ENCODING, "identity");
         switch (encoding.strip().toLowerCase(Locale.ROOT)) {
             case "identity", "" -> {
-                return handle(context, aggregated);
+                return restrictAndHandle(context, aggregated);
             }
             case "gzip", "x-gzip" -> {}
             default -> {
@@ -57,13 +58,30 @@ public abstract class JsonService implements HttpService {
             byte[] body = gzip.readNBytes(GatewayLimits.MAX_REQUEST_BYTES + 1);
             return body.length > GatewayLimits.MAX_REQUEST_BYTES
                     ? HttpErrorHandler.response(HttpStatus.REQUEST_ENTITY_TOO_LARGE, context.path())
-                    : handle(
+                    : restrictAndHandle(
                             context,
                             AggregatedHttpRequest.of(aggregated.headers(), HttpData.wrap(body)));
         } catch (IOException malformed) {
             return httpError(
                     context, 400, "content-encoding is gzip, but the body is not valid gzip.");
         }
+    }
+
+    private HttpResponse restrictAndHandle(
+            ServiceRequestContext context, AggregatedHttpRequest request) {
+        if (usesWorkers()) {
+            try {
+                ServedByReader.applyToJson(context, request.content().array());
+            } catch (InvalidRequestException invalid) {
+                return ApiDialect.of(context.path()).errorResponse(invalid.problem());
+            }
+        }
+        return handle(context, request);
+    }
+
+    /** Whether {@code served_by} applies. True by default, so that no new endpoint ignores it. */
+    protected boolean usesWorkers() {
+        return true;
     }
 
     /** Handles a fully received request. The request timeout has been cleared. */

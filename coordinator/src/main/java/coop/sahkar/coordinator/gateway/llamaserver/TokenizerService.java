@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import com.linecorp.armeria.common.AggregatedHttpRequest;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.ServiceRequestContext;
+import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.completion.CompletionDispatcher;
 import coop.sahkar.coordinator.gateway.completion.RateLimiter;
 import coop.sahkar.coordinator.gateway.core.GatewayPool;
@@ -66,13 +67,13 @@ public final class TokenizerService extends JsonService {
                         .rateLimiter()
                         .acquireWithoutSession(Callers.of(context))
                         .thenCompose(decision ->
-                                answer(httpRequest, decision)
+                                answer(httpRequest, Callers.of(context), decision)
                                         .thenApply(
                                                 response -> decision.headers().applyTo(response))));
     }
 
     private CompletableFuture<HttpResponse> answer(
-            AggregatedHttpRequest httpRequest, RateLimiter.Decision decision) {
+            AggregatedHttpRequest httpRequest, Caller caller, RateLimiter.Decision decision) {
         if (decision instanceof RateLimiter.Decision.Rejected(Problem problem, var _)) {
             return CompletableFuture.completedFuture(errorResponse(problem));
         }
@@ -82,13 +83,15 @@ public final class TokenizerService extends JsonService {
                             .runner()
                             .models()
                             .parseWithDefaultModel(httpRequest.content().array());
-            return operation == Operation.DETOKENIZE ? detokenize(fields) : tokenize(fields);
+            return operation == Operation.DETOKENIZE
+                    ? detokenize(fields, caller)
+                    : tokenize(fields, caller);
         } catch (InvalidRequestException invalid) {
             return CompletableFuture.completedFuture(errorResponse(invalid.problem()));
         }
     }
 
-    private CompletableFuture<HttpResponse> tokenize(JsonFields fields) {
+    private CompletableFuture<HttpResponse> tokenize(JsonFields fields, Caller caller) {
         String model = fields.text("model", "");
         boolean llamaFormat = fields.has("content");
         boolean pieces = fields.flag("with_pieces") || fields.flag("return_token_strs");
@@ -116,7 +119,7 @@ public final class TokenizerService extends JsonService {
                     .setParseSpecial(fields.flag("parse_special", true));
         }
         return tokenizer
-                .tokenize(model, request)
+                .tokenize(model, caller.servedBy(), request)
                 .thenApply(reply ->
                         reply.hasProblem()
                                 ? errorResponse(Wire.fromWire(reply.getProblem()))
@@ -166,7 +169,7 @@ public final class TokenizerService extends JsonService {
         return json;
     }
 
-    private CompletableFuture<HttpResponse> detokenize(JsonFields fields) {
+    private CompletableFuture<HttpResponse> detokenize(JsonFields fields, Caller caller) {
         String model = fields.text("model", "");
         JsonNode tokens = fields.get("tokens");
         if (tokens == null || !tokens.isArray()) {
@@ -181,7 +184,7 @@ public final class TokenizerService extends JsonService {
             request.addTokens(token.intValue());
         }
         return tokenizer
-                .detokenize(model, request)
+                .detokenize(model, caller.servedBy(), request)
                 .thenApply(reply ->
                         reply.hasProblem()
                                 ? errorResponse(Wire.fromWire(reply.getProblem()))

@@ -13,6 +13,7 @@ import coop.sahkar.coordinator.gateway.completion.ResumableStreamRegistry;
 import coop.sahkar.coordinator.gateway.completion.ResumeTokens;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.generation.GenerationRunner;
+import coop.sahkar.coordinator.gateway.generation.HiddenRoutes;
 import coop.sahkar.coordinator.gateway.generation.TokenizerClient;
 import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.gateway.http.JsonService;
@@ -90,7 +91,7 @@ public final class CompletionService extends JsonService {
         if (request.prompts().echo()) {
             return HttpResponse.of(
                     echoResolver
-                            .resolve(request)
+                            .resolve(request, caller.servedBy())
                             .thenApply(echoed ->
                                     dispatcher.start(
                                             echoed, format(echoed, identity, null), caller))
@@ -101,7 +102,7 @@ public final class CompletionService extends JsonService {
                 ? streams.register(
                         dispatcher.start(
                                 request,
-                                resumableFormat(request, rawRequest, identity, null),
+                                resumableFormat(request, caller, rawRequest, identity, null),
                                 caller))
                 : dispatcher.start(request, format(request, identity, progressEvents), caller);
     }
@@ -136,13 +137,14 @@ public final class CompletionService extends JsonService {
         return streams.register(
                 dispatcher.start(
                         request.withResume(state.resume()),
-                        resumableFormat(request, rawRequest, identity, state.position()),
+                        resumableFormat(request, caller, rawRequest, identity, state.position()),
                         caller));
     }
 
     /** Returns a format that adds resume tokens to event ids, if the request supports that. */
     private ApiFormat resumableFormat(
             OpenAiRequest request,
+            Caller caller,
             ResumeTokens.RawRequest rawRequest,
             StreamMark identity,
             @Nullable StreamPlace position) {
@@ -151,7 +153,14 @@ public final class CompletionService extends JsonService {
         return singleChoice && request.generate().getSampling().getChances() == 0
                 ? new ResumableFormat(
                         format,
-                        point -> resumeTokens.encode(rawRequest, identity, point),
+                        point ->
+                                resumeTokens.encode(
+                                        rawRequest,
+                                        identity,
+                                        caller.authenticated()
+                                                ? point
+                                                : HiddenRoutes.hide(
+                                                        dispatcher.runner().pool(), point)),
                         resumeTokens::now,
                         position)
                 : format;

@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.gateway.openai;
 import com.linecorp.armeria.common.AggregatedHttpRequest;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.ServiceRequestContext;
+import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.completion.CompletionDispatcher;
 import coop.sahkar.coordinator.gateway.completion.RateLimiter;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
@@ -68,17 +69,19 @@ public final class TokenCountService extends JsonService {
                                                             var _)
                                             ? CompletableFuture.completedFuture(
                                                     dialect.errorResponse(problem))
-                                            : countTokens(request, dialect)));
+                                            : countTokens(request, Callers.of(context), dialect)));
         } catch (InvalidRequestException invalid) {
             return dialect.errorResponse(invalid.problem());
         }
     }
 
     private CompletableFuture<HttpResponse> countTokens(
-            GenerateRequest request, ApiDialect dialect) {
+            GenerateRequest request, Caller caller, ApiDialect dialect) {
         return tokenizer
                 .tokenize(
-                        request.getModel(), TokenizeRequest.newBuilder().setChat(request.getChat()))
+                        request.getModel(),
+                        caller.servedBy(),
+                        TokenizeRequest.newBuilder().setChat(request.getChat()))
                 .thenApply(reply ->
                         reply.hasProblem()
                                 ? dialect.errorResponse(Wire.fromWire(reply.getProblem()))

@@ -42,7 +42,7 @@ public record SharedPrefix(String cacheScope, List<ByteBuffer> hashes) {
         }
         HashChain chain = new HashChain(key);
         chain.updateWithLength("opening");
-        chain.updateWithLength(caller.account());
+        chain.updateWithLength(caller.cacheOwner());
         chain.updateWithLength(request.getModel());
         chain.update(text, 0, SHORT_BYTES);
         List<ByteBuffer> hashes = new ArrayList<>(List.of(chain.nextHash()));

@@ -64,8 +64,9 @@ public final class ContextTruncator {
         // keep-alives.
         CompletableFuture<RouteResult> routed =
                 RequestRules.maxPromptTokens(generate) < contextLength
-                        ? completedFuture(tokenizer.selectRoute(generate.getModel()))
-                        : tokenizer.awaitRoute(generate.getModel(), caller.account());
+                        ? completedFuture(
+                                tokenizer.selectRoute(generate.getModel(), caller.servedBy()))
+                        : tokenizer.awaitRoute(generate.getModel(), caller);
         return routed.thenCompose(route -> new Search(route, request, contextLength).run())
                 .exceptionally(thrown -> {
                     Problem problem = InvalidRequestException.unwrap(thrown);
@@ -178,7 +179,7 @@ public final class ContextTruncator {
             return completedFuture(texts);
         }
         return tokenizer
-                .awaitRoute(model, caller.account())
+                .awaitRoute(model, caller)
                 .thenCompose(route ->
                         TokenizerClient.allOf(
                                 texts.stream()

@@ -43,10 +43,10 @@ public final class EchoResolver {
      * Returns the request with its echoes resolved; fails with {@link InvalidRequestException} if
      * no head can tokenize.
      */
-    public CompletableFuture<OpenAiRequest> resolve(OpenAiRequest request) {
+    public CompletableFuture<OpenAiRequest> resolve(OpenAiRequest request, List<String> servedBy) {
         List<CompletableFuture<EchoedPrompt>> futures = new ArrayList<>();
         for (int i = 0; i <= request.prompts().others().size(); i++) {
-            futures.add(resolve(request.generate(i)));
+            futures.add(resolve(request.generate(i), servedBy));
         }
         boolean promptOnly = request.prompts().promptOnly();
         return TokenizerClient.allOf(futures)
@@ -58,12 +58,14 @@ public final class EchoResolver {
                                 resolved.stream().map(EchoedPrompt::echo).toList()));
     }
 
-    private CompletableFuture<EchoedPrompt> resolve(GenerateRequest request) {
+    private CompletableFuture<EchoedPrompt> resolve(
+            GenerateRequest request, List<String> servedBy) {
         if (request.hasTokens()) {
             List<Integer> tokens = request.getTokens().getTokensList();
             return tokenizer
                     .detokenize(
                             request.getModel(),
+                            servedBy,
                             DetokenizeRequest.newBuilder().addTokens(tokens.getFirst()))
                     .thenApply(reply -> {
                         throwIf(reply.hasProblem(), Wire.fromWire(reply.getProblem()));
@@ -81,7 +83,7 @@ public final class EchoResolver {
                         .setParseSpecial(true)
                         .setWithPieces(true);
         return tokenizer
-                .tokenize(request.getModel(), tokenizeRequest)
+                .tokenize(request.getModel(), servedBy, tokenizeRequest)
                 .thenApply(reply -> {
                     throwIf(reply.hasProblem(), Wire.fromWire(reply.getProblem()));
                     return withForcedPrompt(

@@ -64,22 +64,25 @@ public final class InfillPrompter {
      * if the model does not support FIM.
      */
     public CompletableFuture<OpenAiRequest> apply(
-            OpenAiRequest request, FillInMiddle fillInMiddle) {
+            OpenAiRequest request, FillInMiddle fillInMiddle, List<String> servedBy) {
         String model = request.generate().getModel();
-        return infillTokensOf(model)
+        return infillTokensOf(model, servedBy)
                 .thenCompose(infillTokens -> {
                     List<CompletableFuture<GenerateRequest>> prompts = new ArrayList<>();
                     for (int i = 0; i <= request.prompts().others().size(); i++) {
-                        prompts.add(apply(request.generate(i), fillInMiddle, infillTokens));
+                        prompts.add(
+                                apply(request.generate(i), fillInMiddle, servedBy, infillTokens));
                     }
                     return TokenizerClient.allOf(prompts);
                 })
                 .thenApply(request::withInfillPrompts);
     }
 
-    private CompletableFuture<InfillTokens> infillTokensOf(String model) {
+    private CompletableFuture<InfillTokens> infillTokensOf(String model, List<String> servedBy) {
         Optional<InfillTokens> cached = tokensByModel.get(model);
-        return (cached == null ? detect(model) : CompletableFuture.completedFuture(cached))
+        return (cached == null
+                        ? detect(model, servedBy)
+                        : CompletableFuture.completedFuture(cached))
                 .thenApply(infillTokens ->
                         infillTokens.orElseThrow(() ->
                                 new InvalidRequestException(
@@ -89,10 +92,10 @@ public final class InfillPrompter {
                                                 + " use a code model that supports it.")));
     }
 
-    private CompletableFuture<Optional<InfillTokens>> detect(String model) {
+    private CompletableFuture<Optional<InfillTokens>> detect(String model, List<String> servedBy) {
         return TokenizerClient.allOf(
                         KNOWN_MARKERS.stream()
-                                .map(markers -> tokenize(model, markers.text(), true))
+                                .map(markers -> tokenize(model, servedBy, markers.text(), true))
                                 .toList())
                 .thenApply(tokenized -> {
                     Optional<InfillTokens> infillTokens = firstSingleTokenMatch(tokenized);
@@ -118,7 +121,10 @@ public final class InfillPrompter {
     }
 
     private CompletableFuture<GenerateRequest> apply(
-            GenerateRequest request, FillInMiddle fillInMiddle, InfillTokens infillTokens) {
+            GenerateRequest request,
+            FillInMiddle fillInMiddle,
+            List<String> servedBy,
+            InfillTokens infillTokens) {
         if (request.hasTokens()) {
             throw new InvalidRequestException(
                     "prompt", "prompt must be a string when a suffix is given.");
@@ -130,10 +136,10 @@ public final class InfillPrompter {
         }
         return TokenizerClient.allOf(
                         List.of(
-                                tokenize(model, files.toString(), false),
-                                tokenize(model, request.getPrompt(), false),
-                                tokenize(model, fillInMiddle.suffix(), false),
-                                tokenize(model, fillInMiddle.completionPrefix(), false)))
+                                tokenize(model, servedBy, files.toString(), false),
+                                tokenize(model, servedBy, request.getPrompt(), false),
+                                tokenize(model, servedBy, fillInMiddle.suffix(), false),
+                                tokenize(model, servedBy, fillInMiddle.completionPrefix(), false)))
                 .thenApply(tokenized -> {
                     List<Integer> markers = infillTokens.tokens();
                     TokenList.Builder prompts =
@@ -153,7 +159,8 @@ public final class InfillPrompter {
     }
 
     /** Tokenizes a text; if {@code special}, also parses special tokens and adds BOS. */
-    private CompletableFuture<List<Integer>> tokenize(String model, String text, boolean special) {
+    private CompletableFuture<List<Integer>> tokenize(
+            String model, List<String> servedBy, String text, boolean special) {
         if (text.isEmpty()) {
             return CompletableFuture.completedFuture(List.of());
         }
@@ -163,7 +170,7 @@ public final class InfillPrompter {
                         .setAddSpecial(special)
                         .setParseSpecial(special);
         return tokenizer
-                .tokenize(model, request)
+                .tokenize(model, servedBy, request)
                 .thenApply(reply -> {
                     if (reply.hasProblem()) {
                         throw new InvalidRequestException(Wire.fromWire(reply.getProblem()));

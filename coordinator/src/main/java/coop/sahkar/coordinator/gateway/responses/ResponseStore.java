@@ -4,6 +4,7 @@ import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.Json;
 import java.nio.charset.StandardCharsets;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.JsonNode;
@@ -22,8 +23,10 @@ public final class ResponseStore {
      * @param account its owner; other accounts cannot find it
      * @param messages the conversation, including this response; must not be modified
      * @param response the response as it was sent; must not be modified
+     * @param servedBy the {@code served_by} list of its request
      */
-    public record StoredResponse(String account, ArrayNode messages, ObjectNode response) {}
+    public record StoredResponse(
+            String account, ArrayNode messages, ObjectNode response, List<String> servedBy) {}
 
     private record Entry(StoredResponse stored, int bytes, long expiresAtMillis) {}
 
@@ -57,7 +60,7 @@ public final class ResponseStore {
                 messages.add(message);
             }
         }
-        return new StoredResponse(stored.account(), messages, stored.response());
+        return new StoredResponse(stored.account(), messages, stored.response(), stored.servedBy());
     }
 
     /** Returns the response if the account owns it; otherwise null. */

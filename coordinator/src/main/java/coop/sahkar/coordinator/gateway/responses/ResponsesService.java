@@ -5,6 +5,7 @@ import com.linecorp.armeria.common.HttpRequest;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.accounts.Caller;
+import coop.sahkar.coordinator.accounts.ServedBy;
 import coop.sahkar.coordinator.gateway.completion.CompletionDispatcher;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
@@ -40,14 +41,14 @@ public final class ResponsesService extends JsonService {
     @Override
     public HttpResponse handle(ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
         Caller caller = Callers.of(context);
-        String account = caller.account();
+
         try {
             JsonFields fields =
                     dispatcher
                             .runner()
                             .models()
                             .parseWithDefaultModel(httpRequest.content().array());
-            String missingId = ItemReferences.resolve(fields.object(), id -> findItem(id, account));
+            String missingId = ItemReferences.resolve(fields.object(), id -> findItem(id, caller));
             if (missingId != null) {
                 return OpenAiErrors.httpError(
                         404,
@@ -56,7 +57,7 @@ public final class ResponsesService extends JsonService {
                         null);
             }
             ResponseRequest request = read(fields, context);
-            ResponsesFormat format = format(request, account);
+            ResponsesFormat format = format(request, caller);
             return ResponseRequest.allowsTruncation(fields)
                     ? dispatcher.startTruncating(request.request(), format, caller)
                     : dispatcher.start(request.request(), format, caller);
@@ -68,28 +69,28 @@ public final class ResponsesService extends JsonService {
     /** Returns the generation request whose prompt tokens are to be counted. */
     public GenerateRequest requestToCount(
             ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
-        String account = Callers.of(context).account();
+        Caller caller = Callers.of(context);
         JsonFields fields =
                 dispatcher.runner().models().parseWithDefaultModel(httpRequest.content().array());
-        ItemReferences.resolve(fields.object(), id -> findItem(id, account));
+        ItemReferences.resolve(fields.object(), id -> findItem(id, caller));
         return read(fields, context).request().generate();
     }
 
     private ResponseRequest read(JsonFields fields, ServiceRequestContext context) {
         return ResponseRequest.read(
                 fields,
-                previousResponse(fields, Callers.of(context).account()),
+                previousResponse(fields, Callers.of(context)),
                 RequestIds.of(context),
                 random.nextLong(1, Long.MAX_VALUE));
     }
 
     private ResponseStore.@Nullable StoredResponse previousResponse(
-            JsonFields fields, String account) {
+            JsonFields fields, Caller caller) {
         String previousId = fields.text("previous_response_id");
         if (previousId == null) {
             return null;
         }
-        ResponseStore.StoredResponse stored = store.find(previousId, account, time.unixMillis());
+        ResponseStore.StoredResponse stored = findToContinue(previousId, caller);
         if (stored == null) {
             throw new InvalidRequestException(
                     "previous_response_id",
@@ -99,10 +100,25 @@ public final class ResponsesService extends JsonService {
         return stored;
     }
 
+    /** Stored text must not reach workers that its own request excluded. */
+    private ResponseStore.@Nullable StoredResponse findToContinue(String id, Caller caller) {
+        ResponseStore.StoredResponse stored = store.find(id, caller.account(), time.unixMillis());
+        if (stored != null
+                && !stored.servedBy().isEmpty()
+                && (caller.servedBy().isEmpty()
+                        || !stored.servedBy().containsAll(caller.servedBy()))) {
+            throw new InvalidRequestException(
+                    ServedBy.FIELD,
+                    "The stored response is restricted to the workers of %s; set served_by to those accounts or some of them."
+                            .formatted(String.join(", ", stored.servedBy())));
+        }
+        return stored;
+    }
+
     /** Finds an item of a stored response; an item's id contains its response's id. */
-    private @Nullable JsonNode findItem(String id, String account) {
+    private @Nullable JsonNode findItem(String id, Caller caller) {
         String responseId = id.replaceFirst("^[a-z]+_", "resp_").replaceFirst("(?<=.{6})_.*", "");
-        ResponseStore.StoredResponse stored = store.find(responseId, account, time.unixMillis());
+        ResponseStore.StoredResponse stored = findToContinue(responseId, caller);
         for (JsonNode item :
                 stored == null ? List.<JsonNode>of() : stored.response().path("output")) {
             if (item.path("id").asString("").equals(id)) {
@@ -112,7 +128,7 @@ public final class ResponsesService extends JsonService {
         return null;
     }
 
-    private ResponsesFormat format(ResponseRequest request, String account) {
+    private ResponsesFormat format(ResponseRequest request, Caller caller) {
         byte[] idBytes = new byte[ID_BYTES];
         random.nextBytes(idBytes);
         String id = "resp_" + HexFormat.of().formatHex(idBytes);
@@ -125,20 +141,21 @@ public final class ResponsesService extends JsonService {
                 request.request().callRules(),
                 (response, message) -> {
                     if (request.store()) {
-                        storeResponse(id, account, request, response, message);
+                        storeResponse(id, caller, request, response, message);
                     }
                 });
     }
 
     private void storeResponse(
             String id,
-            String account,
+            Caller caller,
             ResponseRequest request,
             ObjectNode response,
             ObjectNode message) {
         ArrayNode messages = request.history().deepCopy().add(message);
         ResponseStore.StoredResponse stored =
-                new ResponseStore.StoredResponse(account, messages, response);
+                new ResponseStore.StoredResponse(
+                        caller.account(), messages, response, caller.servedBy());
         boolean truncates = ResponseRequest.allowsTruncation(request.fields());
         store.put(id, truncates ? ResponseStore.truncated(stored) : stored, time.unixMillis());
     }

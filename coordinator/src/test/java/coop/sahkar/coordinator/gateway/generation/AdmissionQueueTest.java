@@ -88,7 +88,7 @@ class AdmissionQueueTest {
         add("a1", "m");
         add("a2", "n");
         add("b1", "m");
-        assertThat(queue.removeIf(w -> w.model().equals("m")))
+        assertThat(queue.removeIf(w -> w.lane().equals("m")))
                 .extracting(Waiter::item)
                 .containsExactly("a1", "b1");
         assertThat(queue.size()).isEqualTo(1);

@@ -141,6 +141,8 @@ public final class NodeProcess implements AutoCloseable {
         command.addAll(List.of("--config", emptySettings.toString()));
         if (network != null) {
             command.add("--expose-without-encryption");
+            // The benchmark reads the status and the ledger from another namespace.
+            command.addAll(List.of("--public-visibility", "names"));
         }
         ProcessBuilder builder =
                 new ProcessBuilder(network == null ? command : network.inNamespace(id, command))

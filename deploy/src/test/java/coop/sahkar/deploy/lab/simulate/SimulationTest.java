@@ -17,6 +17,7 @@ import coop.sahkar.worker.stage.StageMessage.Token;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.SortedMap;
 import java.util.TreeMap;
@@ -81,6 +82,49 @@ class SimulationTest {
     @MethodSource("keptSeeds")
     void aModelStoredOnWorkersIsServedWithoutItsPublisher(long seed) {
         assertInvariantsHold(Scenario.withoutPublishers(seed));
+    }
+
+    @Test
+    void restrictedRequestsReachOnlyTheirAccountsWorkers() {
+        List<SimulationReport.Restricted> runs =
+                seeds().mapToObj(seed ->
+                                Simulation.run(Scenario.rough(seed).withServedBy(), _ -> {})
+                                        .restricted())
+                        .toList();
+
+        assertThat(runs).anyMatch(run -> run.repaired() > 0 && run.frames() > 0);
+    }
+
+    @Test
+    void restrictedRequestAtAWorkerWithAFalseOwnerIsCaught() {
+        Supplier<PlacementStrategy> falseOwners =
+                () ->
+                        new FaultyPlanner(
+                                PlacementStrategy.production(), UnaryOperator.identity()) {
+                            @Override
+                            public List<Command> decide(PlacementSnapshot snapshot) {
+                                List<Command> commands = new ArrayList<>(super.decide(snapshot));
+                                snapshot.state().workers().keySet().stream()
+                                        .filter(id ->
+                                                !snapshot.state()
+                                                        .members()
+                                                        .nodes()
+                                                        .containsKey("worker/" + id))
+                                        .forEach(id ->
+                                                commands.add(VirtualOwners.enrolment(id, "asha")));
+                                return commands;
+                            }
+                        };
+
+        assertThatThrownBy(() ->
+                        seeds().forEach(seed ->
+                                Simulation.run(
+                                        Scenario.rough(seed).withServedBy(),
+                                        _ -> {},
+                                        falseOwners,
+                                        MessageInterceptor.PASS_THROUGH)))
+                .isInstanceOf(SimulationFailure.class)
+                .hasMessageContaining("is restricted to");
     }
 
     /** The simulation throws {@link SimulationFailure} when an invariant is violated. */

@@ -43,6 +43,7 @@ class SmallPoolTest {
                 rough.logPages(),
                 rough.planIntervalMillis(),
                 false,
-                rough.policy());
+                rough.policy(),
+                false);
     }
 }

@@ -16,6 +16,7 @@ import coop.sahkar.proto.v1.RevokeKeyRequest;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -37,6 +38,7 @@ import picocli.CommandLine.Parameters;
             "  sahkar keys create --account asha              a member key, shown only once",
             "  sahkar keys create --account asha --role operator",
             "  sahkar keys create --account website --role service --tier member",
+            "  sahkar keys create --served-by asha,bela       served only by their workers",
             "  sahkar keys list",
             "  sahkar keys revoke key-0f3a6c1d2b4e5f60",
             "",
@@ -95,6 +97,13 @@ public final class KeysCommand extends Subcommand {
     @Option(names = "--label", paramLabel = "TEXT", description = "create: what the key is for.")
     private String label = "";
 
+    @Option(
+            names = "--served-by",
+            paramLabel = "ACCOUNTS",
+            description =
+                    "create: only the workers of these accounts, separated by commas, serve the key's requests. The coordinator still sees the text.")
+    private @Nullable String servedBy;
+
     @Mixin private OutputOption output = new OutputOption();
 
     @Override
@@ -113,15 +122,29 @@ public final class KeysCommand extends Subcommand {
                         .setRole(role)
                         .setTier(tier)
                         .setLabel(label)
+                        .addAllServedBy(
+                                servedBy == null ? List.of() : List.of(servedBy.split(",", -1)))
                         .build();
         CreateKeyReply created = operator.call(stub -> stub.createKey(request));
         KeyMessage key = created.getKey();
+        if (servedBy != null && key.getServedByCount() == 0) {
+            RevokeKeyRequest revoke = RevokeKeyRequest.newBuilder().setKeyId(key.getId()).build();
+            operator.call(stub -> stub.revokeKey(revoke));
+            throw new CommandFailure(
+                    ExitCode.FAILED,
+                    "The coordinator ignored --served-by, so the new key was revoked; upgrade the coordinators first.");
+        }
         Map<String, Object> fields = fields(key);
         fields.put("key", created.getSecret());
         output.print(out(), () -> fields, created::getSecret);
         note(
                 "Created %s for account %s (%s, tier %s). The key is shown only once; only its hash is stored."
                         .formatted(key.getId(), key.getAccount(), key.getRole(), key.getTier()));
+        if (key.getServedByCount() > 0) {
+            note(
+                    "Only the workers of %s serve its requests."
+                            .formatted(String.join(", ", key.getServedByList())));
+        }
         return ExitCode.OK;
     }
 
@@ -140,7 +163,9 @@ public final class KeysCommand extends Subcommand {
     }
 
     private static Table table(List<KeyMessage> keys) {
-        Table table = new Table("KEY", "ACCOUNT", "ROLE", "TIER", "CREATED", "STATE", "LABEL");
+        Table table =
+                new Table(
+                        "KEY", "ACCOUNT", "ROLE", "TIER", "CREATED", "STATE", "LABEL", "SERVED BY");
         keys.forEach(key ->
                 table.row(
                         key.getId(),
@@ -149,7 +174,10 @@ public final class KeysCommand extends Subcommand {
                         key.getTier(),
                         HumanFormat.timestamp(key.getCreatedAtMillis()),
                         key.getRevokedAtMillis() == 0 ? "active" : "revoked",
-                        key.getLabel()));
+                        key.getLabel(),
+                        key.getServedByCount() == 0
+                                ? "any"
+                                : String.join(",", key.getServedByList())));
         return table;
     }
 
@@ -174,6 +202,7 @@ public final class KeysCommand extends Subcommand {
         fields.put("role", key.getRole());
         fields.put("tier", key.getTier());
         fields.put("label", key.getLabel());
+        fields.put("served_by", key.getServedByList());
         fields.put("created_at", HumanFormat.timestamp(key.getCreatedAtMillis()));
         fields.put("good", key.getRevokedAtMillis() == 0);
         return fields;

@@ -19,9 +19,11 @@ public final class ClusterOptions {
 
     @Mixin private PoolDataOptions pool = new PoolDataOptions();
 
+    @Mixin private ApiKeyOption key = new ApiKeyOption();
+
     /** Makes the call on the first available coordinator. */
     public <T> T callFirst(Function<ClusterGrpc.ClusterBlockingStub, T> call) {
-        return callFirst(pool, call);
+        return callFirst(pool, key.value(), call);
     }
 
     /** The gateway addresses of the coordinators that do not respond. */
@@ -45,13 +47,14 @@ public final class ClusterOptions {
     }
 
     public static <T> T callFirst(
-            PoolOptions pool, Function<ClusterGrpc.ClusterBlockingStub, T> call) {
+            PoolOptions pool, String key, Function<ClusterGrpc.ClusterBlockingStub, T> call) {
         return PoolCalls.callFirst(
                 pool.addresses(),
                 pool.operatorTransport(),
                 channel ->
                         call.apply(
                                 ClusterGrpc.newBlockingStub(channel)
+                                        .withInterceptors(PoolCalls.withKey(pool.keyOrSaved(key)))
                                         .withDeadlineAfter(TIMEOUT_SECONDS, TimeUnit.SECONDS)),
                 (address, status) ->
                         "The coordinator at %s returned an error: %s"

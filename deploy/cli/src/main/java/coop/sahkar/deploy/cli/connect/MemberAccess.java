@@ -6,14 +6,17 @@ import coop.sahkar.proto.v1.PoolStatus;
 import java.util.Optional;
 
 /**
- * Reads what a public pool shows to members only. It presents the API key, and the certificate of a
- * local node only if that is not enough, because an expired or revoked one fails the handshake.
+ * Reads what a pool shows to members only. It presents the API key, and the certificate of a local
+ * node only if that is not enough, because an expired or revoked one fails the handshake.
  *
- * @param key the API key; empty for the saved one, if any
+ * @param key the API key; empty for the saved one or the local coordinator's, if any
  */
 public record MemberAccess(PoolOptions pool, String key) {
     public MemberAccess {
         key = pool.keyOrSaved(key);
+        if (key.isEmpty()) {
+            key = pool.localOperatorKey();
+        }
     }
 
     /** Fetches the status; it is anonymized if this machine has no valid key or certificate. */

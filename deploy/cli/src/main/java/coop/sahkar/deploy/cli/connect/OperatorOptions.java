@@ -74,7 +74,10 @@ public final class OperatorOptions {
 
     /** Fetches the pool status from the first available coordinator. */
     public PoolStatus status() {
-        return PoolCalls.status(pool.addresses(), pool.operatorTransport());
+        return PoolCalls.status(
+                pool.addresses(),
+                pool.operatorTransport(),
+                new MemberAccess(pool, key.value()).key());
     }
 
     /** Creates a client for the HTTP API of the same pool, with the same key. */
@@ -153,7 +156,7 @@ public final class OperatorOptions {
         return HostKey.read(base.resolve("coordinator")).orElseGet(() -> pool.keyOrSaved(""));
     }
 
-    private static boolean isLocalHost(String host) {
+    static boolean isLocalHost(String host) {
         try {
             InetAddress address = InetAddress.getByName(host);
             return address.isLoopbackAddress()

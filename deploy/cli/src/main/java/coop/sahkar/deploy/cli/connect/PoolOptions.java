@@ -2,6 +2,7 @@ package coop.sahkar.deploy.cli.connect;
 
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.client.InferenceClient;
+import coop.sahkar.coordinator.accounts.HostKey;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.deploy.cli.support.ExitCode;
@@ -292,6 +293,19 @@ public class PoolOptions {
         return key.isEmpty()
                 ? savedAccount().filter(this::selectsPoolOf).map(SavedAccount::key).orElse("")
                 : key;
+    }
+
+    /**
+     * The local coordinator's operator key, if the pool has no TLS and all its addresses are local;
+     * otherwise empty.
+     */
+    String localOperatorKey() {
+        return HostKey.read(nodeFolder("coordinator"))
+                .filter(_ -> !usesTls() && !usesPublicCa())
+                .filter(_ ->
+                        addresses().stream()
+                                .allMatch(address -> OperatorOptions.isLocalHost(address.host())))
+                .orElse("");
     }
 
     private boolean selectsPoolOf(SavedAccount account) {

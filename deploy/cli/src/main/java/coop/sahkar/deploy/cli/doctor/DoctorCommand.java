@@ -267,7 +267,8 @@ public final class DoctorCommand extends Subcommand {
             GroupRequest request = GroupRequest.getDefaultInstance();
             addresses =
                     ClusterOptions.peerGateways(
-                            ClusterOptions.callFirst(pool, stub -> stub.group(request)));
+                            ClusterOptions.callFirst(
+                                    pool, key.value(), stub -> stub.group(request)));
         } catch (CommandFailure notOperator) {
             addresses = pool.addresses().stream().map(CoordinatorAddress::toString).toList();
         }

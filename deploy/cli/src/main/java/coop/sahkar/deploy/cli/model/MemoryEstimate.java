@@ -70,6 +70,9 @@ public final class MemoryEstimate {
                                                 ShardBuffers.MAX_ROWS);
         String neededText =
                 "It takes about %s of memory in the pool".formatted(ByteSizes.format(needed));
+        if (workers.isEmpty() && pool.getAnonymized()) {
+            return neededText + ".";
+        }
         if (workers.isEmpty()) {
             return neededText
                     + ". No worker is connected: the model is ready once workers lend that much.";

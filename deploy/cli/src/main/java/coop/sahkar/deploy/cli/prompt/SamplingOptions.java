@@ -60,6 +60,13 @@ final class SamplingOptions {
             description = "Give up after this long. Default 0: never.")
     private int timeoutSeconds;
 
+    @Option(
+            names = "--served-by",
+            paramLabel = "ACCOUNTS",
+            description =
+                    "Use only the workers of these accounts, separated by commas, and no fallback provider. The coordinator still sees the text.")
+    private @Nullable String servedBy;
+
     GenerationOptions options() {
         GenerationOptions.Builder options =
                 GenerationOptions.builder()
@@ -75,6 +82,9 @@ final class SamplingOptions {
             options.timeout(Duration.ofSeconds(timeoutSeconds));
         }
         try {
+            if (servedBy != null) {
+                options.servedBy(servedBy.split(",", -1));
+            }
             return options.build();
         } catch (IllegalArgumentException e) {
             throw new CommandFailure(ExitCode.USAGE, String.valueOf(e.getMessage()), e);

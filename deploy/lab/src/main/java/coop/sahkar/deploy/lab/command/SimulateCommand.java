@@ -78,6 +78,12 @@ final class SimulateCommand extends Subcommand {
                     "Scenarios whose publishers exit, so that models exist only on workers' disks and must be resharded from there.")
     private boolean kept;
 
+    @Option(
+            names = "--restricted",
+            description =
+                    "Give workers owners, and restrict half of the chats to some of them with served_by.")
+    private boolean restricted;
+
     @Option(names = "--trace", description = "Print the full event trace.")
     private boolean trace;
 
@@ -106,7 +112,9 @@ final class SimulateCommand extends Subcommand {
     private boolean run(long seed) {
         Consumer<String> traceSink = trace ? line -> out().println(line) : _ -> {};
         try {
-            SimulationReport report = Simulation.run(scenario(seed), traceSink);
+            SimulationReport report =
+                    Simulation.run(
+                            restricted ? scenario(seed).withServedBy() : scenario(seed), traceSink);
             out().println(report.text());
             return true;
         } catch (SimulationFailure failure) {

@@ -26,6 +26,7 @@ import java.util.concurrent.TimeUnit;
  * @param publishersExit whether publishers exit once workers hold their model, and return to
  *     reshard it
  * @param policy the pool's policy
+ * @param servedBy whether accounts own workers, and some requests are restricted to them
  */
 public record Scenario(
         long seed,
@@ -42,7 +43,8 @@ public record Scenario(
         int logPages,
         int planIntervalMillis,
         boolean publishersExit,
-        Policy policy) {
+        Policy policy,
+        boolean servedBy) {
     /** Below this many workers, all invariants are checked after every event. */
     private static final int LARGE_POOL_WORKERS = 60;
 
@@ -84,7 +86,8 @@ public record Scenario(
                 0,
                 100,
                 false,
-                Policy.DEFAULT);
+                Policy.DEFAULT,
+                false);
     }
 
     /**
@@ -108,7 +111,8 @@ public record Scenario(
                 0,
                 100,
                 true,
-                Policy.DEFAULT);
+                Policy.DEFAULT,
+                false);
     }
 
     /**
@@ -131,7 +135,8 @@ public record Scenario(
                 random.pick(List.of(0, 20, 1000, 100_000)),
                 100,
                 false,
-                Policy.DEFAULT);
+                Policy.DEFAULT,
+                false);
     }
 
     /** A pool of a given size with steady churn and occasional faults. */
@@ -152,7 +157,29 @@ public record Scenario(
                 0,
                 large ? 500 : 100,
                 false,
-                Policy.DEFAULT);
+                Policy.DEFAULT,
+                false);
+    }
+
+    /** Returns a copy in which some requests have a {@code served_by} list. */
+    public Scenario withServedBy() {
+        return new Scenario(
+                seed,
+                workers,
+                models,
+                coordinators,
+                faultMillis,
+                healMillis,
+                replacedPerHour,
+                faultsPerMinute,
+                generationsPerSecond,
+                targetedFaultFraction,
+                logBytes,
+                logPages,
+                planIntervalMillis,
+                publishersExit,
+                policy,
+                true);
     }
 
     /** The workers' engine limits: the defaults, with a shorter timeout for abandoned sessions. */

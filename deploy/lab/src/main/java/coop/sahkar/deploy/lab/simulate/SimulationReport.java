@@ -39,6 +39,7 @@ import java.util.TreeMap;
  * @param firstAssignmentMillis the times from a worker's start to its first shard
  * @param workersRejected how often the pool rejected a worker
  * @param reuse the recomputation that was avoided
+ * @param restricted the generations with a {@code served_by} list
  * @param routes the number of routes selected
  * @param multiStageRoutes routes in which one worker is several stages
  * @param faults injected faults, by kind
@@ -69,6 +70,7 @@ public record SimulationReport(
         List<Long> firstAssignmentMillis,
         int workersRejected,
         Reuse reuse,
+        Restricted restricted,
         int routes,
         int multiStageRoutes,
         SortedMap<String, Integer> faults) {
@@ -92,6 +94,19 @@ public record SimulationReport(
             long failedMigrations,
             int pagesWritten,
             int pagesRead) {}
+
+    /** Counts restricted generations, and the frames whose receiver was checked. */
+    public record Restricted(int started, int finished, int repaired, long frames) {
+        private void addTo(Table table) {
+            if (started > 0) {
+                table.row(
+                        "restricted",
+                        format(
+                                "%d started, %d finished (%d after a repair), %d frames checked",
+                                started, finished, repaired, frames));
+            }
+        }
+    }
 
     static SimulationReport of(World world, long nanos) {
         world.collectStats();
@@ -129,6 +144,7 @@ public record SimulationReport(
                         stats.failedMigrations,
                         stats.pagesWritten,
                         stats.pagesRead),
+                world.owners().counts(),
                 stats.routes,
                 stats.multiStageRoutes,
                 new TreeMap<>(stats.faults));
@@ -190,6 +206,13 @@ public record SimulationReport(
                 firstAssignmentMillis.size()
                         + formatPercentiles(firstAssignmentMillis, 1000, "s until first shard"));
         table.row("workers rejected", workersRejected);
+        addReuse(table);
+        restricted.addTo(table);
+        table.row("trace", Long.toHexString(traceHash));
+        return table.toString();
+    }
+
+    private void addReuse(Table table) {
         table.row(
                 "next turns",
                 format(
@@ -203,8 +226,6 @@ public record SimulationReport(
         table.row(
                 "log pages",
                 format("%d written to disk, %d read back", reuse.pagesWritten, reuse.pagesRead));
-        table.row("trace", Long.toHexString(traceHash));
-        return table.toString();
     }
 
     private static String formatPercentiles(List<Long> samples, double unit, String name) {

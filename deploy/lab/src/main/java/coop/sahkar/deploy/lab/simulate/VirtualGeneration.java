@@ -211,6 +211,7 @@ final class VirtualGeneration {
     }
 
     private void open(Call call, SealedTicket sealed, Checkpoint checkpoint) {
+        world.owners().checkReceiver(call.workerId(), id);
         boolean resuming = call.number() > 1;
         repairPending |= resuming;
         wasRepaired |= resuming;
@@ -311,6 +312,7 @@ final class VirtualGeneration {
                             .formatted(id, received.size(), request.expected().size()));
         }
         world.stats().recordFinished(wasRepaired);
+        world.owners().onFinished(id, wasRepaired);
         trace("is finished");
         world.workload().onFinished(this, Objects.requireNonNull(machine.ticket()));
     }

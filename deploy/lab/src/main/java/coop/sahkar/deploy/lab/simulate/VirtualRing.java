@@ -35,6 +35,7 @@ final class VirtualRing {
      * @param firstBlock the first block of the receiving stage
      */
     void send(VirtualWorker from, String toId, int firstBlock, StageMessage message) {
+        world.owners().checkMessage(toId, message);
         StageMessage intercepted = interceptor.intercept(message);
         VirtualWorker to = world.worker(toId);
         if (intercepted == null) {

@@ -70,7 +70,9 @@ final class VirtualWorkload {
         VirtualRequest request =
                 VirtualRequest.random(
                         modelId, blocks, prefix, promptTokens, maxTokens, mustSucceed, random);
-        RouteQuery routeRequest = RouteQuery.newSession(modelId, request.positions());
+        RouteQuery routeRequest =
+                RouteQuery.newSession(modelId, request.positions())
+                        .withServedBy(mustSucceed ? List.of() : world.owners().pickList());
         submit(
                 request,
                 world.anyCoordinator(random),
@@ -95,7 +97,11 @@ final class VirtualWorkload {
         }
         switch (gateway.routeService().select(routeRequest)) {
             case RouteResult.NoRoute(Problem problem, var _) -> onRejected(request, problem);
-            case RouteResult.Found(var route) -> start(gateway, request, route);
+            case RouteResult.Found(var route) -> {
+                world.owners()
+                        .onStarted(route.ticket().ticket().session(), routeRequest.servedBy());
+                start(gateway, request, route);
+            }
         }
     }
 
@@ -149,7 +155,9 @@ final class VirtualWorkload {
                         (int) random.logUniform(1, 200),
                         (int) random.logUniform(5, 100),
                         random);
-        RouteQuery fresh = RouteQuery.newSession(previous.modelId(), next.positions());
+        RouteQuery fresh =
+                RouteQuery.newSession(previous.modelId(), next.positions())
+                        .withServedBy(world.owners().listOf(cachedRoute.session()));
         world.stats().recordTurn();
         if (!gateway.isUp() || gateway.boot() != boot) {
             submit(

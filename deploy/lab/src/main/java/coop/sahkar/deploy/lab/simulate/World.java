@@ -47,6 +47,7 @@ final class World {
     private final VirtualFaults faults;
     private final GapMonitor gapMonitor;
     private final VirtualPublishers publishers;
+    private final VirtualOwners owners;
     private final SeededRandom joinRandom;
     private final SeededRandom requestRandom;
 
@@ -94,6 +95,9 @@ final class World {
         this.publishers =
                 new VirtualPublishers(
                         this, new SeededRandom(scenario.seed() * 0x9E3779B97F4A7C15L + 4));
+        this.owners =
+                new VirtualOwners(
+                        this, new SeededRandom(scenario.seed() * 0x9E3779B97F4A7C15L + 5));
         this.mixedVersions = capabilityRandom.happens(0.3);
         this.shardAcrossAll =
                 capabilityRandom.happens(0.5) && scenario.workers() <= MAX_SHARD_ALL_WORKERS;
@@ -303,6 +307,7 @@ final class World {
                 () -> {
                     byId.put(worker.id, worker);
                     workers.add(worker);
+                    owners.onJoined(worker.id);
                     trace.log(worker.id, "joins with " + ByteSizes.format(hardware.memoryBytes()));
                     worker.start();
                 });
@@ -409,6 +414,10 @@ final class World {
 
     VirtualPublishers publishers() {
         return publishers;
+    }
+
+    VirtualOwners owners() {
+        return owners;
     }
 
     VirtualWorkload workload() {

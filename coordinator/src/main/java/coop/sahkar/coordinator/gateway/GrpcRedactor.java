@@ -1,0 +1,91 @@
+package coop.sahkar.coordinator.gateway;
+
+import coop.sahkar.coordinator.gateway.core.GatewayPool;
+import coop.sahkar.coordinator.gateway.generation.HiddenRoutes;
+import coop.sahkar.coordinator.page.WorkerPseudonyms;
+import coop.sahkar.proto.v1.CountTokensReply;
+import coop.sahkar.proto.v1.GenerationEvent;
+import coop.sahkar.proto.v1.ListModelsReply;
+import coop.sahkar.proto.v1.PoolStatus;
+import coop.sahkar.proto.v1.RouteStageMessage;
+import java.util.List;
+import java.util.Set;
+import java.util.regex.Pattern;
+
+/** Removes worker names and addresses from the gRPC responses of visitors. */
+record GrpcRedactor(GatewayPool pool, WorkerPseudonyms names) {
+    private static final Pattern ADDRESS =
+            Pattern.compile("\\b\\w+://\\S*[\\w/]|(?:\\b[\\w.-]+|\\[[\\w:.%]+]):\\d{2,5}\\b");
+    private static final Pattern WORD = Pattern.compile("[\\w.-]*[\\w-]");
+
+    /** Returns a message of the same type. */
+    Object redact(Object message) {
+        return switch (message) {
+            case GenerationEvent event when !event.hasDelta() -> redactEvent(event.toBuilder());
+            case ListModelsReply reply -> {
+                var visible = reply.toBuilder();
+                visible.getModelsBuilderList()
+                        .forEach(model ->
+                                model.clearSources()
+                                        .setExplanation(redactText(model.getExplanation())));
+                yield visible.build();
+            }
+            case CountTokensReply reply when reply.hasProblem() -> {
+                var visible = reply.toBuilder();
+                visible.getProblemBuilder().setMessage(redactText(reply.getProblem().getMessage()));
+                yield visible.build();
+            }
+            default -> message;
+        };
+    }
+
+    PoolStatus redactStatus(PoolStatus status) {
+        PoolStatus.Builder visible = names.redact(status).toBuilder();
+        for (var model : visible.getModelsBuilderList()) {
+            model.setExplanation(redactText(model.getExplanation()))
+                    .setFault(redactText(model.getFault()));
+        }
+        for (var worker : visible.getWorkersBuilderList()) {
+            worker.setExcluded(redactText(worker.getExcluded()));
+        }
+        return visible.build();
+    }
+
+    private GenerationEvent redactEvent(GenerationEvent.Builder event) {
+        if (event.hasStarted()) {
+            var started = event.getStartedBuilder();
+            redactRoute(started.getRouteBuilderList());
+            if (started.hasResume()) {
+                started.setResume(HiddenRoutes.hide(pool, started.getResume()));
+            }
+        } else if (event.hasRerouted()) {
+            var rerouted = event.getReroutedBuilder().clearTicket();
+            redactRoute(rerouted.getRouteBuilderList());
+            if (rerouted.hasResume()) {
+                rerouted.setResume(HiddenRoutes.hide(pool, rerouted.getResume()));
+            }
+        } else if (event.hasFailed()) {
+            var failed = event.getFailedBuilder();
+            failed.getProblemBuilder().setMessage(redactText(failed.getProblem().getMessage()));
+            if (!failed.getWorkerId().isEmpty()) {
+                failed.setWorkerId(names.pseudonym(failed.getWorkerId()));
+            }
+        }
+        return event.build();
+    }
+
+    private void redactRoute(List<RouteStageMessage.Builder> route) {
+        route.forEach(stage ->
+                stage.setWorkerId(names.pseudonym(stage.getWorkerId()))
+                        .setEndpoint(HiddenRoutes.ENDPOINT));
+    }
+
+    private String redactText(String text) {
+        Set<String> workers = pool.accessControl().accounts().localState().workers().keySet();
+        return WORD.matcher(ADDRESS.matcher(text).replaceAll("(address hidden)"))
+                .replaceAll(word ->
+                        workers.contains(word.group())
+                                ? names.pseudonym(word.group())
+                                : word.group());
+    }
+}

@@ -1,0 +1,55 @@
+package coop.sahkar.coordinator.gateway.http;
+
+import com.linecorp.armeria.server.ServiceRequestContext;
+import coop.sahkar.coordinator.accounts.Caller;
+import coop.sahkar.coordinator.accounts.ServedBy;
+import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
+import coop.sahkar.coordinator.gateway.core.JsonFields;
+import coop.sahkar.coordinator.gateway.core.RequestBody;
+import java.util.List;
+import tools.jackson.databind.node.ObjectNode;
+
+/**
+ * Applies a request's {@code served_by} header and field to its authenticated caller. Each narrows
+ * the list; an invalid one throws {@link InvalidRequestException}.
+ */
+public final class ServedByReader {
+    private static final String HEADER = "x-sahkar-served-by";
+
+    private ServedByReader() {}
+
+    /** Returns the caller of a gRPC call, whose field is empty if it is absent. */
+    public static Caller applyToGrpc(ServiceRequestContext context, List<String> field) {
+        applyHeader(context);
+        if (!field.isEmpty()) {
+            Callers.restrict(context, field);
+        }
+        return Callers.of(context);
+    }
+
+    static void applyToJson(ServiceRequestContext context, byte[] body) {
+        applyHeader(context);
+        JsonFields fields;
+        try {
+            fields = RequestBody.parse(body);
+        } catch (InvalidRequestException _) {
+            return; // the endpoint uses the same parser, and reports the error
+        }
+        applyField(context, fields);
+        // Ollama's clients put extra parameters here.
+        if (fields.get("options") instanceof ObjectNode options) {
+            applyField(context, new JsonFields(options));
+        }
+    }
+
+    private static void applyField(ServiceRequestContext context, JsonFields fields) {
+        fields.names(ServedBy.FIELD).ifPresent(names -> Callers.restrict(context, names));
+    }
+
+    private static void applyHeader(ServiceRequestContext context) {
+        List<String> values = context.request().headers().getAll(HEADER);
+        if (!values.isEmpty()) {
+            Callers.restrict(context, List.of(String.join(",", values).split(",", -1)));
+        }
+    }
+}
