@@ -85,7 +85,7 @@ final class SourceIndex {
 
     /** Returns the policy settings with their default values. */
     static Map<String, String> settings() {
-        return new PolicySettings(Policy.DEFAULT, AccessPolicy.DEFAULT, VotingRules.DEFAULT).all();
+        return new PolicySettings(Policy.DEFAULT, AccessPolicy.DEFAULT, VotingRules.NEW_POOL).all();
     }
 
     /** Names of classes, tests and messages. */

@@ -107,8 +107,8 @@ public final class RecordVerifier {
                 actions.apply(entry);
             }
             case "replacement_completed" -> members.completeReplacement(entry);
-            case "api_key_recovered" -> {} // Its statement holds the key's hash, and is not
-                                           // published.
+            // Its statement holds the key's hash, and is not published.
+            case "api_key_recovered" -> {}
             case "proposal" ->
                     votes.open(entry, record.leafHash(entry.index()), actions.settings());
             case "ballot" -> votes.cast(entry);

@@ -32,7 +32,7 @@ import picocli.CommandLine.Parameters;
             "",
             "Workers earn micro-credits for each token through each layer, and callers spend them, so all balances sum to zero. Coordinators count both sides themselves and post the totals every few seconds. The account 'commons' pays for callers without an account. Credits cannot be bought or transferred. Accounts that recently contributed much and used little get a higher scheduling weight when requests are queued.",
             "",
-            "A worker earns for the account whose join token it used; otherwise for the account that its donor claimed with 'sahkar worker --owner', which is not verified. Anyone who can reach a coordinator can read the ledger.",
+            "A worker earns for the account whose join token it used; otherwise for the account that its donor claimed with 'sahkar worker --owner', which is not verified. 'sahkar member claim' moves what a machine earned without an owner to your account. From another machine, reading the ledger may need an API key.",
             ""
         },
         footer = {
