@@ -18,10 +18,13 @@ import coop.sahkar.coordinator.state.SignupProblem;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.coordinator.state.rules.SignupRules;
 import coop.sahkar.deploy.cli.InProcessCli;
+import coop.sahkar.deploy.cli.member.DeviceKey;
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;
+import coop.sahkar.governance.ApiKey;
 import coop.sahkar.proto.memory.MemoryProfile;
+import coop.sahkar.proto.tls.PrivateFiles;
 import coop.sahkar.testing.ManualTime;
 import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.agent.control.KnownCoordinators;
@@ -314,6 +317,39 @@ class ReleasedDataIT {
                             .hasSize(6)
                             .containsOnly(model.manifest().kvBytesPerPositionPerBlock());
                 });
+    }
+
+    @Test
+    void format5KeepsItsRecordAndItsSigningKeys() throws IOException {
+        Path fixture = Path.of("src/test/resources/released/5").toAbsolutePath();
+        PoolState state = PoolBackup.read(Files.readAllBytes(fixture.resolve("backup")));
+        assertThat(state.accounts().keys().values())
+                .map(ApiKey::servedBy)
+                .contains(List.of("asha"));
+        run(
+                Map.of(),
+                "coordinator",
+                "restore",
+                fixture.resolve("backup").toString(),
+                "--id",
+                "alpha");
+        Folders.copy(fixture.resolve("data/record"), data().resolve("record"));
+        PrivateFiles.write(
+                data().resolve(DeviceKey.FILE),
+                Files.readAllBytes(fixture.resolve("data").resolve(DeviceKey.FILE)));
+
+        withCoordinator(address -> {
+            await().untilAsserted(() ->
+                    assertThat(runAsOperator(address, "vote", "show", "p-af8565"))
+                            .contains("no quorum: 0 for it, 1 against"));
+            String key = runAsOperator(address, "member", "recover", "asha").strip();
+            assertRows(
+                    runAsOperator(address, "member", "list", "--key", key),
+                    List.of("asha yes no 1", "bela yes yes 1"));
+            assertRows(runAsOperator(address, "ledger"), List.of("asha 0.003912"));
+            assertThat(runAsOperator(address, "record", "verify", "--key", key))
+                    .contains("is valid", "20  entries unchanged", "3  signed ballots");
+        });
     }
 
     private void copyCoordinator(Fixture fixture) throws IOException {

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.google.protobuf.ByteString;
 import coop.sahkar.proto.record.Checkpoint;
 import coop.sahkar.proto.record.Merkle;
+import coop.sahkar.proto.tls.PrivateFiles;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.GetCheckpointRequest;
 import coop.sahkar.proto.v1.GetCheckpointResponse;
@@ -87,6 +88,18 @@ class RecordWitnessTest {
         see(firstCa, "ab");
         see(secondCa, history);
         assertThat(files().alarm()).isEmpty();
+    }
+
+    @Test
+    void readsTheCheckpointOfDataFormat5(@TempDir Path folder) throws IOException {
+        PrivateFiles.write(
+                folder.resolve("record-checkpoint"),
+                Files.readAllBytes(
+                        Path.of(
+                                "../deploy/src/test/resources/released/5/data/worker/record-checkpoint")));
+
+        assertThat(new CheckpointFiles(folder).read().orElseThrow().checkpoint().poolId())
+                .startsWith("1efd57018df8889f");
     }
 
     @Test
