@@ -15,8 +15,8 @@ import java.util.Optional;
  * @param revokedAtMillis Unix time of revocation; 0 while the key is active
  * @param role the key's role; empty to inherit the account's, as keys from releases without key
  *     roles do
- * @param issuedBy the account that issued this key for somebody else's existing account; empty for
- *     the holder's own keys. Keys created with such a key inherit it
+ * @param issuedBy the account that issued this key for another, existing account; empty for the
+ *     holder's own keys. Keys created with such a key inherit it
  * @param servedBy the names of the accounts whose workers may serve this key's requests; empty for
  *     any worker
  */

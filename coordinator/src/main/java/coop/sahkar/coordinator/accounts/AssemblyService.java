@@ -185,7 +185,7 @@ public final class AssemblyService extends AdminServiceBase {
         if (!caller.hasOwnKey()) {
             throw new RefusedException(
                     Reason.FORBIDDEN,
-                    "Somebody else issued this API key for %s, so it neither votes nor proposes. Use a key of your own; 'sahkar member --help' says how to replace lost ones."
+                    "Another account issued this API key for %s, so it neither votes nor proposes. Use a key of your own; 'sahkar member --help' says how to replace lost ones."
                             .formatted(caller.name()));
         }
     }

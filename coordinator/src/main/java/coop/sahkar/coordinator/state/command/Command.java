@@ -125,7 +125,7 @@ public sealed interface Command {
     record CloseProposal(String proposalId, long atMillis) implements Command {}
 
     /**
-     * Applies a command in somebody's name, which the public record shows.
+     * Applies a command in an actor's name, which the public record shows.
      *
      * @param command never another {@code Act}
      */

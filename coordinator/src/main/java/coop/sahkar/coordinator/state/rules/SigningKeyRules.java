@@ -179,7 +179,7 @@ public final class SigningKeyRules {
                 .then(signed.entry("api_key_recovered").put("key", id)::appendTo);
     }
 
-    /** Keys that somebody else issued must not use up the member's limit. */
+    /** Keys that another account issued must not use up the member's limit. */
     private static PoolState withRoomForKey(PoolState state, String accountId, long atMillis) {
         List<ApiKey> active =
                 state.accounts().keysOf(accountId).stream().filter(ApiKey::isActive).toList();
@@ -223,7 +223,7 @@ public final class SigningKeyRules {
                     state,
                     Reason.INVALID,
                     (member.devices().isEmpty()
-                                    ? "somebody else issued this API key, so it registers no signing key; use a key of your own"
+                                    ? "another account issued this API key, so it registers no signing key; use a key of your own"
                                     : "this member has a signing key already; approve the new device on a registered one")
                             + ", or replace lost keys with 'sahkar member replace', which takes %s days"
                                     .formatted(Member.REPLACEMENT_WAIT.toDays()));
