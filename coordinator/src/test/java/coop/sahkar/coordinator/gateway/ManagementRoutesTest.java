@@ -42,7 +42,7 @@ class ManagementRoutesTest {
         assertThat(proposal.at("/changes/0"))
                 .isEqualTo(json(Map.of("name", PRICE, "value", "5", "now", "10")));
         assertThat(proposal.get("members").intValue()).isEqualTo(2);
-        assertThat(proposal.get("votes_needed").intValue()).isEqualTo(1);
+        assertThat(proposal.get("votes_needed").intValue()).isEqualTo(2);
         assertThat(proposal.get("own_vote").isNull()).isTrue();
         String vote = "/v1/proposals/" + proposal.get("id").stringValue() + "/vote";
         assertThat(post(vote, asha, Map.of("in_favour", true)).get("own_vote").booleanValue())
