@@ -17,6 +17,7 @@ import tools.jackson.databind.ObjectMapper;
 class PageContentIT extends InBrowser {
     @Test
     void promptsForAKeyWhenThePoolRequiresOne() {
+        String key = pool().createKey("dara");
         try (Visitor dara = visitor(1200, 640, ColorScheme.LIGHT)) {
             Page page = dara.page();
             page.route(
@@ -24,7 +25,7 @@ class PageContentIT extends InBrowser {
                     route -> {
                         String authorization =
                                 route.request().headers().getOrDefault("authorization", "");
-                        if (authorization.equals("Bearer none-of-ours")) {
+                        if (authorization.equals("Bearer " + key)) {
                             route.resume();
                         } else {
                             route.fulfill(new Route.FulfillOptions().setStatus(401).setBody("{}"));
@@ -38,12 +39,8 @@ class PageContentIT extends InBrowser {
                 page.getByText("This key is not known here").waitFor();
                 page.reload();
             }
-            page.route(
-                    "**/v1/account",
-                    route ->
-                            fulfillJson(
-                                    route, "", Map.of("account", "dara", "role", "member"), ""));
-            page.locator(".key-prompt input").fill("none-of-ours");
+
+            page.locator(".key-prompt input").fill(key);
             page.locator(".key-prompt .primary").click();
             page.locator(".chat-settings select").waitFor();
             assertThat(page.locator(".key-prompt").count()).isZero();

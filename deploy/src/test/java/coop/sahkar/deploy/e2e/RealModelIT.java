@@ -137,7 +137,7 @@ class RealModelIT {
 
             page.setViewportSize(1000, 1460);
             asha.open("/pool");
-            page.locator(".machines").getByText(lost).waitFor();
+            page.locator(".machines .machine").getByText(lost).waitFor();
             asha.screenshot("real-pool");
         }
     }
