@@ -100,6 +100,7 @@ public final class LedgerPages {
         LedgerPosting.Builder message =
                 LedgerPosting.newBuilder()
                         .setCoordinator(posting.coordinator())
+                        .setClaim(posting.isClaim())
                         .setSequence(posting.sequence())
                         .setAtMillis(posting.atMillis());
         posting.spentMicros()

@@ -149,6 +149,8 @@ class MemberIT {
                 .hasMessageContaining("cannot add machines");
 
         assertThat(succeed("asha", "member", "claim")).contains("Claimed 0.000012 credits of w1");
+        assertThat(succeed("asha", "ledger", "statement", "asha"))
+                .containsPattern("worker/w1 +claim");
         assertThat(succeed("asha", "member", "claim")).contains("no unclaimed credits");
 
         assertThat(fail("server", "identity", "revoke", "worker/w2", "-c", address))

@@ -36,6 +36,11 @@ public record Posting(
                 new TreeMap<>(Map.of(to, micros)));
     }
 
+    /** Whether this is a claim. Withheld credits, in contrast, go to or come from the commons. */
+    public boolean isClaim() {
+        return sequence == 0 && !touches(AccountName.COMMONS);
+    }
+
     /** The number of debits and credits. */
     public int entryCount() {
         return spentMicros.size() + earnedMicros.size();

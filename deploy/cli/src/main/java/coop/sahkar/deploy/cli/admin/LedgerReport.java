@@ -84,7 +84,9 @@ final class LedgerReport {
             table.row(
                     formatTime(posting.getAtMillis()),
                     posting.getCoordinator(),
-                    posting.getSequence() == 0 ? "adjustment" : posting.getSequence(),
+                    posting.getClaim()
+                            ? "claim"
+                            : posting.getSequence() == 0 ? "exclusion" : posting.getSequence(),
                     credits(sum(posting.getEarnedList())),
                     credits(sum(posting.getSpentList())));
         }
