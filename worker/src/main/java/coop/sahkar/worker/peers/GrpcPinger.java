@@ -19,6 +19,12 @@ final class GrpcPinger implements Pinger {
     /** The first ping may include connection setup. */
     private static final int PINGS_PER_MEASUREMENT = 4;
 
+    /**
+     * A ping that is at most this much slower confirms the last result. Further pings would be much
+     * of an idle worker's CPU time.
+     */
+    private static final long JITTER_NANOS = TimeUnit.MILLISECONDS.toNanos(3);
+
     private static final long TIMEOUT_MILLIS = 2_000;
 
     private static final int MAX_REPLY_BYTES = 1024;
@@ -26,6 +32,7 @@ final class GrpcPinger implements Pinger {
 
     private final Time time;
     private final TreeMap<String, ManagedChannel> channels = new TreeMap<>();
+    private final TreeMap<String, Long> lastNanos = new TreeMap<>();
     private final Transport transport;
 
     GrpcPinger(Transport transport, Time time) {
@@ -37,6 +44,7 @@ final class GrpcPinger implements Pinger {
     public OptionalLong roundTripNanos(PingTarget peer) {
         try {
             ManagedChannel channel = channels.computeIfAbsent(peer.endpoint(), this::channel);
+            Long last = lastNanos.remove(peer.endpoint());
             long minNanos = Long.MAX_VALUE;
             for (int i = 0; i < PINGS_PER_MEASUREMENT; i++) {
                 long sentNanos = Time.system().nanoTime();
@@ -49,7 +57,12 @@ final class GrpcPinger implements Pinger {
                 if (!reply.getWorkerId().equals(peer.workerId())) {
                     return OptionalLong.empty();
                 }
+                if (last != null && minNanos <= last + JITTER_NANOS) {
+                    minNanos = Math.min(minNanos, last);
+                    break;
+                }
             }
+            lastNanos.put(peer.endpoint(), minNanos);
             return OptionalLong.of(minNanos);
         } catch (StatusRuntimeException | IllegalArgumentException unreachable) {
             return OptionalLong.empty();
@@ -70,6 +83,7 @@ final class GrpcPinger implements Pinger {
     @Override
     public void retainConnections(List<PingTarget> peers) {
         List<String> endpoints = peers.stream().map(PingTarget::endpoint).toList();
+        lastNanos.keySet().retainAll(endpoints);
         for (String endpoint : new ArrayList<>(channels.keySet())) {
             if (!endpoints.contains(endpoint)) {
                 ManagedChannel channel = channels.remove(endpoint);
