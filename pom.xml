@@ -440,6 +440,66 @@
     </dependencies>
 
     <profiles>
+        <!-- Static analysis takes most of the compile time. Every build runs it, except the quick one below. -->
+        <profile>
+            <id>analysis</id>
+            <activation>
+                <property>
+                    <name>!sahkar.quick</name>
+                </property>
+            </activation>
+            <build>
+                <pluginManagement>
+                    <plugins>
+                        <plugin>
+                            <groupId>org.apache.maven.plugins</groupId>
+                            <artifactId>maven-compiler-plugin</artifactId>
+                            <configuration>
+                                <showWarnings>true</showWarnings>
+                                <compilerArgs>
+                                    <arg>-XDcompilePolicy=simple</arg>
+                                    <!-- Error Prone asks for names as strings all the time. -->
+                                    <arg>-XDuseStringTable=true</arg>
+                                    <arg>--should-stop=ifError=FLOW</arg>
+                                    <arg>-XDaddTypeAnnotationsToSymbol=true</arg>
+                                    <arg>-Xplugin:ErrorProne -XepDisableWarningsInGeneratedCode -XepExcludedPaths:.*/target/generated-.* -Xep:NullAway:ERROR -XepOpt:NullAway:AnnotatedPackages=coop.sahkar -XepOpt:NullAway:UnannotatedSubPackages=coop.sahkar.proto.v1 -XepOpt:NullAway:HandleTestAssertionLibraries=true</arg>
+                                    <arg>${lint}</arg>
+                                    <arg>-Werror</arg>
+                                </compilerArgs>
+                                <annotationProcessorPaths>
+                                    <path>
+                                        <groupId>com.google.errorprone</groupId>
+                                        <artifactId>error_prone_core</artifactId>
+                                        <version>${errorprone.version}</version>
+                                    </path>
+                                    <path>
+                                        <groupId>com.uber.nullaway</groupId>
+                                        <artifactId>nullaway</artifactId>
+                                        <version>${nullaway.version}</version>
+                                    </path>
+                                </annotationProcessorPaths>
+                            </configuration>
+                        </plugin>
+                    </plugins>
+                </pluginManagement>
+            </build>
+        </profile>
+        <!-- The build of ./sahkar: the distribution's folder, without analysis or tests. It compiles into its own
+             directory, because other builds would take its classes for up to date, and so not analyse them. -->
+        <profile>
+            <id>quick</id>
+            <activation>
+                <property>
+                    <name>sahkar.quick</name>
+                </property>
+            </activation>
+            <properties>
+                <maven.test.skip>true</maven.test.skip>
+            </properties>
+            <build>
+                <directory>${project.basedir}/target/quick</directory>
+            </build>
+        </profile>
         <!-- A test that is named runs whatever its stage is. -->
         <profile>
             <id>named-tests</id>
@@ -487,30 +547,7 @@
                     <artifactId>maven-compiler-plugin</artifactId>
                     <version>3.16.0</version>
                     <configuration>
-                        <showWarnings>true</showWarnings>
                         <parameters>true</parameters>
-                        <compilerArgs>
-                            <arg>-XDcompilePolicy=simple</arg>
-                            <!-- Error Prone asks for names as strings all the time. -->
-                            <arg>-XDuseStringTable=true</arg>
-                            <arg>--should-stop=ifError=FLOW</arg>
-                            <arg>-XDaddTypeAnnotationsToSymbol=true</arg>
-                            <arg>-Xplugin:ErrorProne -XepDisableWarningsInGeneratedCode -XepExcludedPaths:.*/target/generated-.* -Xep:NullAway:ERROR -XepOpt:NullAway:AnnotatedPackages=coop.sahkar -XepOpt:NullAway:UnannotatedSubPackages=coop.sahkar.proto.v1 -XepOpt:NullAway:HandleTestAssertionLibraries=true</arg>
-                            <arg>${lint}</arg>
-                            <arg>-Werror</arg>
-                        </compilerArgs>
-                        <annotationProcessorPaths>
-                            <path>
-                                <groupId>com.google.errorprone</groupId>
-                                <artifactId>error_prone_core</artifactId>
-                                <version>${errorprone.version}</version>
-                            </path>
-                            <path>
-                                <groupId>com.uber.nullaway</groupId>
-                                <artifactId>nullaway</artifactId>
-                                <version>${nullaway.version}</version>
-                            </path>
-                        </annotationProcessorPaths>
                     </configuration>
                 </plugin>
                 <plugin>

@@ -12,6 +12,8 @@
     <description>The distribution, and the tests of the command, the lab and whole pools.</description>
 
     <properties>
+        <!-- The same folder for the quick build and for all others. -->
+        <distribution>${project.basedir}/target/sahkar</distribution>
         <!-- ./sahkar needs the folder only, without the archive and the Debian package. -->
         <sahkar.withoutArchive>false</sahkar.withoutArchive>
         <!-- The build is several seconds faster without compression; pass gzip or xz for a release. -->
@@ -119,6 +121,7 @@
                             <goal>single</goal>
                         </goals>
                         <configuration>
+                            <outputDirectory>${project.basedir}/target</outputDirectory>
                             <finalName>sahkar</finalName>
                             <appendAssemblyId>false</appendAssemblyId>
                             <attach>false</attach>
@@ -165,7 +168,7 @@
                             <dataSet>
                                 <data>
                                     <type>directory</type>
-                                    <src>${project.build.directory}/sahkar</src>
+                                    <src>${distribution}</src>
                                     <excludes>aot/**, .built, bin/**</excludes>
                                     <mapper>
                                         <type>perm</type>
@@ -174,7 +177,7 @@
                                 </data>
                                 <data>
                                     <type>directory</type>
-                                    <src>${project.build.directory}/sahkar/bin</src>
+                                    <src>${distribution}/bin</src>
                                     <excludes>*.cmd</excludes>
                                     <mapper>
                                         <type>perm</type>
@@ -216,15 +219,15 @@
                         </goals>
                         <configuration>
                             <target>
-                                <delete dir="${project.build.directory}/younger"/>
+                                <delete dir="${project.basedir}/target/younger"/>
                                 <delete includeemptydirs="true">
-                                    <fileset dir="${project.build.directory}/sahkar" excludes="aot/**"
+                                    <fileset dir="${distribution}" excludes="aot/**"
                                              defaultexcludes="false" erroronmissingdir="false"/>
                                 </delete>
                                 <java classname="coop.sahkar.deploy.packaging.ClassVersionUpgrader" fork="true" failonerror="true"
                                       jvm="${java.home}/bin/java" classpath="${project.build.outputDirectory}">
                                     <arg value="${info.picocli:picocli:jar}"/>
-                                    <arg value="${project.build.directory}/younger"/>
+                                    <arg value="${project.basedir}/target/younger"/>
                                 </java>
                             </target>
                         </configuration>
@@ -238,7 +241,7 @@
                         </goals>
                         <configuration>
                             <target>
-                                <touch file="${project.build.directory}/sahkar/.built"/>
+                                <touch file="${distribution}/.built"/>
                             </target>
                         </configuration>
                     </execution>
@@ -254,7 +257,7 @@
                                 <exec executable="sh">
                                     <arg value="-c"/>
                                     <arg value="&quot;$0&quot; prepare || echo 'The tests go on without, and take longer.'"/>
-                                    <arg value="${project.build.directory}/sahkar/bin/sahkar"/>
+                                    <arg value="${distribution}/bin/sahkar"/>
                                 </exec>
                             </target>
                         </configuration>

@@ -143,7 +143,7 @@
                             <target>
                                 <exec executable="sh" failonerror="true">
                                     <arg value="${project.basedir}/src/main/natives/bring.sh"/>
-                                    <arg value="${project.build.directory}/natives"/>
+                                    <arg value="${project.basedir}/target/natives"/>
                                     <arg line="${sahkar.natives}"/>
                                 </exec>
                             </target>
