@@ -523,12 +523,13 @@
                 <test.pools>1</test.pools>
             </properties>
         </profile>
-        <!-- More seeds, crashes, kills and requests than every build has time for; an hour or two on a quiet machine. -->
+        <!-- More seeds, crashes, kills and requests than every build has time for, and time limits; for an idle machine.
+             Tests that would run exactly as in their own stage are left out. -->
         <profile>
             <id>campaign</id>
             <properties>
                 <campaign>true</campaign>
-                <groups>any() | none()</groups>
+                <groups>campaign | stricter</groups>
                 <test.prepare>true</test.prepare>
                 <test.timeout>3 h</test.timeout>
                 <test.together>1</test.together>

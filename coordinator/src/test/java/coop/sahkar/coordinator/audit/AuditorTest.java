@@ -6,6 +6,7 @@ import coop.sahkar.coordinator.audit.AuditedPool.Fault;
 import coop.sahkar.coordinator.state.command.Command.ReadmitWorker;
 import coop.sahkar.governance.ledger.LedgerPolicy;
 import coop.sahkar.governance.ledger.Work;
+import coop.sahkar.testing.StricterInCampaign;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;
@@ -15,6 +16,7 @@ import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests audits of pools whose workers round differently, are broken, or cheat. */
+@StricterInCampaign
 class AuditorTest {
     private static final boolean CAMPAIGN = Boolean.getBoolean("sahkar.campaign");
     private static final int SEEDS = CAMPAIGN ? 1_000 : 40;

@@ -12,6 +12,7 @@ import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.log.SnapshotCodec;
 import coop.sahkar.coordinator.raft.RaftLogScenario;
 import coop.sahkar.coordinator.raft.RatisLog;
+import coop.sahkar.testing.StricterInCampaign;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
@@ -29,6 +30,7 @@ import org.junit.jupiter.api.io.TempDir;
  * one crash point of each kind, or all of them with {@code -Dsahkar.campaign=true}.
  */
 @Order(1)
+@StricterInCampaign
 class CrashTest {
     /** A program, and the check that each of its crash states must pass. */
     private record Case(Class<?> program, Check<CrashState> check) {}

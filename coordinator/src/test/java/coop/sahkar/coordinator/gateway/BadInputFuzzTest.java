@@ -6,6 +6,7 @@ import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.proto.v1.Delta;
 import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.GenerationEvent;
+import coop.sahkar.testing.StricterInCampaign;
 import java.net.http.HttpRequest;
 import java.nio.charset.StandardCharsets;
 import java.util.LinkedHashMap;
@@ -23,6 +24,7 @@ import tools.jackson.databind.node.ObjectNode;
  * Mutates valid requests to every endpoint: replaces each JSON value with edge values, and corrupts
  * random bytes. The result must be a success or a well-formed client error, never a 5xx.
  */
+@StricterInCampaign
 class BadInputFuzzTest {
     private static final boolean CAMPAIGN = Boolean.getBoolean("sahkar.campaign");
     private static final int BYTE_ROUNDS = CAMPAIGN ? 6_000 : 150;

@@ -11,6 +11,7 @@ import coop.sahkar.proto.v1.ShardState;
 import coop.sahkar.proto.v1.SpanMessage;
 import coop.sahkar.proto.v1.WorkerHello;
 import coop.sahkar.proto.v1.WorkerStatus;
+import coop.sahkar.testing.StricterInCampaign;
 import java.io.IOException;
 import java.lang.management.ManagementFactory;
 import java.net.InetAddress;
@@ -31,6 +32,7 @@ import org.junit.jupiter.api.Test;
  * change and requests the machine list as often as the page does. The campaign runs in real time
  * and prints the cost.
  */
+@StricterInCampaign
 class PoolPageLoadTest {
     private static final boolean CAMPAIGN = Boolean.getBoolean("sahkar.campaign");
     private static final int BROWSERS = CAMPAIGN ? 1_000 : 100;

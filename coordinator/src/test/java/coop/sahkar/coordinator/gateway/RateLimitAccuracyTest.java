@@ -7,6 +7,7 @@ import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.state.command.Command.SetAccess;
 import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Tier;
+import coop.sahkar.testing.StricterInCampaign;
 import java.net.InetAddress;
 import java.net.http.HttpRequest;
 import java.util.ArrayList;
@@ -22,6 +23,7 @@ import org.junit.jupiter.params.provider.CsvSource;
  * gateway, in virtual time. The admitted requests are within 2 % of the limit, all others get 429,
  * and a retry after {@code Retry-After} succeeds.
  */
+@StricterInCampaign
 class RateLimitAccuracyTest {
     private static final boolean CAMPAIGN = Boolean.getBoolean("sahkar.campaign");
     private static final int KEYS = CAMPAIGN ? 10 : 3;

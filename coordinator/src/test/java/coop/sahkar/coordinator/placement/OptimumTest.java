@@ -8,6 +8,7 @@ import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.memory.ModelFootprint;
+import coop.sahkar.testing.StricterInCampaign;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collections;
@@ -25,6 +26,7 @@ import org.junit.jupiter.params.provider.CsvSource;
  * any placement can be if that is fewer. If no placement is redundant for any model, that is the
  * fastest of all.
  */
+@StricterInCampaign
 class OptimumTest {
     private static final long MB = 1_000_000;
     private static final int KV = 256;

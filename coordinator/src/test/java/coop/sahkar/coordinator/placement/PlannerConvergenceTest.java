@@ -12,6 +12,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.proto.ShardBuffers;
+import coop.sahkar.testing.StricterInCampaign;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;
@@ -19,6 +20,7 @@ import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
 /** Tests that successive plans for random pools converge. */
+@StricterInCampaign
 class PlannerConvergenceTest {
     private static final int KV = 1024;
 

@@ -8,6 +8,7 @@ import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.deploy.e2e.LetterChat.Reply;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.testing.CampaignOnly;
+import coop.sahkar.testing.StricterInCampaign;
 import coop.sahkar.testing.SystemStage;
 import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.gguf.GgufFile;
@@ -44,6 +45,7 @@ import tools.jackson.databind.node.ObjectNode;
  */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @SystemStage
+@StricterInCampaign
 class ArchitecturesIT {
     private static final int STAGES = 3;
 

@@ -20,6 +20,7 @@ import coop.sahkar.proto.v1.ShardState;
 import coop.sahkar.proto.v1.WorkerControlGrpc;
 import coop.sahkar.proto.v1.WorkerHello;
 import coop.sahkar.proto.v1.WorkerMessage;
+import coop.sahkar.testing.StricterInCampaign;
 import coop.sahkar.testing.TestDefaults;
 import io.grpc.StatusRuntimeException;
 import io.grpc.stub.StreamObserver;
@@ -44,6 +45,7 @@ import org.junit.jupiter.api.Test;
  * Sends invalid input to a running pool. Each input gets a clear error, and a concurrent client is
  * unaffected.
  */
+@StricterInCampaign
 class BadInputIT extends WithPool {
     private static final String CHAT = "/v1/chat/completions";
     private static final int DISCONNECTS = Boolean.getBoolean("sahkar.campaign") ? 100 : 20;

@@ -7,6 +7,7 @@ import coop.sahkar.client.ModelInfo;
 import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.testing.CampaignOnly;
+import coop.sahkar.testing.StricterInCampaign;
 import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.gguf.ProgressListener;
@@ -23,6 +24,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** A full disk produces a clear error, and nodes recover once space is available. */
 @SystemStage
+@StricterInCampaign
 class DiskFullErrorsIT {
     private static final int AMPLE_KILOBYTES = 200_000;
     private static final int COORDINATOR_KILOBYTES = 8_000;

@@ -11,6 +11,7 @@ import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.proto.v1.ShardReport;
+import coop.sahkar.testing.StricterInCampaign;
 import coop.sahkar.testing.SystemStage;
 import coop.sahkar.worker.gguf.GgufFile;
 import coop.sahkar.worker.gguf.ModelSizes;
@@ -31,6 +32,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** A donor pauses, limits and schedules real worker processes, by command and on their page. */
 @SystemStage
+@StricterInCampaign
 class DonorControlsIT {
     private static final int PAUSES =
             Integer.getInteger(

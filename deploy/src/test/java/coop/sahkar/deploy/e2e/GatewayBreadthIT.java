@@ -7,6 +7,7 @@ import com.networknt.schema.ExecutionContext;
 import com.networknt.schema.InputFormat;
 import com.networknt.schema.SchemaRegistry;
 import com.networknt.schema.SpecificationVersion;
+import coop.sahkar.testing.StricterInCampaign;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -26,6 +27,7 @@ import tools.jackson.databind.node.ObjectNode;
  * Gateway features beyond plain chat, on real workers: structured outputs, logprobs, tokenization
  * and the Ollama API.
  */
+@StricterInCampaign
 class GatewayBreadthIT extends WithPool {
     private static final ObjectMapper JSON = new ObjectMapper();
     private static final String CHAT = "/v1/chat/completions";

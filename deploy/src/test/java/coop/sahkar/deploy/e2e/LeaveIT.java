@@ -9,6 +9,7 @@ import coop.sahkar.client.TokenStream;
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.proto.v1.WorkerStatus;
 import coop.sahkar.testing.CampaignOnly;
+import coop.sahkar.testing.StricterInCampaign;
 import coop.sahkar.testing.SystemStage;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -36,6 +37,7 @@ import org.junit.jupiter.api.io.TempDir;
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @TestMethodOrder(MethodOrderer.OrderAnnotation.class)
 @SystemStage
+@StricterInCampaign
 class LeaveIT {
     private static final int PIECES_BEFORE_SIGNAL = 10;
     private static final int STAGES = 3;

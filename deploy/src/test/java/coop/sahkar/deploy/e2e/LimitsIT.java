@@ -7,6 +7,7 @@ import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.proto.v1.ClusterGrpc;
 import coop.sahkar.proto.v1.GroupRequest;
 import coop.sahkar.proto.v1.TransferRequest;
+import coop.sahkar.testing.StricterInCampaign;
 import java.net.http.HttpResponse;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -22,6 +23,7 @@ import org.junit.jupiter.api.Test;
  * Ten keys send ten times as many requests as they may, to three coordinators in turn. The clock is
  * paused and moves only between rounds, so every count and every {@code Retry-After} is exact.
  */
+@StricterInCampaign
 class LimitsIT extends WithPool {
     private static final int KEYS = 10;
     private static final int PER_MINUTE = 20;

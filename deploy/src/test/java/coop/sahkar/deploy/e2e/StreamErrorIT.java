@@ -3,6 +3,7 @@ package coop.sahkar.deploy.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.testing.CampaignOnly;
+import coop.sahkar.testing.StricterInCampaign;
 import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -24,6 +25,7 @@ import tools.jackson.databind.json.JsonMapper;
  * stream.
  */
 @SystemStage
+@StricterInCampaign
 class StreamErrorIT {
     private static final String CHAT = "/v1/chat/completions";
     private static final String DATA = "data: ";

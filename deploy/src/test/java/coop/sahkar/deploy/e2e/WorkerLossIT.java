@@ -7,6 +7,7 @@ import coop.sahkar.client.InferenceException;
 import coop.sahkar.client.TextPiece;
 import coop.sahkar.client.TokenStream;
 import coop.sahkar.testing.CampaignOnly;
+import coop.sahkar.testing.StricterInCampaign;
 import coop.sahkar.testing.SystemStage;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -24,6 +25,7 @@ import org.junit.jupiter.api.io.TempDir;
  * client gets the whole completion, each token exactly once.
  */
 @SystemStage
+@StricterInCampaign
 class WorkerLossIT {
     private static final int PIECES_BEFORE_FAULT = 10;
 

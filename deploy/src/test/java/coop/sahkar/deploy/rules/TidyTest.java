@@ -24,6 +24,10 @@ class TidyTest {
     private static final Pattern UNFINISHED_MARKER =
             Pattern.compile("\\b(TO" + "DO|FIX" + "ME|X" + "XX)\\b");
     private static final Pattern OWN_TIMEOUT = Pattern.compile("\\.atMost\\(");
+    private static final Pattern CAMPAIGN_USE =
+            Pattern.compile("sahkar\\.campaign|\\b(TimeLimit|CrashSample)\\.");
+    private static final Pattern CAMPAIGN_CLASS =
+            Pattern.compile("(?m)^@(StricterInCampaign|CampaignOnly)$");
 
     @Test
     void linesAreShort() {
@@ -54,6 +58,16 @@ class TidyTest {
     @Test
     void waitsUseTheGlobalTimeout() {
         assertThat(lines(line -> OWN_TIMEOUT.matcher(line).find())).isEmpty();
+    }
+
+    /** The campaign selects by annotation, so it would never use such a class's larger sizes. */
+    @Test
+    void theCampaignRunsEveryTestThatDependsOnIt() {
+        assertThat(SourceTree.javaFiles())
+                .filteredOn(path -> path.toString().matches(".*(Test|IT)\\.java"))
+                .filteredOn(path -> CAMPAIGN_USE.matcher(SourceTree.read(path)).find())
+                .isNotEmpty()
+                .allMatch(path -> CAMPAIGN_CLASS.matcher(SourceTree.read(path)).find());
     }
 
     /**

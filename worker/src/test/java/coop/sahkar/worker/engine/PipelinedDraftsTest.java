@@ -3,6 +3,7 @@ package coop.sahkar.worker.engine;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.proto.RouteStage;
+import coop.sahkar.testing.StricterInCampaign;
 import coop.sahkar.worker.engine.batch.BatchPolicy;
 import coop.sahkar.worker.engine.session.GenerationRingTest;
 import coop.sahkar.worker.head.GenerationEnd;
@@ -28,6 +29,7 @@ import org.junit.jupiter.api.Test;
 /**
  * Draft trees in a ring whose links are slow. The fake model's output depends on every earlier row.
  */
+@StricterInCampaign
 class PipelinedDraftsTest {
     private static final int SEEDS = Boolean.getBoolean("sahkar.campaign") ? 5_000 : 150;
     private static final int TOKENS = 44;

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
+import coop.sahkar.testing.StricterInCampaign;
 import coop.sahkar.worker.engine.batch.BatchPolicy;
 import coop.sahkar.worker.engine.session.GenerationRingTest;
 import coop.sahkar.worker.stage.EngineLimits;
@@ -22,6 +23,7 @@ import org.junit.jupiter.api.Test;
  * drained at random. Each committed token must match the unsharded model and arrive once, every
  * generation must end, and no resources may leak.
  */
+@StricterInCampaign
 class RepairFuzzTest {
     private static final int SEEDS = Boolean.getBoolean("sahkar.campaign") ? 6_000 : 150;
     private static final int MAX_TOKENS = 40;

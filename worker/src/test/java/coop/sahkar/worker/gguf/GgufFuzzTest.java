@@ -2,6 +2,7 @@ package coop.sahkar.worker.gguf;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.testing.StricterInCampaign;
 import coop.sahkar.worker.gguf.synthetic.RandomModel;
 import java.io.IOException;
 import java.lang.foreign.MemorySegment;
@@ -19,6 +20,7 @@ import org.junit.jupiter.api.io.TempDir;
  * Corrupts small files in thousands of ways. Each must parse to a consistent header or fail with an
  * error message.
  */
+@StricterInCampaign
 class GgufFuzzTest {
     private static final int ROUNDS = Boolean.getBoolean("sahkar.campaign") ? 80_000 : 3_000;
     private static final long[] EDGE_VALUES = {

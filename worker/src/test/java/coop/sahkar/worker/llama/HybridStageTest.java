@@ -5,6 +5,7 @@ import static coop.sahkar.worker.llama.TestModels.token;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.within;
 
+import coop.sahkar.testing.StricterInCampaign;
 import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.gguf.TensorType;
@@ -22,6 +23,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** Tests a model that has a recurrent state in addition to its KV cache. */
+@StricterInCampaign
 class HybridStageTest {
     private static final int ROWS = 16;
     private static final int SEQUENCES = 3;

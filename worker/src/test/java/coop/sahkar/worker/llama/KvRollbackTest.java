@@ -4,6 +4,7 @@ import static coop.sahkar.worker.llama.TestModels.feed;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.within;
 
+import coop.sahkar.testing.StricterInCampaign;
 import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.gguf.TensorType;
@@ -30,6 +31,7 @@ import org.junit.jupiter.params.provider.MethodSource;
  * sharing, offload and restore. The texts are four times as long as the sliding attention window.
  */
 @Order(1)
+@StricterInCampaign
 class KvRollbackTest {
     private static final int POSITIONS = 64;
 

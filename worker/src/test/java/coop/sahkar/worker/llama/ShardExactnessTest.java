@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.within;
 
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.Span;
+import coop.sahkar.testing.StricterInCampaign;
 import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.gguf.EditedModel;
 import coop.sahkar.worker.gguf.GgufFile;
@@ -42,6 +43,7 @@ import org.junit.jupiter.params.provider.MethodSource;
  * logits and embeddings to the unsharded model, in prefill and in decode.
  */
 @Order(1)
+@StricterInCampaign
 class ShardExactnessTest {
     private static final int CHUNK = 13;
     private static final int PREFILL = 3 * CHUNK - 5;

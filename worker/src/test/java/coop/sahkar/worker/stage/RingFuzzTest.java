@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
+import coop.sahkar.testing.StricterInCampaign;
 import coop.sahkar.worker.engine.RecordingSink;
 import coop.sahkar.worker.engine.RingSimulation;
 import coop.sahkar.worker.engine.batch.BatchPolicy;
@@ -18,6 +19,7 @@ import org.junit.jupiter.api.Test;
  * stages lose their KV cache, sessions are cancelled and routes are renewed at random. Committed
  * tokens must match the unsharded model, and no resources may leak.
  */
+@StricterInCampaign
 public class RingFuzzTest {
     private static final int SEEDS = Boolean.getBoolean("sahkar.campaign") ? 4_000 : 100;
     private static final int MAX_TOKENS = 40;

@@ -3,6 +3,7 @@ package coop.sahkar.deploy.lab.faults;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.testing.StricterInCampaign;
 import coop.sahkar.testing.SystemStage;
 import java.io.BufferedReader;
 import java.io.IOException;
@@ -23,6 +24,7 @@ import tools.jackson.databind.json.JsonMapper;
 
 /** Kills coordinator processes of a three-coordinator pool under load. */
 @SystemStage
+@StricterInCampaign
 class CoordinatorFaultsIT {
     private static final int WORKERS = 5;
     private static final int STAGES = 3;

@@ -6,6 +6,7 @@ import coop.sahkar.deploy.lab.history.Linearizability.Verdict;
 import coop.sahkar.deploy.lab.history.RegisterAction.Read;
 import coop.sahkar.deploy.lab.history.RegisterAction.Swap;
 import coop.sahkar.deploy.lab.history.RegisterAction.Write;
+import coop.sahkar.testing.StricterInCampaign;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
@@ -15,6 +16,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
+@StricterInCampaign
 class LinearizabilityTest {
     private static final long MAX_STEPS = 10_000_000;
     private static final long NEVER = Operation.NEVER;

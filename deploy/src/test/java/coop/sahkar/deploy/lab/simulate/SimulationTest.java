@@ -11,6 +11,7 @@ import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.AdoptPlacement;
 import coop.sahkar.testing.CampaignOnly;
+import coop.sahkar.testing.StricterInCampaign;
 import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.stage.StageMessage;
 import coop.sahkar.worker.stage.StageMessage.Token;
@@ -32,6 +33,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
 @Execution(ExecutionMode.CONCURRENT)
+@StricterInCampaign
 class SimulationTest {
     /** Longer ranges are for the campaign, and for {@code sahkar simulate}. */
     private static final boolean CAMPAIGN = Boolean.getBoolean("sahkar.campaign");

@@ -3,6 +3,7 @@ package coop.sahkar.worker.engine.session;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.proto.RouteStage;
+import coop.sahkar.testing.StricterInCampaign;
 import coop.sahkar.worker.engine.RecordingSink;
 import coop.sahkar.worker.engine.RingSimulation;
 import coop.sahkar.worker.engine.SpareRouting;
@@ -27,6 +28,7 @@ import org.junit.jupiter.params.provider.ValueSource;
  * edited, and stages are swapped, restarted and killed at random. Each turn's tokens must match the
  * unsharded model, and no resources may leak.
  */
+@StricterInCampaign
 class TurnsFuzzTest {
     private static final int SEEDS = Boolean.getBoolean("sahkar.campaign") ? 4_000 : 100;
     private static final int MAX_TOKENS = 20;
