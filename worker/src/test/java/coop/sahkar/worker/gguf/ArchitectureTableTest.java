@@ -3,6 +3,7 @@ package coop.sahkar.worker.gguf;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.proto.LlamaRelease;
+import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Arrays;
@@ -13,17 +14,21 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.junit.jupiter.api.Test;
 
-/** Checks that the architectures in docs/models.md match those that the exactness test runs. */
+/** Checks the architectures in docs/models.md against those that a pool serves. */
 class ArchitectureTableTest {
+    private static final Path PAGE = Path.of("..", "docs", "models.md");
+
     private static final Pattern ROW =
             Pattern.compile("\\| (.+) \\| (\\d+) layers? \\| (any|v0.5 or newer) \\|.*");
+
+    private static final Pattern MODELS = Pattern.compile("[^`]+ \\(`([^`]+)`\\)");
 
     private static final Pattern ID = Pattern.compile("`([^`]+)`");
 
     @Test
     void listsEachSplittableArchitectureWithItsGranularityAndRelease() throws Exception {
         Map<String, String> documented = new TreeMap<>();
-        for (String line : Files.readAllLines(Path.of("..", "docs", "models.md"))) {
+        for (String line : Files.readAllLines(PAGE)) {
             Matcher row = ROW.matcher(line);
             if (row.matches()) {
                 Matcher ids = ID.matcher(row.group(1));
@@ -50,7 +55,7 @@ class ArchitectureTableTest {
 
     @Test
     void listsTheUnsplittableArchitectures() throws Exception {
-        String page = Files.readString(Path.of("..", "docs", "models.md"));
+        String page = Files.readString(PAGE);
         String below = page.substring(page.indexOf("## Models that run whole"));
         List<String> documented =
                 ID.matcher(
@@ -62,5 +67,34 @@ class ArchitectureTableTest {
                         .map(id -> id.group(1))
                         .toList();
         assertThat(documented).isNotEmpty().allMatch(UnsplittableArchitectures::contains);
+    }
+
+    @Test
+    void modelsListedAsTestedCanBeServed() throws Exception {
+        assertThat(architecturesOfModelsIn("Test coverage"))
+                .isNotEmpty()
+                .allMatch(id -> Architecture.ofId(id).isPresent(), "is served");
+    }
+
+    @Test
+    void modelsListedAsRefusedAreRefused() throws Exception {
+        assertThat(architecturesOfModelsIn("Refused models"))
+                .isNotEmpty()
+                .allMatch(id -> Architecture.ofId(id).isEmpty(), "is refused");
+    }
+
+    /** Reads the first column of a section's table, where each model must name its architecture. */
+    private static List<String> architecturesOfModelsIn(String heading) throws IOException {
+        List<String> models =
+                Files.readAllLines(PAGE).stream()
+                        .dropWhile(line -> !line.equals("## " + heading))
+                        .dropWhile(line -> !line.startsWith("|---"))
+                        .skip(1)
+                        .takeWhile(line -> line.startsWith("|"))
+                        .map(row -> row.substring(2, row.indexOf(" | ")))
+                        .flatMap(cell -> Arrays.stream(cell.split("; ")))
+                        .toList();
+        assertThat(models).allMatch(MODELS.asMatchPredicate(), "names its architecture");
+        return models.stream().map(entry -> MODELS.matcher(entry).replaceFirst("$1")).toList();
     }
 }
