@@ -28,8 +28,8 @@ abstract class BareMachine {
     /** Every tool that the scripts use on any system; those not installed here are skipped. */
     static final List<String> TOOLS =
             List.of(
-                    ("cat cp curl cut dirname env find flock grep gzip head ldd ls mkdir mktemp mount mv openssl"
-                                    + " readlink rm rmdir sed sh sha256sum sha512sum shasum sort tar tr"
+                    ("cat cp curl cut date dirname env find flock grep gzip head ldd ls mkdir mktemp mount mv openssl"
+                                    + " readlink rm rmdir sed sh sha256sum sha512sum shasum sort tar tee tr"
                                     + " uname wc wget")
                             .split(" ", -1));
 

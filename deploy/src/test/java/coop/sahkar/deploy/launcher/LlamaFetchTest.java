@@ -7,6 +7,7 @@ import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.FileTime;
 import java.security.MessageDigest;
 import java.util.ArrayList;
 import java.util.Base64;
@@ -28,6 +29,8 @@ class LlamaFetchTest extends BareMachine {
             """
             [ "$1" != --version ] || exit 0
             echo built >>builds
+            echo '[INFO] Building Sahkar worker 0.1.0      [5/9]'
+            [ ! -f broken ] || { echo '[ERROR] a compile error'; exit 1; }
             mkdir -p deploy/target/sahkar/lib
             cp -R worker/target/natives deploy/target/sahkar/lib/llama
             cp -R bin deploy/target/sahkar/
@@ -77,6 +80,21 @@ class LlamaFetchTest extends BareMachine {
                 .contains("fetching Node.js", "fetching llama.cpp for linux-x64")
                 .doesNotContain("b4916");
         assertThat(sahkar("demo")).isEqualTo(new Run(0, run.out(), ""));
+    }
+
+    @Test
+    void theBuildShowsItsModulesAndItsFailure() throws Exception {
+        assertThat(sahkar("status").err()).contains("[5/9] worker, after ", "built in ");
+
+        Files.createFile(clone.resolve("broken"));
+        Files.createFile(clone.resolve("pom.xml"));
+        Files.setLastModifiedTime(
+                clone.resolve("deploy/target/sahkar/.built"), FileTime.fromMillis(0));
+        Run run = sahkar("status");
+
+        assertThat(run.exitCode()).isEqualTo(1);
+        assertThat(run.err()).contains("a compile error", "the whole log is in");
+        assertThat(run.out()).isEmpty();
     }
 
     @Test
