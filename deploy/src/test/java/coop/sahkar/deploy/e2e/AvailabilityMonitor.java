@@ -3,6 +3,7 @@ package coop.sahkar.deploy.e2e;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.InferenceException;
 import coop.sahkar.client.InferenceRequest;
+import coop.sahkar.testing.TestDefaults;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
@@ -89,12 +90,15 @@ final class AvailabilityMonitor implements AutoCloseable {
                 "%6.0f s: %s (%d completions)%n", now(), description, completionTimes.size());
     }
 
-    /** Waits for the next completion and returns the wait in seconds. */
+    /** Waits for the next completion and returns the wait in seconds; fails if none comes. */
     synchronized double awaitNextCompletion() throws InterruptedException {
         double start = now();
         int before = completionTimes.size();
         while (completionTimes.size() == before) {
-            wait();
+            if (now() - start > TestDefaults.HANG_SECONDS) {
+                throw new AssertionError("the pool does not recover: " + report());
+            }
+            wait(PAUSE_MILLIS);
         }
         return now() - start;
     }

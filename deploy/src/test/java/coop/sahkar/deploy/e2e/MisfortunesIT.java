@@ -25,6 +25,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -39,12 +40,13 @@ import org.junit.jupiter.api.io.TempDir;
  * changes, leader loss and clock jumps, one at a time, while clients send requests. Reports how
  * many requests succeeded, and the duration and cause of each outage.
  *
- * <p>{@code -Dsahkar.misfortunes.minutes} sets the duration, and {@code -Dsahkar.misfortunes.seed}
- * repeats a sequence of faults.
+ * <p>A round injects every kind of fault once, in random order, and the pool must then serve again.
+ * {@code -Dsahkar.misfortunes.minutes} repeats rounds for that long, and {@code
+ * -Dsahkar.misfortunes.seed} repeats a sequence of faults.
  */
 @CampaignOnly
 class MisfortunesIT {
-    private static final int MINUTES = Integer.getInteger("sahkar.misfortunes.minutes", 60);
+    private static final int MINUTES = Integer.getInteger("sahkar.misfortunes.minutes", 0);
     private static final long SEED =
             Long.getLong("sahkar.misfortunes.seed", System.nanoTime() & 0xFFFF);
 
@@ -104,8 +106,6 @@ class MisfortunesIT {
             try (AvailabilityMonitor timeline = new AvailabilityMonitor(client, question(id))) {
                 powerCut(timeline);
                 injectFaults(timeline, internet, model);
-                timeline.recordEvent("all faults are over");
-                var _ = timeline.awaitNextCompletion();
                 System.out.println(timeline.report());
             }
         }
@@ -139,19 +139,24 @@ class MisfortunesIT {
 
     private void injectFaults(AvailabilityMonitor timeline, NamespaceNetwork internet, Path model)
             throws Exception {
-        System.out.printf("%d minutes of faults with seed %d%n", MINUTES, SEED);
+        System.out.printf("faults with seed %d%n", SEED);
         Map<String, Fault> faults = faults(internet, model);
         long end = System.nanoTime() + TimeUnit.MINUTES.toNanos(MINUTES);
-        while (System.nanoTime() < end) {
-            String name = List.copyOf(faults.keySet()).get(random.nextInt(faults.size()));
-            PoolMachine victim = machines.get(random.nextInt(machines.size()));
-            timeline.recordEvent(name + " (" + victim.id + ")");
-            Undo undo = Objects.requireNonNull(faults.get(name)).inject(victim);
-            runForAWhile();
-            undo.run();
-            timeline.recordEvent("the fault is undone");
-            runForAWhile();
-        }
+        do {
+            List<String> round = new ArrayList<>(faults.keySet());
+            Collections.shuffle(round, random);
+            for (String name : round) {
+                PoolMachine victim = machines.get(random.nextInt(machines.size()));
+                timeline.recordEvent(name + " (" + victim.id + ")");
+                Undo undo = Objects.requireNonNull(faults.get(name)).inject(victim);
+                runForAWhile();
+                undo.run();
+                timeline.recordEvent("the fault is undone");
+                runForAWhile();
+            }
+            timeline.recordEvent("the round is over");
+            var _ = timeline.awaitNextCompletion();
+        } while (System.nanoTime() < end);
     }
 
     /** Waits for a random time, and restarts crashed processes meanwhile. */
