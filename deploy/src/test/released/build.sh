@@ -2,7 +2,7 @@
 # Builds the released version that tests run beside this one, from the repository's own history, and prints where it is.
 # It takes minutes, once: the build is kept outside the repository.
 set -eu
-released=${SAHKAR_RELEASE:-d59bd1be} # the latest release; db51c745 is the one before
+released=${SAHKAR_RELEASE:-aceacb33} # the latest release; d59bd1be and db51c745 are the ones before
 top=$(cd "$(dirname "$0")/../../../.." && pwd)
 kept=${1:-${XDG_CACHE_HOME:-$HOME/.cache}/sahkar/released/$released}
 built=$kept/deploy/target/sahkar
@@ -11,6 +11,8 @@ if ! [ -f "$built/.built" ]; then # the last thing that a build makes
     git -C "$top" archive --output="$kept/sources.tar" "$released"
     tar -xf "$kept/sources.tar" -C "$kept"
     rm "$kept/sources.tar"
+    # Error Prone is most of the compile time and does not affect the class files.
+    sed -i.orig '/-Xplugin:ErrorProne/d' "$kept/pom.xml"
     (cd "$kept" && ./mvnw -q -B -ntp -Dmaven.test.skip=true -Dspotless.check.skip=true package) >&2
 fi
 echo "$built"
