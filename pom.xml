@@ -500,6 +500,29 @@
                 <directory>${project.basedir}/target/quick</directory>
             </build>
         </profile>
+        <!-- Runs tests on the classes and the distribution of the previous build, and changes neither. -->
+        <profile>
+            <id>built</id>
+            <properties>
+                <protobuf.skip>true</protobuf.skip>
+                <maven.resources.skip>true</maven.resources.skip>
+                <spotless.check.skip>true</spotless.check.skip>
+            </properties>
+            <build>
+                <pluginManagement>
+                    <plugins>
+                        <plugin>
+                            <groupId>org.apache.maven.plugins</groupId>
+                            <artifactId>maven-compiler-plugin</artifactId>
+                            <configuration>
+                                <skipMain>true</skipMain>
+                                <skip>true</skip>
+                            </configuration>
+                        </plugin>
+                    </plugins>
+                </pluginManagement>
+            </build>
+        </profile>
         <!-- A test that is named runs whatever its stage is. -->
         <profile>
             <id>named-tests</id>

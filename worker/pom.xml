@@ -72,6 +72,12 @@
     </dependencies>
     <profiles>
         <profile>
+            <id>built</id>
+            <properties>
+                <sahkar.natives>keep</sahkar.natives>
+            </properties>
+        </profile>
+        <profile>
             <id>system</id>
             <properties>
                 <other-release.phase>test</other-release.phase>
