@@ -98,6 +98,19 @@
             <scope>test</scope>
         </dependency>
     </dependencies>
+
+    <profiles>
+        <!-- Leaves the distribution as it is; see the parent's profile. -->
+        <profile>
+            <id>built</id>
+            <properties>
+                <sahkar.built>true</sahkar.built>
+                <sahkar.withoutArchive>true</sahkar.withoutArchive>
+                <assembly.skipAssembly>true</assembly.skipAssembly>
+            </properties>
+        </profile>
+    </profiles>
+
     <build>
         <plugins>
             <plugin>
@@ -218,7 +231,7 @@
                             <goal>run</goal>
                         </goals>
                         <configuration>
-                            <target>
+                            <target unless="sahkar.built">
                                 <delete dir="${project.basedir}/target/younger"/>
                                 <delete includeemptydirs="true">
                                     <fileset dir="${distribution}" excludes="aot/**"
@@ -240,7 +253,7 @@
                             <goal>run</goal>
                         </goals>
                         <configuration>
-                            <target>
+                            <target unless="sahkar.built">
                                 <touch file="${distribution}/.built"/>
                             </target>
                         </configuration>
