@@ -6,6 +6,7 @@ import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.deploy.cli.InProcessCli;
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.deploy.network.LatencyProxy;
+import coop.sahkar.deploy.network.NamespaceNetwork;
 import coop.sahkar.proto.v1.WorkerStatus;
 import java.io.IOException;
 import java.net.InetAddress;
@@ -260,6 +261,19 @@ final class TestPool extends Pool {
         ProcessBuilder command = sahkar.command(workerArguments(id, more));
         command.command(wrapper.apply(command.command()));
         return register(Node.start(command, id, scratch()));
+    }
+
+    /**
+     * Starts a worker on the network's host of the same name; port 0 selects a free port. It never
+     * uses a relay, which a busy machine can cause, and which would bypass the network's faults.
+     */
+    Node startWorkerOn(NamespaceNetwork network, String id, int port, String... more)
+            throws IOException {
+        List<String> options = new ArrayList<>(List.of(more));
+        options.addAll(List.of("--listen", network.address(id) + ":" + port));
+        options.addAll(List.of("--expose-without-encryption", "--relay", "never"));
+        return startWorkerIn(
+                command -> network.inNamespace(id, command), id, options.toArray(String[]::new));
     }
 
     private Node start(String id, List<String> arguments) throws IOException {
