@@ -63,7 +63,7 @@ public final class Renewal implements AutoCloseable {
     }
 
     private void renewIfDue() {
-        if (unixMillis.getAsLong() >= tls.credentials().renewAtMillis()) {
+        if (millisUntilDue() <= 0) {
             try {
                 tls.renew(source.renewed(tls.credentials()));
                 LOG.info("The certificate of {} was renewed", tls.self());
@@ -79,8 +79,16 @@ public final class Renewal implements AutoCloseable {
         }
     }
 
+    /** A certificate that is not yet valid is due now: its issuer's date may have been wrong. */
+    private long millisUntilDue() {
+        Credentials credentials = tls.credentials();
+        long now = unixMillis.getAsLong();
+        long notBefore = credentials.certificate().getNotBefore().toInstant().toEpochMilli();
+        return now < notBefore ? 0 : credentials.renewAtMillis() - now;
+    }
+
     private long nextDelayMillis() {
-        long remainingMillis = tls.credentials().renewAtMillis() - unixMillis.getAsLong();
+        long remainingMillis = millisUntilDue();
         if (remainingMillis > 0) {
             backoffMillis = MIN_PAUSE_MILLIS;
             return Math.max(MIN_PAUSE_MILLIS, Math.min(remainingMillis, MAX_PAUSE_MILLIS));

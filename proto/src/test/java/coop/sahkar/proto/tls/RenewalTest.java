@@ -54,6 +54,23 @@ class RenewalTest {
         }
     }
 
+    @Test
+    void aCertificateFromAWrongFutureDateIsRenewed() throws Exception {
+        try (ManualTime time = new ManualTime();
+                ManualTime future = new ManualTime()) {
+            var authority =
+                    CertificateAuthority.create("coop", time.unixMillis(), new SecureRandom());
+            future.jump(LIFETIME);
+            NodeTls tls = new NodeTls(issue(authority, future), time::unixMillis);
+            Credentials renewed = issue(authority, time);
+            Renewal renewal = Renewal.start(tls, old -> renewed, time);
+            try (renewal) {
+                time.awaitScheduled(1); // the first check has run
+                assertThat(tls.credentials()).isSameAs(renewed);
+            }
+        }
+    }
+
     private static List<Long> secondsSinceFirst(List<Long> unixMillis) {
         return unixMillis.stream().map(at -> (at - unixMillis.get(0)) / 1_000).toList();
     }
