@@ -71,6 +71,7 @@ import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.NodeTls;
 import io.grpc.ServerInterceptor;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
+import io.netty.channel.ChannelOption;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
@@ -333,6 +334,9 @@ public final class Gateway implements AutoCloseable {
                 .idleTimeoutMillis(time.stretch(GatewayLimits.IDLE_TIMEOUT_MILLIS))
                 // Armeria also uses the interval as the timeout of a ping.
                 .pingIntervalMillis(time.stretch(GatewayLimits.HTTP2_PING_MILLIS))
+                // Unless this is set, Armeria passes the ping interval in milliseconds to
+                // TCP_KEEPIDLE and TCP_KEEPINTVL, which take at most 32,767 seconds on Linux.
+                .childChannelOption(ChannelOption.SO_KEEPALIVE, true)
                 .maxNumConnections(GatewayLimits.MAX_CONNECTIONS)
                 .http1MaxHeaderSize(GatewayLimits.MAX_HEADER_BYTES)
                 .http2MaxHeaderListSize(GatewayLimits.MAX_HEADER_BYTES)

@@ -78,8 +78,8 @@ public final class GatewayFixture implements AutoCloseable {
         }
     }
 
-    public final ManualTime time = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR);
-    public final ScriptedPool pool = new ScriptedPool(time);
+    public final ManualTime time;
+    public final ScriptedPool pool;
     public final Gateway gateway;
     public final Caller caller;
 
@@ -91,6 +91,12 @@ public final class GatewayFixture implements AutoCloseable {
     }
 
     public GatewayFixture(GatewayOptions options) {
+        this(options, TestDefaults.TIMEOUT_FACTOR);
+    }
+
+    GatewayFixture(GatewayOptions options, int timeoutFactor) {
+        time = new ManualTime(ManualTime.START, timeoutFactor);
+        pool = new ScriptedPool(time);
         gateway = Gateway.start(pool, options);
         caller = new Caller(gateway.url());
         time.awaitScheduled(1); // PoolMonitor has taken its first snapshot
