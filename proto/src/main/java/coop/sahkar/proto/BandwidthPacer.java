@@ -4,6 +4,7 @@ package coop.sahkar.proto;
  * Paces a stream of chunks to a byte rate by telling the sender how long to wait after each. Never
  * drops data. Has no clock; thread-safe.
  */
+@Internal
 public final class BandwidthPacer {
     private static final double NANOS_PER_SECOND = 1e9;
 

@@ -5,6 +5,7 @@ import java.math.RoundingMode;
 import java.util.List;
 
 /** Formats sizes for people, in the binary units that options such as {@code --memory 4G} use. */
+@Internal
 public final class ByteSizes {
     private static final List<String> UNITS = List.of("KiB", "MiB", "GiB", "TiB", "PiB", "EiB");
     private static final BigDecimal STEP = BigDecimal.valueOf(1024);

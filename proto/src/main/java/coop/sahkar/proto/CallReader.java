@@ -10,6 +10,7 @@ import java.util.regex.Pattern;
  * resembles a call, or names a tool that was not offered, is treated as text. Not thread-safe.
  */
 @SuppressWarnings("JdkObsolete") // hitEnd: the text is a stream
+@Internal
 public final class CallReader {
     /** A parsed piece of a completion. */
     public sealed interface Part {

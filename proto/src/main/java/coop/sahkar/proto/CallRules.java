@@ -10,6 +10,7 @@ import java.util.Set;
  * @param parallel whether several calls are allowed; otherwise all output after the first is
  *     discarded
  */
+@Internal
 public record CallRules(Set<String> names, boolean parallel) {
 
     /** Creates a parser for the tool call syntax announced in the {@code Started} event. */

@@ -7,6 +7,7 @@ import java.util.Optional;
  * A model's tool call format. The head derives it from the chat template. The gateway's grammar
  * stays format-independent by referencing the rules named here, which the head then defines.
  */
+@Internal
 public enum CallSyntax {
     /**
      * Each call is wrapped in tags, as in Hermes and Qwen. Also the default for models without a

@@ -4,6 +4,7 @@ import java.util.ArrayList;
 import java.util.List;
 
 /** Accumulates the parsed parts of a completion into its text and its tool calls. */
+@Internal
 public final class CalledFunctions {
     private final StringBuilder text = new StringBuilder();
     private final List<String> names = new ArrayList<>();

@@ -7,6 +7,7 @@ package coop.sahkar.proto;
  * <p>The marker is the problem's field and not a new kind, because older heads forward the field
  * unchanged and older gateways keep their handling of the kind.
  */
+@Internal
 public final class ComputeFaults {
     private static final String FIELD = "model";
 

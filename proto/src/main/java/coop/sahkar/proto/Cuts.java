@@ -8,6 +8,7 @@ package coop.sahkar.proto;
  * @param blockCount the number of blocks in the model
  * @param grain the period of the layer pattern, at most {@code blockCount}
  */
+@Internal
 public record Cuts(int blockCount, int grain) {
     public Cuts {
         if (grain < 1 || blockCount < grain) {

@@ -15,6 +15,7 @@ import java.util.Optional;
  * coordinators route such requests over supporting workers only and record that in the {@link
  * Ticket}. A head rejects such a request, or a repaired route for it, without that record.
  */
+@Internal
 public final class ExtendedSampling {
     private static final int MAX_FACTOR = 100;
     private static final int MAX_TEMPERATURE_RANGE = 5;

@@ -7,6 +7,7 @@ import java.util.Optional;
  * and expands repetitions in memory, so they are bounded here first. Syntax checking is left to
  * llama.cpp.
  */
+@Internal
 public final class Grammar {
     private final String text;
     private int position;

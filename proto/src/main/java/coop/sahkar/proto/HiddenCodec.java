@@ -1,6 +1,7 @@
 package coop.sahkar.proto;
 
 /** The wire encoding of hidden states. */
+@Internal
 public enum HiddenCodec {
     /** IEEE 754 binary32, little-endian: exact. */
     F32(Float.BYTES),

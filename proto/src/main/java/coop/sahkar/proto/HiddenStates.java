@@ -11,6 +11,7 @@ import java.nio.ShortBuffer;
  * limit, as little-endian regardless of their byte order. Their positions and limits are not
  * changed.
  */
+@Internal
 public final class HiddenStates {
     // The JIT vectorizes conversion loops over arrays of this length.
     private static final int CHUNK_VALUES = 1024;

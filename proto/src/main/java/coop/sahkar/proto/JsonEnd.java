@@ -1,6 +1,7 @@
 package coop.sahkar.proto;
 
 /** Detects the end of a JSON object or array that is fed one character at a time. */
+@Internal
 public final class JsonEnd {
     private int depth;
     private boolean quoted;

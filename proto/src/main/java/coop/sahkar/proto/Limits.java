@@ -4,6 +4,7 @@ package coop.sahkar.proto;
  * All limits on data that crosses the wire. Every receiver checks them, and rejects an oversized
  * message with an error before allocating memory for it.
  */
+@Internal
 public final class Limits {
     /** Blocks of one model. The deepest published models have fewer than 200. */
     public static final int MAX_BLOCKS = 1024;

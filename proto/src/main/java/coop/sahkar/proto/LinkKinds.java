@@ -4,6 +4,7 @@ import coop.sahkar.proto.v1.LinkKind;
 import java.util.Locale;
 
 /** Names the kinds of links between workers. */
+@Internal
 public final class LinkKinds {
     private LinkKinds() {}
 

@@ -1,6 +1,7 @@
 package coop.sahkar.proto;
 
 /** The llama.cpp releases whose model loaders are supported, oldest first. */
+@Internal
 public enum LlamaRelease {
     /** The release bundled with the worker. */
     B4916("b4916"),

@@ -1,6 +1,7 @@
 package coop.sahkar.proto;
 
 /** The meaning of logit bias values, shared by gateway, head and tail. */
+@Internal
 public final class LogitBias {
     /** The largest bias. */
     public static final float MAX = 100;

@@ -14,6 +14,7 @@ import java.util.stream.Collectors;
  * these libraries tell most failures apart only by their messages, and because older nodes embed
  * such messages in the errors that they report.
  */
+@Internal
 public final class NetworkErrors {
     /**
      * Regular expression for a TLS alert that rejects a certificate. The JDK exposes a peer's alert

@@ -9,6 +9,7 @@ import java.util.function.LongSupplier;
  * other nodes, such as ticket expiry, need Unix time. A jump in Unix time is accepted only after an
  * hour; until then the caller picks the safe one of the old and new readings. Thread-safe.
  */
+@Internal
 public final class PoolClock {
     /** A jump that persists for this long is taken as intentional. */
     static final long ACCEPT_JUMP_MILLIS = TimeUnit.HOURS.toMillis(1);

@@ -4,6 +4,7 @@ import coop.sahkar.proto.v1.ProtocolVersion;
 import java.util.Optional;
 
 /** Checks that two ends of a connection have compatible protocol versions. */
+@Internal
 public final class ProtocolVersions {
     private ProtocolVersions() {}
 

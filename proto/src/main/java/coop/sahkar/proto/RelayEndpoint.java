@@ -9,6 +9,7 @@ import java.util.regex.Pattern;
  * @param coordinator the relaying coordinator, {@code host:port}
  * @param workerId the id of the worker, or of a publisher
  */
+@Internal
 public record RelayEndpoint(String coordinator, String workerId) {
     private static final String SCHEME = "relay://";
     private static final Pattern PUBLISHER_ID = Pattern.compile("publisher:[0-9a-f]{16}");

@@ -5,6 +5,7 @@ import java.util.Locale;
 import java.util.Optional;
 
 /** The samplers whose order a request can choose, in the default order: llama.cpp's, plus top-a. */
+@Internal
 public enum SamplerType {
     PENALTIES,
     DRY,

@@ -10,4 +10,5 @@ package coop.sahkar.proto;
  */
 @SuppressWarnings(
         "ArrayRecordComponent") // compared by identity only; a copy per message would be wasteful
+@Internal
 public record SealedTicket(Ticket ticket, byte[] bytes, byte[] signature, String keyId) {}

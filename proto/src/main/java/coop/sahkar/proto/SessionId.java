@@ -8,6 +8,7 @@ import java.util.HexFormat;
  * @param high the first 64 bits
  * @param low the last 64 bits
  */
+@Internal
 public record SessionId(long high, long low) {
 
     /** 32 hexadecimal digits. */

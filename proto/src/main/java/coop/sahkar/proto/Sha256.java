@@ -5,6 +5,7 @@ import java.security.NoSuchAlgorithmException;
 import java.util.HexFormat;
 
 /** SHA-256 without the checked exception. */
+@Internal
 public final class Sha256 {
     private Sha256() {}
 

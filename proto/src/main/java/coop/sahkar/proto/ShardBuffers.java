@@ -8,6 +8,7 @@ package coop.sahkar.proto;
  * @param vocabulary the vocabulary size
  * @param attentionHeads query heads per block
  */
+@Internal
 public record ShardBuffers(int width, int vocabulary, int attentionHeads) {
     /**
      * Rows per batch: a prefill chunk, or half a chunk plus the decode rows of many sessions. Each

@@ -3,6 +3,7 @@ package coop.sahkar.proto;
 import io.grpc.Status;
 
 /** Formats a gRPC status as a human-readable reason. */
+@Internal
 public final class SpokenStatus {
     private SpokenStatus() {}
 

@@ -3,6 +3,7 @@ package coop.sahkar.proto;
 import java.util.List;
 
 /** Formats durations for people: {@code 7 days}, {@code 90 minutes}, {@code 45 s}. */
+@Internal
 public final class SpokenTime {
     private static final long SECOND = 1_000;
 

@@ -9,6 +9,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 
 /** Reads user-edited text files, which may have a byte order mark and Windows line endings. */
+@Internal
 public final class TextFile {
     private TextFile() {}
 

@@ -23,6 +23,7 @@ import java.util.List;
  * @param servedBy the names of the accounts whose workers may serve the session; empty for any.
  *     Repairs must preserve this
  */
+@Internal
 public record Ticket(
         SessionId session,
         int epoch,

@@ -14,6 +14,7 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /** Signs and verifies session tickets. Stateless. */
+@Internal
 public final class Tickets {
     private static final String ALGORITHM = "Ed25519";
     private static final int SIGNATURE_BYTES = 64;

@@ -11,6 +11,7 @@ import java.util.Optional;
  * {@link IllegalArgumentException}, which the adapter for the enclosing message turns into a
  * rejection.
  */
+@Internal
 public final class Wire {
     /**
      * The field of the refusal that a worker receives when another process attaches with its id.

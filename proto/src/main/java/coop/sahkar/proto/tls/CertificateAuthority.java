@@ -1,5 +1,6 @@
 package coop.sahkar.proto.tls;
 
+import coop.sahkar.proto.Internal;
 import java.io.IOException;
 import java.math.BigInteger;
 import java.nio.charset.StandardCharsets;
@@ -35,6 +36,7 @@ import org.bouncycastle.operator.jcajce.JcaContentSignerBuilder;
  * A co-operative's certificate authority (CA); its private key can admit any node. Keys are P-256,
  * because neither browsers nor BoringSSL, which Ratis uses, accept Ed25519 certificates.
  */
+@Internal
 public final class CertificateAuthority {
     /** The default lifetime of node certificates. */
     public static final long USUAL_LIFETIME_MILLIS = TimeUnit.DAYS.toMillis(30);

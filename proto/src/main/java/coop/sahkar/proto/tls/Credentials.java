@@ -1,5 +1,6 @@
 package coop.sahkar.proto.tls;
 
+import coop.sahkar.proto.Internal;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
@@ -19,6 +20,7 @@ import java.util.List;
  * @param authority the co-operative's CA certificate
  * @param name the node identity in the certificate
  */
+@Internal
 public record Credentials(
         PrivateKey key, X509Certificate certificate, X509Certificate authority, NodeName name) {
 

@@ -1,5 +1,6 @@
 package coop.sahkar.proto.tls;
 
+import coop.sahkar.proto.Internal;
 import java.net.Inet6Address;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
@@ -14,6 +15,7 @@ import java.util.function.Predicate;
  * Limits unauthenticated connections, in total and per address, so that one client cannot lock out
  * others by opening many. Thread-safe.
  */
+@Internal
 public final class HalfOpen {
     /** The maximum number of unauthenticated connections per port. */
     public static final int MOST = 512;

@@ -1,11 +1,13 @@
 package coop.sahkar.proto.tls;
 
+import coop.sahkar.proto.Internal;
 import java.security.cert.CertificateParsingException;
 import java.security.cert.X509Certificate;
 import java.util.Collection;
 import java.util.List;
 
 /** Reads a certificate's subject alternative host names, which browsers and tools check. */
+@Internal
 public final class Hosts {
     private static final int DNS_NAME = 2;
     private static final int IP_ADDRESS = 7;

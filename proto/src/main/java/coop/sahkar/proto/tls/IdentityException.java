@@ -1,9 +1,11 @@
 package coop.sahkar.proto.tls;
 
+import coop.sahkar.proto.Internal;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /** Thrown when a node has no certificate or cannot obtain one. The message is meant for users. */
+@Internal
 public final class IdentityException extends Exception {
     private final String[] unreachable;
 

@@ -1,5 +1,6 @@
 package coop.sahkar.proto.tls;
 
+import coop.sahkar.proto.Internal;
 import coop.sahkar.proto.Sha256;
 import java.security.cert.CertificateEncodingException;
 import java.security.cert.X509Certificate;
@@ -21,6 +22,7 @@ import org.jspecify.annotations.Nullable;
  * @param secret random bits, in base64url
  * @param pin the SHA-256 of the pool's CA certificate, in base64url; empty for a pool without TLS
  */
+@Internal
 public record InvitationLink(String baseUrl, String secret, String pin) {
     private static final int SECRET_BYTES = 16;
     private static final int MAX_CHARS = 4096;

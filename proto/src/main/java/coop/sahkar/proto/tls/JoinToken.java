@@ -2,6 +2,7 @@ package coop.sahkar.proto.tls;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
+import coop.sahkar.proto.Internal;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Sha256;
 import coop.sahkar.proto.v1.JoinTokenContent;
@@ -21,6 +22,7 @@ import java.util.List;
  * @param role the role of the joining node
  */
 @SuppressWarnings("ArrayRecordComponent") // never compared
+@Internal
 public record JoinToken(List<String> coordinators, byte[] fingerprint, byte[] secret, Role role) {
     /** The prefix of a token's text. */
     public static final String PREFIX = "sahkar-join-";

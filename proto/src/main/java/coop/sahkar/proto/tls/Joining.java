@@ -2,6 +2,7 @@ package coop.sahkar.proto.tls;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
+import coop.sahkar.proto.Internal;
 import coop.sahkar.proto.SpokenStatus;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.CertificateReply;
@@ -25,6 +26,7 @@ import java.util.function.Function;
 import java.util.function.LongSupplier;
 
 /** Requests node certificates, trying the coordinators in turn until one gives a final response. */
+@Internal
 public final class Joining {
     private static final long TIMEOUT_MILLIS = 15_000;
     private static final int MAX_RESPONSE_BYTES = 64 * 1024;

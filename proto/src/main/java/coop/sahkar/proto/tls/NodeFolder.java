@@ -1,5 +1,6 @@
 package coop.sahkar.proto.tls;
 
+import coop.sahkar.proto.Internal;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -14,6 +15,7 @@ import java.util.Optional;
  * key), {@code ca.pem} (the public CA certificate), {@code coordinators} (their addresses) and, on
  * coordinators that issue certificates, {@code authority.pem} (the CA key).
  */
+@Internal
 public final class NodeFolder {
     /** The directory's name inside a node's data directory. */
     public static final String NAME = "tls";

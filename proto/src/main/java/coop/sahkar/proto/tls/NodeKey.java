@@ -1,5 +1,6 @@
 package coop.sahkar.proto.tls;
 
+import coop.sahkar.proto.Internal;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -19,6 +20,7 @@ import java.util.List;
  * A node's permanent Ed25519 identity key, which signs its certificate requests. TLS connections
  * use separate keys that change with every certificate.
  */
+@Internal
 public final class NodeKey {
     private static final String ALGORITHM = "Ed25519";
 

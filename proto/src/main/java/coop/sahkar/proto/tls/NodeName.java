@@ -1,5 +1,6 @@
 package coop.sahkar.proto.tls;
 
+import coop.sahkar.proto.Internal;
 import coop.sahkar.proto.Limits;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
@@ -21,6 +22,7 @@ import java.util.regex.Pattern;
  * @param id the node's id, unique within its role
  * @param enrolment identifies the node's key; revocations refer to it
  */
+@Internal
 public record NodeName(String coop, Role role, String id, long enrolment) {
     private static final int URI_NAME = 6; // RFC 5280: GeneralName [6] uniformResourceIdentifier
     private static final int MAX_NAMES = 64;

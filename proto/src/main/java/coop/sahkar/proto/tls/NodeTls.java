@@ -1,5 +1,6 @@
 package coop.sahkar.proto.tls;
 
+import coop.sahkar.proto.Internal;
 import io.grpc.netty.shaded.io.grpc.netty.GrpcSslContexts;
 import io.grpc.netty.shaded.io.netty.handler.ssl.ApplicationProtocolConfig;
 import io.grpc.netty.shaded.io.netty.handler.ssl.ClientAuth;
@@ -21,6 +22,7 @@ import org.jspecify.annotations.Nullable;
  * A node's mutual TLS 1.3 configuration; both ends need a certificate from the co-operative's CA.
  * Thread-safe.
  */
+@Internal
 public final class NodeTls {
     /** The only supported TLS version. */
     public static final String PROTOCOL = "TLSv1.3";

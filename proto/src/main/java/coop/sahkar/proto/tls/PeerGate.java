@@ -1,5 +1,6 @@
 package coop.sahkar.proto.tls;
 
+import coop.sahkar.proto.Internal;
 import io.grpc.Context;
 import io.grpc.Contexts;
 import io.grpc.Metadata;
@@ -18,6 +19,7 @@ import org.jspecify.annotations.Nullable;
  * A gRPC interceptor that authorizes calls by client certificate before any message is read. It
  * checks every call, so revocation also affects existing connections.
  */
+@Internal
 public final class PeerGate implements ServerInterceptor {
     private static final Context.Key<NodeName> CALLER = Context.key("sahkar-caller");
 

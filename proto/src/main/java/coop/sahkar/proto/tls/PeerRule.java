@@ -1,5 +1,6 @@
 package coop.sahkar.proto.tls;
 
+import coop.sahkar.proto.Internal;
 import java.util.Arrays;
 import java.util.EnumSet;
 import java.util.Set;
@@ -11,6 +12,7 @@ import java.util.stream.Collectors;
  * @param roles the allowed roles
  * @param id the required node id; empty for any
  */
+@Internal
 public record PeerRule(Set<Role> roles, String id) {
     /** Any coordinator. */
     public static final PeerRule COORDINATOR = any(Role.COORDINATOR);

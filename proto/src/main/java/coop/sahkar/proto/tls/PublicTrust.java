@@ -1,5 +1,6 @@
 package coop.sahkar.proto.tls;
 
+import coop.sahkar.proto.Internal;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.file.Files;
@@ -18,6 +19,7 @@ import javax.net.ssl.TrustManagerFactory;
 import javax.net.ssl.X509TrustManager;
 
 /** The root certificates for servers that are verified by host name, as browsers do. */
+@Internal
 public final class PublicTrust {
     private static final String ROOTS_VARIABLE = "SSL_CERT_FILE";
 

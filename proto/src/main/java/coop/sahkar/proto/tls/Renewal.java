@@ -1,5 +1,6 @@
 package coop.sahkar.proto.tls;
 
+import coop.sahkar.proto.Internal;
 import coop.sahkar.proto.time.Time;
 import java.util.List;
 import java.util.concurrent.ScheduledExecutorService;
@@ -14,6 +15,7 @@ import org.slf4j.LoggerFactory;
  * backoff until a coordinator responds. A node that was offline past the expiry renews on its
  * return, because its permanent key identifies it.
  */
+@Internal
 public final class Renewal implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(Renewal.class);
     private static final long MAX_PAUSE_MILLIS = TimeUnit.MINUTES.toMillis(5);

@@ -1,5 +1,6 @@
 package coop.sahkar.proto.tls;
 
+import coop.sahkar.proto.Internal;
 import java.util.Collection;
 import java.util.List;
 import java.util.Set;
@@ -11,6 +12,7 @@ import java.util.stream.Collectors;
  * The revoked enrolments, as announced by coordinators. Listeners are notified of changes, so that
  * they can close the connections of revoked nodes. Thread-safe.
  */
+@Internal
 public final class Revocations {
     /** The maximum number of entries accepted from a coordinator. */
     public static final int MAX_REVOKED = 20_000;

@@ -1,10 +1,12 @@
 package coop.sahkar.proto.tls;
 
+import coop.sahkar.proto.Internal;
 import coop.sahkar.proto.v1.NodeRole;
 import java.util.Locale;
 import java.util.Optional;
 
 /** A node's role in the co-operative. */
+@Internal
 public enum Role {
     /** Plans placements, keeps the replicated log and calls heads. */
     COORDINATOR(1),

@@ -1,5 +1,6 @@
 package coop.sahkar.proto.tls;
 
+import coop.sahkar.proto.Internal;
 import coop.sahkar.proto.NetworkErrors;
 import java.security.cert.CertificateException;
 import java.security.cert.CertificateExpiredException;
@@ -9,6 +10,7 @@ import javax.net.ssl.SSLException;
 import org.jspecify.annotations.Nullable;
 
 /** Tells a rejected certificate from other reasons why a TLS connection fails. */
+@Internal
 public final class TlsFailures {
     private static final int MAX_CAUSES = 16;
     private static final Pattern CERTIFICATE_ALERT =

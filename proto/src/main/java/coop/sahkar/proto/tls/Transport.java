@@ -1,5 +1,6 @@
 package coop.sahkar.proto.tls;
 
+import coop.sahkar.proto.Internal;
 import coop.sahkar.proto.time.Time;
 import io.grpc.ClientInterceptor;
 import io.grpc.netty.shaded.io.grpc.netty.GrpcSslContexts;
@@ -46,6 +47,7 @@ public final class Transport {
     }
 
     /** Mutual TLS with this node's certificate. */
+    @Internal
     public static Transport of(NodeTls tls) {
         return new Transport(tls, tls::dialling, false);
     }
@@ -80,6 +82,7 @@ public final class Transport {
     }
 
     /** TLS for API users of a pool with a public certificate, which is verified by host name. */
+    @Internal
     public static Transport publiclyTrusted(PublicTrust trust) {
         try {
             // With only TLS 1.3, the ClientHello would look like that of an older node.
@@ -102,6 +105,7 @@ public final class Transport {
     }
 
     /** The node's TLS configuration; empty without a client certificate. */
+    @Internal
     public Optional<NodeTls> tls() {
         return Optional.ofNullable(tls);
     }
@@ -112,11 +116,13 @@ public final class Transport {
     }
 
     /** Creates a channel builder for a node. */
+    @Internal
     public NettyChannelBuilder to(String target, PeerRule expected) {
         return secure(NettyChannelBuilder.forTarget(target), expected);
     }
 
     /** Applies this transport's security to a channel builder. */
+    @Internal
     public NettyChannelBuilder secure(NettyChannelBuilder builder, PeerRule expected) {
         builder.intercept(interceptors);
         return clientContexts == null
