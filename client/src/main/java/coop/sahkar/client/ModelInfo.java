@@ -15,7 +15,7 @@ import java.util.Optional;
  * @param fileBytes the size of the published file
  * @param blockCount the number of transformer layers
  * @param contextLength the maximum context length, in tokens
- * @param ready whether workers currently serve all of its layers
+ * @param ready whether workers currently serve all of its layers, and it is not failing
  * @param missing the layer ranges that no worker currently serves
  * @param explanation why the model is not ready and what would help; empty if it is ready
  * @param publishedAt when it was published

@@ -11,7 +11,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The models for which a request failed on every route, for {@code status} and {@code doctor}. An
+ * The models for which a request failed on every route. They are reported as not ready, but an
  * entry never blocks requests, and any completed response clears it. The coordinator also probes
  * these models with a prompt of its own, so that an entry caused by one client's input does not
  * stay in an idle pool.

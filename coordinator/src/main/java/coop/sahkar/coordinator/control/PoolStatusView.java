@@ -34,6 +34,10 @@ import java.util.function.ToLongFunction;
 
 /** Builds status snapshots for users from the replicated state and the workers' reports. */
 public final class PoolStatusView {
+    /** Omits the cause, which names workers: model lists are shown to visitors. */
+    private static final String FAILING =
+            "The model failed on every route tried; 'sahkar status' shows the cause.";
+
     private final String coordinatorId;
     private final String softwareVersion;
     private final ReplicatedLog log;
@@ -212,8 +216,9 @@ public final class PoolStatusView {
                 .build();
     }
 
-    private static ModelStatus modelStatus(
-            ModelRecord model, Readiness readiness, int contextLength) {
+    /** A model is ready if it has a complete route and no fault. */
+    private ModelStatus modelStatus(ModelRecord model, Readiness readiness, int contextLength) {
+        boolean failing = readiness.ready() && !modelFaults.cause(model.id()).isEmpty();
         ModelManifest manifest = model.manifest();
         return ModelStatus.newBuilder()
                 .setModelId(model.id())
@@ -223,10 +228,10 @@ public final class PoolStatusView {
                 .setFileBytes(manifest.fileBytes())
                 .setBlockCount(manifest.blockCount())
                 .setContextLength(contextLength)
-                .setReady(readiness.ready())
+                .setReady(readiness.ready() && !failing)
                 .setHolders(readiness.holders())
                 .addAllMissing(readiness.missing().stream().map(Wire::toWire).toList())
-                .setExplanation(readiness.explanation())
+                .setExplanation(failing ? FAILING : readiness.explanation())
                 .setPublishedAtMillis(model.publishedAtMillis())
                 .addAllSources(model.sources())
                 .setGoneAtMillis(model.withdrawnAtMillis())

@@ -128,9 +128,28 @@ class ExtremeValuesIT extends WithPool {
 
         assertThat(complete(POISONED).statusCode()).isEqualTo(500);
         assertThat(fault()).contains("NaN");
+        assertReadyEverywhere(false);
         pool().time().jump(Duration.ofSeconds(ModelFaults.PROBE_INTERVAL_SECONDS));
         await("the coordinator's probe").until(() -> fault().isEmpty());
-        assertThat(pool().run("status")).doesNotContain("failing");
+        assertReadyEverywhere(true);
+    }
+
+    private void assertReadyEverywhere(boolean ready) throws Exception {
+        Http http = new Http(pool().address());
+        for (String path : List.of("/v1/models", "/v1/models/" + pool().model())) {
+            assertThat(http.get(path).body())
+                    .contains("\"ready\":" + ready)
+                    .doesNotContain("worker-");
+        }
+        for (String path : List.of("/api/tags", "/api/ps")) {
+            assertThat(http.get(path).body().contains("\"digest\"")).as(path).isEqualTo(ready);
+        }
+        int count = ready ? 1 : 0;
+        assertThat(http.get("/health").body()).contains("\"models_ready\":" + count);
+        assertThat(pool().client().models().getFirst().ready()).isEqualTo(ready);
+        assertThat(pool().run("models"))
+                .containsPattern(ready ? "\\d +ready\n" : "(?s)not ready\n.*failed on every route");
+        assertThat(pool().run("status")).contains(ready ? "  ready\n" : "failing\n");
     }
 
     /** Publishes a random model with one tensor changed, and pauses the clock: no wait can end. */

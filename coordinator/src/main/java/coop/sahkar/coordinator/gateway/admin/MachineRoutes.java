@@ -15,7 +15,6 @@ import coop.sahkar.coordinator.operator.OperatorTools;
 import coop.sahkar.coordinator.operator.Publication;
 import coop.sahkar.coordinator.operator.PublicationManager;
 import coop.sahkar.proto.time.Time;
-import coop.sahkar.proto.v1.ModelStatus;
 import java.util.LinkedHashMap;
 import java.util.Locale;
 import java.util.Map;
@@ -36,7 +35,7 @@ public final class MachineRoutes implements AutoCloseable {
     public MachineRoutes(GatewayPool pool, OperatorTools tools) {
         this.time = pool.time();
         this.tools = tools;
-        this.publications = new PublicationManager(tools, id -> readiness(pool, id), time);
+        this.publications = new PublicationManager(tools, id -> isServed(pool, id), time);
         this.adoptions = pool.adoptedModels().map(models -> models.loop(publications));
     }
 
@@ -45,11 +44,12 @@ public final class MachineRoutes implements AutoCloseable {
         adoptions.ifPresent(LeaderLoop::start);
     }
 
-    private static Optional<Boolean> readiness(GatewayPool pool, String modelId) {
+    /** A publication ends once workers hold every layer, even if the model then fails. */
+    private static Optional<Boolean> isServed(GatewayPool pool, String modelId) {
         return pool.models().stream()
                 .filter(model -> model.getModelId().equals(modelId))
                 .findFirst()
-                .map(ModelStatus::getReady);
+                .map(model -> model.getHolders() > 0);
     }
 
     /** Returns the services by path. */

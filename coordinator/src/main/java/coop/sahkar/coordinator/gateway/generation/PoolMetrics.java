@@ -39,7 +39,7 @@ public final class PoolMetrics {
         return count(status, WorkerStatus::getPresent);
     }
 
-    /** Counts the models whose layers are all served. */
+    /** Counts the models that are fully served and not failing. */
     public static long readyModels(List<ModelStatus> models) {
         return models.stream().filter(ModelStatus::getReady).count();
     }
@@ -94,7 +94,7 @@ public final class PoolMetrics {
 
     private void addModels(List<ModelStatus> models) {
         gauge("sahkar_models_published", "Published models", models.size());
-        gauge("sahkar_models_ready", "Models whose layers are all served", readyModels(models));
+        gauge("sahkar_models_ready", "Models fully served and not failing", readyModels(models));
         GaugeSnapshot.Builder holders =
                 GaugeSnapshot.builder()
                         .name("sahkar_model_holders")

@@ -230,17 +230,22 @@ public final class StatusReport {
                     model.getMissingList().stream()
                             .map(span -> new Span(span.getFirst(), span.getEnd()))
                             .toList();
-            String servingState = model.getFault().isEmpty() ? "ready" : "failing";
+            String notReady = isServed(model) ? "failing" : "not ready";
             table.row(
                     modelName(model.getModelId()),
                     model.getBlockCount(),
                     HumanFormat.blocks(missing),
-                    isServed(model) ? servingState : "not ready");
+                    isReady(model) ? "ready" : notReady);
         }
         return table;
     }
 
-    static boolean isServed(ModelCoverage model) {
+    /** Equals {@code ModelStatus.ready}, which a pool's status does not contain. */
+    static boolean isReady(ModelCoverage model) {
+        return isServed(model) && model.getFault().isEmpty();
+    }
+
+    private static boolean isServed(ModelCoverage model) {
         return model.getMissingCount() == 0 && model.getExplanation().isEmpty();
     }
 

@@ -111,9 +111,7 @@ final class StatusSummary {
         }
         List<ModelCoverage> shown =
                 status.getModelsList().stream()
-                        .sorted(
-                                Comparator.comparing(model ->
-                                        StatusReport.isServed(model) && model.getFault().isEmpty()))
+                        .sorted(Comparator.comparing(StatusReport::isReady))
                         .limit(MAX_MODEL_ROWS)
                         .toList();
         return StatusReport.modelTable(shown).abbreviated(COLUMNS)

@@ -49,7 +49,7 @@ public final class HubModelResolver {
                             .filter(model -> model.name().equals(name))
                             .filter(model -> model.withdrawnAt().isEmpty())
                             .findFirst();
-            if (existing.isPresent() && existing.get().ready()) {
+            if (existing.isPresent() && existing.get().missing().isEmpty()) {
                 return existing.get().id();
             }
             if (existing.isEmpty() && origin.requiresServing()) {

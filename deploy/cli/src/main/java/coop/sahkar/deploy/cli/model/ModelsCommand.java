@@ -204,9 +204,11 @@ public final class ModelsCommand extends Subcommand {
     }
 
     private static String state(ModelInfo model) {
-        String readiness =
-                model.ready() ? "ready" : "missing layers " + HumanFormat.blocks(model.missing());
-        return readiness
+        String notReady =
+                model.missing().isEmpty()
+                        ? "not ready"
+                        : "missing layers " + HumanFormat.blocks(model.missing());
+        return (model.ready() ? "ready" : notReady)
                 + model.draftModel()
                         .map(id -> ", draft model " + StatusReport.modelName(id))
                         .orElse("")
