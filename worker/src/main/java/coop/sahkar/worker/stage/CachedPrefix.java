@@ -39,9 +39,9 @@ public record CachedPrefix(
         return lastTurn == priorTurn ? priorPositions : 0;
     }
 
-    /** Returns a copy for a later point in the same turn. */
+    /** Returns a copy for a later point in the same turn, without the shared prefix. */
     public CachedPrefix withPositions(int newPositions) {
-        return new CachedPrefix(turn, newPositions, priorTurn, priorPositions);
+        return new CachedPrefix(turn, newPositions, priorTurn, priorPositions, null);
     }
 
     /** Returns the longest prefix that any stage has already computed. */
