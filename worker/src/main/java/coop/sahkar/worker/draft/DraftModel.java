@@ -3,18 +3,21 @@ package coop.sahkar.worker.draft;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.KvCacheFullException;
 import coop.sahkar.worker.stage.LoadedStage;
 import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.SequencePool;
 import coop.sahkar.worker.stage.Stage;
 import coop.sahkar.worker.stage.StageException;
 import coop.sahkar.worker.stage.StageFactory;
+import coop.sahkar.worker.stage.StageLostException;
 import java.lang.foreign.Arena;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
@@ -58,7 +61,8 @@ public final class DraftModel implements AutoCloseable {
     private final StageFactory factory;
     private final int targetVocabularySize;
     private final CompletableFuture<Void> ready = new CompletableFuture<>();
-    private final CompletableFuture<Throwable> failure = new CompletableFuture<>();
+    private final CompletableFuture<String> failure = new CompletableFuture<>();
+    private final CompletableFuture<Void> stopped = new CompletableFuture<>();
     private final Thread thread;
     private final ReentrantLock lock = new ReentrantLock();
     private final Condition changed = lock.newCondition();
@@ -116,10 +120,18 @@ public final class DraftModel implements AutoCloseable {
     }
 
     /**
-     * Completes with the cause if the model fails after loading; it drafts nothing from then on.
+     * Completes with an error message if the model fails after loading; it drafts nothing from then
+     * on.
      */
-    public CompletableFuture<Throwable> failure() {
+    public CompletableFuture<String> failure() {
         return failure.copy();
+    }
+
+    /**
+     * Completes when the thread has closed its stage, which may be after {@link #close} returns.
+     */
+    public CompletableFuture<Void> stopped() {
+        return stopped.copy();
     }
 
     /**
@@ -243,17 +255,22 @@ public final class DraftModel implements AutoCloseable {
                     compute(stage, rows, stage.recurrent() ? next.subList(0, 1) : next);
                 }
             }
-        } catch (StageException e) {
-            ready.completeExceptionally(e);
+        } catch (StageException | StageLostException e) {
+            fail(e, String.valueOf(e.getMessage()));
         } catch (InterruptedException e) {
             LOG.info("{}: interrupted, stopping", name);
         } catch (Throwable e) { // single handler for all internal errors
             LOG.error("{}: the draft model failed; generations continue without it", name, e);
-            if (!ready.completeExceptionally(e)) {
-                failure.complete(e);
-            }
+            fail(e, "internal error: " + e);
         } finally {
+            stopped.complete(null);
             detachAll();
+        }
+    }
+
+    private void fail(Throwable cause, String reason) {
+        if (!ready.completeExceptionally(cause)) {
+            failure.complete(reason);
         }
     }
 
@@ -279,13 +296,16 @@ public final class DraftModel implements AutoCloseable {
 
     /** Detaches all generations so that none waits for a draft token that will never come. */
     private void detachAll() {
+        List<SlotSource> attached;
         lock.lock();
         try {
             closing = true;
+            attached = slots.stream().map(slot -> slot.source).filter(Objects::nonNull).toList();
             slots.forEach(slot -> slot.source = null);
         } finally {
             lock.unlock();
         }
+        attached.forEach(source -> source.tree().notifyHead());
     }
 
     /**
@@ -333,7 +353,7 @@ public final class DraftModel implements AutoCloseable {
         }
     }
 
-    private void compute(Stage stage, BatchInput rows, List<Work> batch) {
+    private void compute(Stage stage, BatchInput rows, List<Work> batch) throws StageException {
         rows.clear();
         List<List<DraftCache.Output>> outputs =
                 batch.stream()
@@ -345,7 +365,7 @@ public final class DraftModel implements AutoCloseable {
         long startNanos = Time.system().nanoTime();
         try {
             stage.compute(rows);
-        } catch (StageException e) {
+        } catch (KvCacheFullException e) {
             LOG.debug("{}: {}", name, e.getMessage());
             onKvCacheFull(batch);
             return;

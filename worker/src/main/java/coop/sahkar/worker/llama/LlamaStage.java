@@ -2,6 +2,7 @@ package coop.sahkar.worker.llama;
 
 import coop.sahkar.proto.Span;
 import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.KvCacheFullException;
 import coop.sahkar.worker.stage.OffloadedKv;
 import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.Stage;
@@ -26,6 +27,9 @@ import org.jspecify.annotations.Nullable;
 public final class LlamaStage implements Stage {
     /** llama.cpp moves a bounded number of cells per defragmentation. */
     private static final int MAX_COMPACTIONS = 4;
+
+    /** {@code llama_decode} rejected the input before computing, so no device is at fault. */
+    private static final int INVALID_BATCH = -1;
 
     /** Shard metadata key that names a layer's output tensor, if it differs from the default. */
     private static final String EXIT_KEY = "sahkar.exit";
@@ -224,12 +228,12 @@ public final class LlamaStage implements Stage {
 
     private StageException failure(int code, int rows) {
         if (library.abi().isKvCacheFull(code)) {
-            return new StageException(
+            return new KvCacheFullException(
                     "the KV cache of %d positions has no room for %d more; release sequences"
                             .formatted(shape.kvCells(), rows));
         }
         if (code != 0) {
-            if (model.usesGpu()) {
+            if (model.usesGpu() && code != INVALID_BATCH) {
                 library.markGpuFailed();
                 throw new StageLostException(
                         "the GPU failed to compute a batch of %d rows (code %d)"

@@ -27,8 +27,9 @@ public interface Stage extends AutoCloseable {
      * Computes all rows as one batch and appends them to the KV cache. The rows of a sequence must
      * continue it without a gap.
      *
-     * @throws StageException if the library rejects the batch; the KV state of its sequences is
-     *     then undefined and the caller must truncate or release them
+     * @throws KvCacheFullException if the batch does not fit in the KV cache
+     * @throws StageException if the batch fails for another reason; in both cases the KV state of
+     *     its sequences is then undefined and the caller must truncate or release them
      * @throws StageLostException if all later batches will fail too
      */
     void compute(BatchInput rows) throws StageException;

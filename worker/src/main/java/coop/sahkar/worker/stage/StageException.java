@@ -5,7 +5,7 @@ import java.io.Serial;
 /**
  * Thrown if a shard cannot be loaded or the library rejects a batch. The message names a remedy.
  */
-public final class StageException extends Exception {
+public sealed class StageException extends Exception permits KvCacheFullException {
     @Serial private static final long serialVersionUID = 1L;
 
     public StageException(String message) {

@@ -7,10 +7,12 @@ import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;
 import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.KvCacheFullException;
 import coop.sahkar.worker.stage.LoadedStage;
 import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.Stage;
 import coop.sahkar.worker.stage.StageException;
+import coop.sahkar.worker.stage.StageLostException;
 import coop.sahkar.worker.stage.TokenLogprob;
 import coop.sahkar.worker.stage.Vocabulary;
 import coop.sahkar.worker.warmup.ArithmeticStage;
@@ -18,12 +20,14 @@ import java.lang.foreign.Arena;
 import java.util.Arrays;
 import java.util.Objects;
 import java.util.Random;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Uses arithmetic draft models, whose draft tokens can be computed independently. */
@@ -45,7 +49,7 @@ class DraftModelTest {
             @Override
             public void compute(BatchInput rows) throws StageException {
                 if (distinctCells() + rows.count() > cells) {
-                    throw new StageException("no room");
+                    throw new KvCacheFullException("no room");
                 }
                 super.compute(rows);
             }
@@ -86,12 +90,19 @@ class DraftModelTest {
         }
     }
 
-    @Test
-    void reportsAFailureAfterLoading() throws Exception {
+    @ParameterizedTest
+    @CsvSource({
+        "COMPUTE_ERROR, broken",
+        "GPU_LOST, broken",
+        "BUG, 'internal error: java.lang.IllegalStateException: broken'"
+    })
+    void aFailedBatchIsReportedAndGenerationsContinueWithoutDrafts(Fault fault, String reason)
+            throws Exception {
+        BrokenStage stage = new BrokenStage(fault);
         DraftModel failing =
                 new DraftModel(
                         "test",
-                        () -> new LoadedStage(new BrokenStage(), new Numbers()),
+                        () -> new LoadedStage(stage, new Numbers()),
                         ArithmeticStage.VOCABULARY_SIZE,
                         TestDefaults.TIME);
         try (failing) {
@@ -101,19 +112,42 @@ class DraftModelTest {
             failing.attach(new SessionId(1, 2), TEXT, GREEDY, 0, drafter, notifications::release);
             drafter.model().draftsAfter(TEXT, TEXT.length);
             drafter.model().requestDrafts(1, true);
+            stage.headWaits.complete(null);
             assertThat(failing.failure().get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS))
-                    .hasMessage("broken");
+                    .isEqualTo(reason);
+            assertThat(notifications.tryAcquire(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS))
+                    .as("the waiting head is woken")
+                    .isTrue();
+            assertThat(failing.stopped()).isDone();
+            Drafter later = new Drafter();
+            failing.attach(new SessionId(1, 3), TEXT, GREEDY, 0, later, notifications::release);
+            assertThat(later.model()).isSameAs(DraftSource.NONE);
         }
     }
 
+    enum Fault {
+        COMPUTE_ERROR,
+        GPU_LOST,
+        BUG
+    }
+
     private static final class BrokenStage extends ArithmeticStage {
-        BrokenStage() {
+        final CompletableFuture<Void> headWaits = new CompletableFuture<>();
+        private final Fault fault;
+
+        BrokenStage(Fault fault) {
             super(shape(new Span(0, BLOCKS), BLOCKS, CELLS, SEQUENCES, ROWS));
+            this.fault = fault;
         }
 
         @Override
-        public void compute(BatchInput rows) {
-            throw new IllegalStateException("broken");
+        public void compute(BatchInput rows) throws StageException {
+            headWaits.join();
+            switch (fault) {
+                case COMPUTE_ERROR -> throw new StageException("broken");
+                case GPU_LOST -> throw new StageLostException("broken");
+                case BUG -> throw new IllegalStateException("broken");
+            }
         }
     }
 

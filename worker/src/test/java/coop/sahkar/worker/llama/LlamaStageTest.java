@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.within;
 
 import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.KvCacheFullException;
 import coop.sahkar.worker.stage.OffloadedKv;
 import coop.sahkar.worker.stage.StageException;
 import java.lang.foreign.Arena;
@@ -249,7 +250,7 @@ class LlamaStageTest {
             int cells = stage.shape().kvCells();
             feed(stage, rows, 0, 0, cells - 1);
             assertThatThrownBy(() -> feed(stage, rows, 1, 0, 5))
-                    .isInstanceOf(StageException.class)
+                    .isInstanceOf(KvCacheFullException.class)
                     .hasMessageContaining("no room for 5 more");
             assertThat(feed(stage, rows, 0, cells - 1, cells)).doesNotContain(Float.NaN);
             stage.truncate(0, 0);

@@ -49,6 +49,9 @@ final class DraftHost {
     private final Time time;
     private final Map<ShardKey, HostedDraft> drafts = new TreeMap<>();
 
+    /** Unloaded or failed draft models whose memory is not free yet. */
+    private final List<HostedDraft> releasing = new ArrayList<>();
+
     /**
      * Creates a host with no draft models.
      *
@@ -69,11 +72,10 @@ final class DraftHost {
 
     /** Fetches, loads and unloads draft models to match the desired state. */
     void reconcile(DesiredState desired, Collection<HostedShard> hosted) {
-        long shardBytes = shardBytes(hosted);
         for (HostedDraft draft : List.copyOf(drafts.values())) {
             if (!isWanted(draft, desired, hosted)) {
                 unload(draft, "");
-            } else if (draft.model != null && freeBytes(shardBytes) < 0) {
+            } else if (draft.model != null && !draft.failed && availableBytes(hosted) < 0) {
                 unload(draft, outOfMemoryMessage(draft));
             }
         }
@@ -90,10 +92,10 @@ final class DraftHost {
         for (HostedDraft draft : drafts.values()) {
             ShardFetcher.FetchedDraft file = draft.fetched;
             if (file != null && draft.model == null && !draft.failed) {
-                if (shrinkToFit(draft, freeBytes(shardBytes))) {
-                    load(draft, file);
-                } else {
+                if (!shrinkToFit(draft, availableBytes(hosted))) {
                     draft.shard.draftProblem = outOfMemoryMessage(draft);
+                } else if (draft.neededBytes() <= spareBytes(hosted)) {
+                    load(draft, file);
                 }
             }
         }
@@ -111,16 +113,33 @@ final class DraftHost {
         return draft.neededBytes() <= freeBytes;
     }
 
-    private static long shardBytes(Collection<HostedShard> hosted) {
-        return hosted.stream()
-                .filter(shard -> shard.phase != ShardPhase.FAILED)
-                .mapToLong(shard -> shard.memoryBytes)
-                .sum();
+    /** Returns the memory that draft models hold, including those that are being released. */
+    long memoryBytes() {
+        return releasingBytes()
+                + drafts.values().stream()
+                        .filter(draft -> !draft.failed)
+                        .mapToLong(HostedDraft::memoryBytes)
+                        .sum();
+    }
+
+    private long releasingBytes() {
+        return releasing.stream().mapToLong(HostedDraft::memoryBytes).sum();
     }
 
     /** Returns the lent memory that neither shards nor draft models use. */
     long spareBytes(Collection<HostedShard> hosted) {
-        return freeBytes(shardBytes(hosted));
+        long shardBytes = hosted.stream().mapToLong(shard -> shard.memoryBytes).sum();
+        return options.lentBytes() - shardBytes - memoryBytes();
+    }
+
+    /** Returns the memory that will be spare once failed shards and old drafts are released. */
+    private long availableBytes(Collection<HostedShard> hosted) {
+        long failedBytes =
+                hosted.stream()
+                        .filter(shard -> shard.phase == ShardPhase.FAILED)
+                        .mapToLong(shard -> shard.memoryBytes)
+                        .sum();
+        return spareBytes(hosted) + failedBytes + releasingBytes();
     }
 
     /** True if a failed draft model should be retried now. */
@@ -141,11 +160,6 @@ final class DraftHost {
                         .map(DesiredShard::draft)
                         .anyMatch(spec ->
                                 spec != null && spec.modelId().equals(draft.spec.modelId()));
-    }
-
-    private long freeBytes(long shardBytes) {
-        long draftBytes = drafts.values().stream().mapToLong(HostedDraft::memoryBytes).sum();
-        return options.lentBytes() - shardBytes - draftBytes;
     }
 
     private String outOfMemoryMessage(HostedDraft draft) {
@@ -192,6 +206,7 @@ final class DraftHost {
     private void fail(HostedDraft draft, String reason) {
         if (isCurrent(draft)) {
             draft.failed = true;
+            release(draft);
             draft.retryAtMillis = time.monotonicMillis() + RETRY_MILLIS;
             draft.shard.draft.set(null);
             draft.shard.draftProblem = "%s: %s".formatted(draft.spec.name(), reason);
@@ -216,12 +231,13 @@ final class DraftHost {
                         targetVocabulary.size(),
                         time);
         draft.model = model;
+        var _ = model.stopped().thenRun(() -> draft.weights.onStageClosed(draft.spec.name()));
         model.launch();
         var _ =
                 model.ready()
                         .whenComplete((_, error) ->
                                 hostExecutor.execute(() -> onLoaded(draft, model, error)));
-        var _ = model.failure().thenAccept(error -> postFailure(draft, "internal error: " + error));
+        var _ = model.failure().thenAccept(reason -> postFailure(draft, reason));
     }
 
     private void onLoaded(HostedDraft draft, DraftModel model, @Nullable Throwable error) {
@@ -248,16 +264,21 @@ final class DraftHost {
         StageLoader.Loaded loaded =
                 loader.load(file.stored().path(), all, file.footprint(), stageOptions);
         draft.weights.set(loaded);
-        Vocabulary draftVocabulary = loaded.stage().vocabulary();
-        String mismatch =
-                draftVocabulary == null
-                        ? "it has no vocabulary"
-                        : describeMismatch(targetVocabulary, draftVocabulary);
-        if (!mismatch.isEmpty()) {
+        try {
+            Vocabulary draftVocabulary = loaded.stage().vocabulary();
+            String mismatch =
+                    draftVocabulary == null
+                            ? "it has no vocabulary"
+                            : describeMismatch(targetVocabulary, draftVocabulary);
+            if (!mismatch.isEmpty()) {
+                throw new StageException("incompatible with the target model: " + mismatch);
+            }
+            return loaded.stage();
+        } catch (StageException | RuntimeException e) {
+            // The target's vocabulary throws if its head was unloaded meanwhile.
             loaded.stage().stage().close();
-            throw new StageException("incompatible with the target model: " + mismatch);
+            throw e;
         }
-        return loaded.stage();
     }
 
     /** Describes how two vocabularies differ; empty if they are compatible. */
@@ -279,12 +300,21 @@ final class DraftHost {
         drafts.remove(draft.shard.key());
         draft.shard.draft.set(null);
         draft.shard.draftProblem = reason;
+        if (!draft.failed) {
+            release(draft);
+        }
+    }
+
+    private void release(HostedDraft draft) {
+        releasing.add(draft);
+        draft.weights.whenFreed(() -> hostExecutor.execute(() -> releasing.remove(draft)));
         Thread.ofVirtual().name("release").start(draft::release);
     }
 
     /** Unloads all draft models and waits for that to finish. */
     void close() {
-        List<HostedDraft> all = List.copyOf(drafts.values());
+        List<HostedDraft> all = new ArrayList<>(releasing);
+        drafts.values().stream().filter(draft -> !draft.failed).forEach(all::add);
         drafts.clear();
         all.forEach(HostedDraft::release);
     }

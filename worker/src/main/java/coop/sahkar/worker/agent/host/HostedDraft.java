@@ -51,6 +51,8 @@ final class HostedDraft {
         DraftModel running = model;
         if (running != null) {
             running.close();
+        } else {
+            weights.onStageClosed(spec.name());
         }
         weights.free(spec.name());
         ShardFetcher.FetchedDraft file = fetched;

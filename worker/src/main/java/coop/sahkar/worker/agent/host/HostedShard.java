@@ -75,6 +75,8 @@ final class HostedShard {
         StageEngine running = engine;
         if (running != null) {
             running.close();
+        } else {
+            weights.onStageClosed(key().description());
         }
         weights.free(key().description());
         ShardFetcher.Fetched file = fetched;

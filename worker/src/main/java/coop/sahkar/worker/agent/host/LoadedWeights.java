@@ -1,5 +1,6 @@
 package coop.sahkar.worker.agent.host;
 
+import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -11,8 +12,10 @@ import org.slf4j.LoggerFactory;
 final class LoadedWeights {
     private static final Logger LOG = LoggerFactory.getLogger(LoadedWeights.class);
 
+    private final CompletableFuture<Void> freed = new CompletableFuture<>();
     private volatile StageLoader.@Nullable Loaded loaded;
     private volatile boolean freeRequested;
+    private boolean stageClosed;
 
     synchronized void set(StageLoader.Loaded weights) {
         loaded = weights;
@@ -40,10 +43,24 @@ final class LoadedWeights {
                 LOG.warn("{} is still in use and stays in memory: {}", name, e);
             }
         }
+        if (stageClosed && loaded == null) {
+            freed.complete(null);
+        }
     }
 
-    /** Completes a {@link #free} that was called before the stage had closed. */
+    /**
+     * Runs the action once the stage and the weights are both gone, which may be long after {@link
+     * #free} has returned. The action must not block.
+     */
+    void whenFreed(Runnable action) {
+        var _ = freed.thenRun(action);
+    }
+
+    /**
+     * Records that the stage has closed or will never open, and completes a pending {@link #free}.
+     */
     synchronized void onStageClosed(String name) {
+        stageClosed = true;
         if (freeRequested) {
             free(name);
         }

@@ -157,7 +157,9 @@ public final class ShardHost implements AutoCloseable {
     }
 
     private void handle(Event event) {
-        Output output = machine.handle(event, options.lentBytes(), time.monotonicMillis());
+        Output output =
+                machine.handle(
+                        event, options.lentBytes(), drafts.memoryBytes(), time.monotonicMillis());
         generation = machine.desired().generation();
         for (Effect effect : output.effects()) {
             try {
@@ -211,7 +213,7 @@ public final class ShardHost implements AutoCloseable {
             case ShardStateMachine.Unregister(Instance shard) -> unregister(shard.key());
             case ShardStateMachine.Release(Instance shard, String reason) -> {
                 LOG.info("{}: {}; will retry", shard.key().description(), reason);
-                Thread.ofVirtual().name("release").start(resources(shard)::release);
+                release(resources(shard), () -> handle(new ShardStateMachine.Released(shard)));
             }
             case ShardStateMachine.Unload(Instance shard) -> unload(resources(shard));
             case ShardStateMachine.Discard(Instance shard) ->
@@ -347,14 +349,24 @@ public final class ShardHost implements AutoCloseable {
     }
 
     private void unload(HostedShard shard) {
+        release(
+                shard,
+                () -> {
+                    hosted.remove(shard.key(), shard);
+                    handle(new ShardStateMachine.Unloaded(shard.instance));
+                });
+    }
+
+    /**
+     * Releases a shard in the background, and runs {@code onFreed} on the host's thread once its
+     * memory is gone. A stage that outlives the close timeout delays that.
+     */
+    private void release(HostedShard shard, Runnable onFreed) {
         Thread.ofVirtual()
                 .name("release")
                 .start(() -> {
                     shard.release();
-                    post(() -> {
-                        hosted.remove(shard.key(), shard);
-                        handle(new ShardStateMachine.Unloaded(shard.instance));
-                    });
+                    shard.weights.whenFreed(() -> post(onFreed));
                 });
     }
 

@@ -37,7 +37,7 @@ import org.jspecify.annotations.Nullable;
  * LOADED    still assigned                   SERVING    Serve
  * SERVING   unassigned                       DRAINING   Drain
  * DRAINING  Tick: idle, or drain timeout     DRAINED
- * FAILED    Failed                           FAILED
+ * FAILED    Failed or Released               FAILED
  * any other Failed                           FAILED     Unregister (if loaded), Release
  * FETCHING  unassigned                       (none)     Discard
  * FETCHED   unassigned                       (none)     Discard
@@ -46,6 +46,9 @@ import org.jspecify.annotations.Nullable;
  * DRAINED   always                           unloading  Unregister, Unload
  * unloading Unloaded                         (none)
  * </pre>
+ *
+ * <p>A shard that fails after {@link Load} keeps its memory, and is not discarded, until {@link
+ * Released}.
  *
  * <p>An unloading shard keeps its last phase and its memory, and accepts only {@link Unloaded}. Any
  * other transition throws. Events for a removed {@link Instance} are ignored, because background
@@ -71,7 +74,8 @@ public final class ShardStateMachine {
     /**
      * The current state of a shard.
      *
-     * @param memoryBytes memory it uses or will use; 0 until it is fetched
+     * @param memoryBytes memory it uses or will use; 0 until it is fetched, and once a failed shard
+     *     has freed it
      * @param failure error message; empty unless the shard failed
      */
     public record Snapshot(Instance shard, ShardPhase phase, long memoryBytes, String failure) {}
@@ -90,6 +94,9 @@ public final class ShardStateMachine {
 
     /** Fetching or loading failed, or the shard's stage crashed. */
     public record Failed(Instance shard, String reason) implements Event {}
+
+    /** A {@link Release} has finished. */
+    public record Released(Instance shard) implements Event {}
 
     /** An {@link Unload} has finished. */
     public record Unloaded(Instance shard) implements Event {}
@@ -133,7 +140,7 @@ public final class ShardStateMachine {
     /** Stop routing messages to the shard. */
     public record Unregister(Instance shard) implements Effect {}
 
-    /** Free a failed shard's resources in the background. The shard is still reported. */
+    /** Free a failed shard's resources in the background, then report {@link Released}. */
     public record Release(Instance shard, String reason) implements Effect {}
 
     /** Close the shard's stage in the background, then report {@link Unloaded}. */
@@ -193,7 +200,7 @@ public final class ShardStateMachine {
         long deadlineMillis() {
             return switch (phase) {
                 case DRAINING -> drainUntilMillis;
-                case FAILED -> retryAtMillis;
+                case FAILED -> memoryBytes > 0 ? NEVER : retryAtMillis;
                 case FETCHING, FETCHED, LOADING, LOADED, SERVING, DRAINED -> NEVER;
             };
         }
@@ -234,13 +241,15 @@ public final class ShardStateMachine {
      * Handles one event.
      *
      * @param lentBytes the memory that the donor currently lends
+     * @param draftBytes the part of it that draft models hold; the driver evicts them for a fetched
+     *     shard, and then sends {@link Reconcile}
      * @param nowMillis monotonic time
      */
-    public Output handle(Event event, long lentBytes, long nowMillis) {
+    public Output handle(Event event, long lentBytes, long draftBytes, long nowMillis) {
         effects.clear();
         boolean changed = state != HostState.STOPPED && update(event, nowMillis);
         if (changed) {
-            reconcile(lentBytes, nowMillis);
+            reconcile(lentBytes, draftBytes, nowMillis);
         }
         return new Output(List.copyOf(effects), changed);
     }
@@ -285,6 +294,7 @@ public final class ShardStateMachine {
                     ifActive(instance, shard -> shard.transitionTo(ShardPhase.LOADED));
             case Failed(Instance instance, String reason) ->
                     ifActive(instance, shard -> fail(shard, reason, nowMillis));
+            case Released(Instance instance) -> ifActive(instance, shard -> shard.memoryBytes = 0);
             case Unloaded(Instance instance) ->
                     shards.values().removeIf(s -> s.unloading && s.instance.equals(instance));
             case Tick(List<Instance> idle) -> tick(idle, nowMillis);
@@ -347,13 +357,14 @@ public final class ShardStateMachine {
         }
     }
 
-    private void reconcile(long lentBytes, long nowMillis) {
+    private void reconcile(long lentBytes, long draftBytes, long nowMillis) {
         consecutiveFailures
                 .keySet()
                 .removeIf(key -> desired.shards().stream().noneMatch(s -> s.key().equals(key)));
         for (int round = 0; round < MAX_RECONCILE_ROUNDS; round++) {
             List<ObservedShard> observed = shards.values().stream().map(Shard::observed).toList();
-            List<Action> actions = Reconciler.next(target(), observed, lentBytes, nowMillis);
+            List<Action> actions =
+                    Reconciler.next(target(), observed, lentBytes, draftBytes, nowMillis);
             if (actions.isEmpty()) {
                 return;
             }
@@ -430,6 +441,9 @@ public final class ShardStateMachine {
         int failures = consecutiveFailures.merge(shard.instance.key(), 1, Integer::sum);
         shard.transitionTo(ShardPhase.FAILED);
         shard.failure = reason;
+        if (!shard.loadStarted) {
+            shard.memoryBytes = 0;
+        }
         shard.retryAtMillis = nowMillis + retry.millis(failures, random);
         unregister(shard);
         effects.add(new Release(shard.instance, reason));

@@ -8,7 +8,8 @@ import coop.sahkar.worker.store.piece.ShardKey;
  * @param key model and span
  * @param kvCells actual or planned KV cache size, in tokens
  * @param phase lifecycle phase
- * @param memoryBytes memory it uses or will use; 0 while unknown
+ * @param memoryBytes memory it uses or will use; 0 while unknown, and once a failed shard has freed
+ *     it
  * @param retryAtMillis when a failed shard may be retried
  */
 public record ObservedShard(
@@ -17,7 +18,8 @@ public record ObservedShard(
     boolean inMemory() {
         return switch (phase) {
             case LOADING, LOADED, SERVING, DRAINING, DRAINED -> true;
-            case FETCHING, FETCHED, FAILED -> false;
+            case FETCHING, FETCHED -> false;
+            case FAILED -> memoryBytes > 0;
         };
     }
 }

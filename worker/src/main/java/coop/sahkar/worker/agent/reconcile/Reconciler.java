@@ -10,7 +10,7 @@ import java.util.TreeMap;
 /**
  * Compares the desired shards with the observed ones and decides what a worker does next. Assigned
  * shards are never disturbed; unassigned shards drain first; lent memory is never exceeded, so a
- * new shard waits for memory that an old one is about to free.
+ * new shard waits for memory that an old one, a failed one or a draft model is about to free.
  *
  * <p>A pure function: no I/O, no clock. It runs after every change and never repeats an action,
  * because applying an action changes the observed state.
@@ -20,17 +20,24 @@ public final class Reconciler {
     private final Map<ShardKey, DesiredShard> desired = new TreeMap<>();
     private final Map<ShardKey, ObservedShard> observed = new TreeMap<>();
     private final long lentBytes;
+    private final long draftBytes;
     private final long nowMillis;
     private long freeBytes;
 
     private Reconciler(
-            DesiredState desired, List<ObservedShard> observed, long lentBytes, long nowMillis) {
+            DesiredState desired,
+            List<ObservedShard> observed,
+            long lentBytes,
+            long draftBytes,
+            long nowMillis) {
         desired.shards().forEach(shard -> this.desired.putIfAbsent(shard.key(), shard));
         observed.forEach(shard -> this.observed.put(shard.key(), shard));
         this.lentBytes = lentBytes;
+        this.draftBytes = draftBytes;
         this.nowMillis = nowMillis;
         this.freeBytes =
                 lentBytes
+                        - draftBytes
                         - observed.stream()
                                 .filter(ObservedShard::inMemory)
                                 .mapToLong(ObservedShard::memoryBytes)
@@ -41,15 +48,23 @@ public final class Reconciler {
      * Returns the actions to apply now, in order.
      *
      * @param lentBytes memory that the donor lends
+     * @param draftBytes the part of it that draft models hold, and give up for a fetched shard
      */
     public static List<Action> next(
-            DesiredState desired, List<ObservedShard> observed, long lentBytes, long nowMillis) {
-        return new Reconciler(desired, observed, lentBytes, nowMillis).actions();
+            DesiredState desired,
+            List<ObservedShard> observed,
+            long lentBytes,
+            long draftBytes,
+            long nowMillis) {
+        return new Reconciler(desired, observed, lentBytes, draftBytes, nowMillis).actions();
     }
 
     private List<Action> actions() {
         List<Action> actions = new ArrayList<>();
         for (ObservedShard shard : observed.values()) {
+            if (shard.phase() == ShardPhase.FAILED && shard.inMemory()) {
+                continue; // dropping it now would count its memory as free
+            }
             if (isWanted(shard)) {
                 advance(shard, actions);
             } else {
@@ -102,7 +117,7 @@ public final class Reconciler {
         if (shard.memoryBytes() <= freeBytes) {
             freeBytes -= shard.memoryBytes();
             actions.add(new Action.Load(shard.key()));
-        } else if (shard.memoryBytes() > freeBytes + reclaimableBytes()) {
+        } else if (shard.memoryBytes() > freeBytes + draftBytes + reclaimableBytes()) {
             actions.add(new Action.Fail(shard.key(), outOfMemoryMessage(shard)));
         }
     }
@@ -118,11 +133,13 @@ public final class Reconciler {
     private boolean isRetiring(ObservedShard shard) {
         return !isWanted(shard)
                 || shard.phase() == ShardPhase.DRAINING
-                || shard.phase() == ShardPhase.DRAINED;
+                || shard.phase() == ShardPhase.DRAINED
+                || shard.phase() == ShardPhase.FAILED;
     }
 
     private String outOfMemoryMessage(ObservedShard shard) {
-        return outOfMemoryMessage(shard.key(), shard.memoryBytes(), freeBytes, lentBytes);
+        return outOfMemoryMessage(
+                shard.key(), shard.memoryBytes(), freeBytes + draftBytes, lentBytes);
     }
 
     public static String outOfMemoryMessage(ShardKey key, long needed, long free, long lent) {

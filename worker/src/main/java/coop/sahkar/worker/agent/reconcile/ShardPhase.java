@@ -16,6 +16,6 @@ public enum ShardPhase {
     DRAINING,
     /** The last session has ended, or the drain timeout has expired. */
     DRAINED,
-    /** Fetching or loading failed, or the stage crashed; holds no memory. */
+    /** Fetching or loading failed, or the stage crashed; may still be freeing its memory. */
     FAILED
 }

@@ -3,6 +3,7 @@ package coop.sahkar.worker.agent.host;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.worker.stage.LoadedStage;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 
 class LoadedWeightsTest {
@@ -58,5 +59,17 @@ class LoadedWeightsTest {
         weights.free("shard");
         weights.free("shard");
         assertThat(model.freeCount).isOne();
+    }
+
+    @Test
+    void theMemoryIsReportedFreeOnlyAfterTheStageHasClosed() {
+        AtomicInteger reports = new AtomicInteger();
+        weights.whenFreed(reports::incrementAndGet);
+        weights.free("shard"); // still loading
+        weights.set(model);
+        weights.free("shard"); // still computing
+        assertThat(reports).hasValue(0);
+        closeStage();
+        assertThat(reports).hasValue(1);
     }
 }

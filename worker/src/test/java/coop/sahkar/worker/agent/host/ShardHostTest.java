@@ -46,6 +46,7 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Optional;
 import java.util.Random;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
@@ -95,6 +96,7 @@ class ShardHostTest {
 
     @AfterEach
     void stop() {
+        loader.mayFree.complete(null);
         host.close();
         time.close();
     }
@@ -321,7 +323,13 @@ class ShardHostTest {
         host = host(head + whole);
         host.assign(withDraftModel(want(1, key(0, 2))));
         await().until(() -> loader.open.get() == 2);
+        loader.mayFree = new CompletableFuture<>();
         host.assign(withDraftModel(want(2, key(0, 2), key(2, 4))));
+        await().until(() -> host.shards().getFirst().draftProblem().contains("lend more"));
+        assertThat(host.shards().getLast().phase())
+                .as("while the draft model is still in memory")
+                .isEqualTo(ShardPhase.FETCHED);
+        loader.mayFree.complete(null);
         awaitPhases(ShardPhase.SERVING, ShardPhase.SERVING);
         await().untilAsserted(() ->
                 assertThat(host.shards().getFirst().draftProblem()).contains("lend more"));
@@ -344,5 +352,15 @@ class ShardHostTest {
         assertThat(host.shards().getFirst().draftProblem()).contains("no such thing");
         time.advance(Duration.ofMillis(1));
         await().until(() -> !host.shards().getFirst().draftModel().isEmpty());
+    }
+
+    @Test
+    void aFailedDraftModelFreesItsWeightsBeforeTheRetry() {
+        host.assign(want(1, key(0, 2)));
+        awaitPhases(ShardPhase.SERVING);
+        loader.tokenText = "other";
+        host.assign(withDraftModel(want(2, key(0, 2))));
+        await().until(() -> host.shards().getFirst().draftProblem().contains("incompatible"));
+        await().untilAsserted(() -> assertThat(loader.open).hasValue(1));
     }
 }

@@ -19,6 +19,7 @@ import coop.sahkar.worker.agent.host.ShardStateMachine.Load;
 import coop.sahkar.worker.agent.host.ShardStateMachine.Loaded;
 import coop.sahkar.worker.agent.host.ShardStateMachine.MigrateSessions;
 import coop.sahkar.worker.agent.host.ShardStateMachine.Release;
+import coop.sahkar.worker.agent.host.ShardStateMachine.Released;
 import coop.sahkar.worker.agent.host.ShardStateMachine.Serve;
 import coop.sahkar.worker.agent.host.ShardStateMachine.Snapshot;
 import coop.sahkar.worker.agent.host.ShardStateMachine.Stop;
@@ -53,7 +54,7 @@ class ShardStateMachineTest {
     }
 
     private List<Effect> handle(Event event) {
-        return machine.handle(event, LENT_BYTES, nowMillis).effects();
+        return machine.handle(event, LENT_BYTES, 0, nowMillis).effects();
     }
 
     private List<Effect> assign(DesiredShard... shards) {
@@ -127,6 +128,7 @@ class ShardStateMachineTest {
     void aSecondFailureChangesNeitherTheReasonNorTheBackoff() {
         Instance shard = startServing(A);
         handle(new Failed(shard, "the cause"));
+        handle(new Released(shard));
         long retryAtMillis = machine.nextDeadlineMillis();
         assertThat(handle(new Failed(shard, "the stage stopped"))).isEmpty();
         assertThat(machine.shards()).extracting(Snapshot::failure).containsExactly("the cause");
@@ -160,5 +162,26 @@ class ShardStateMachineTest {
         assertThatThrownBy(() -> handle(new Loaded(shard)))
                 .isInstanceOf(IllegalStateException.class)
                 .hasMessageContaining("from FETCHING to LOADED");
+    }
+
+    @Test
+    void aNewShardWaitsUntilAFailedOneIsReleased() {
+        Instance failed = startServing(A);
+        handle(new Failed(failed, "the stage crashed"));
+        Instance next = assign(B).getLast().shard();
+        assertThat(handle(new Fetched(next, SHARD_BYTES))).isEmpty();
+        assertThat(handle(new Released(failed)))
+                .containsExactly(new Discard(failed), new Load(next));
+    }
+
+    @Test
+    void aFailedShardIsRetriedOnlyAfterItIsReleased() {
+        Instance failed = startLoading(A);
+        handle(new Failed(failed, "the file is truncated"));
+        assertThat(machine.nextDeadlineMillis()).isEqualTo(Long.MAX_VALUE);
+        nowMillis = 60_000;
+        assertThat(assign(A)).isEmpty();
+        assertThat(handle(new Released(failed)))
+                .hasExactlyElementsOfTypes(Discard.class, Fetch.class);
     }
 }

@@ -14,8 +14,10 @@ import coop.sahkar.worker.stage.TokenSampler;
 import coop.sahkar.worker.stage.Vocabulary;
 import java.lang.foreign.MemorySegment;
 import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.jspecify.annotations.Nullable;
@@ -25,6 +27,10 @@ final class StubStageLoader implements StageLoader {
     final List<Path> loaded = new CopyOnWriteArrayList<>();
     final AtomicInteger open = new AtomicInteger();
     volatile String refusal = "";
+    volatile String tokenText = "";
+
+    /** Freeing weights blocks until this completes. */
+    volatile CompletableFuture<Void> mayFree = CompletableFuture.completedFuture(null);
 
     @Override
     public Loaded load(Path file, Span span, ModelFootprint footprint, StageOptions options)
@@ -43,7 +49,7 @@ final class StubStageLoader implements StageLoader {
                         options.kvCells(),
                         options.maxSequences(),
                         options.maxRows());
-        LoadedStage stage = new LoadedStage(new StubStage(shape), new ThreeTokens());
+        LoadedStage stage = new LoadedStage(new StubStage(shape), new ThreeTokens(tokenText));
         return new Loaded() {
             @Override
             public LoadedStage stage() {
@@ -52,6 +58,7 @@ final class StubStageLoader implements StageLoader {
 
             @Override
             public void close() {
+                mayFree.join();
                 open.decrementAndGet();
             }
         };
@@ -113,7 +120,7 @@ final class StubStageLoader implements StageLoader {
         public void close() {}
     }
 
-    private record ThreeTokens() implements Vocabulary {
+    private record ThreeTokens(String tokenText) implements Vocabulary {
         @Override
         public int size() {
             return 3;
@@ -126,7 +133,7 @@ final class StubStageLoader implements StageLoader {
 
         @Override
         public byte[] piece(int token) {
-            return new byte[0];
+            return tokenText.getBytes(StandardCharsets.UTF_8);
         }
 
         @Override

@@ -34,7 +34,7 @@ class ReconcilerTest {
     }
 
     private static List<Action> next(DesiredState desired, ObservedShard... observed) {
-        return Reconciler.next(desired, List.of(observed), LENT, NOW);
+        return Reconciler.next(desired, List.of(observed), LENT, 0, NOW);
     }
 
     /**
@@ -57,7 +57,7 @@ class ReconcilerTest {
             @Nullable String wanted,
             @Nullable String unwanted,
             @Nullable String otherCells) {
-        ObservedShard shard = observedShard(A, phase, 10);
+        ObservedShard shard = observedShard(A, phase, phase == ShardPhase.FAILED ? 0 : 10);
         assertThat(names(next(want(A), shard))).isEqualTo(text(wanted));
         assertThat(names(next(DesiredState.EMPTY, shard))).isEqualTo(text(unwanted));
         DesiredState other = new DesiredState(2, List.of(desiredShard(A, 1024)));

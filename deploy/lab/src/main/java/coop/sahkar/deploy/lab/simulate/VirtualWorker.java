@@ -345,7 +345,7 @@ final class VirtualWorker {
     }
 
     private void handle(Event event) {
-        Output output = machine.handle(event, hardware.memoryBytes(), world.nowMillis());
+        Output output = machine.handle(event, hardware.memoryBytes(), 0, world.nowMillis());
         machine.shards().forEach(this::copyState);
         output.effects().forEach(this::perform);
         scheduleTick();
@@ -407,6 +407,7 @@ final class VirtualWorker {
             case ShardStateMachine.Release(Instance shard, String reason) -> {
                 world.trace().log(id, "fails: " + reason);
                 closeStage(shard);
+                handleAfter(UNLOAD_MILLIS, new ShardStateMachine.Released(shard));
             }
             case ShardStateMachine.Unload(Instance shard) -> {
                 closeStage(shard);
