@@ -42,6 +42,7 @@ class SupervisorTest {
         long bytes;
         boolean moved;
         String failure = "";
+        Runnable onStop = () -> {};
 
         @Override
         public void start(Controls controls) throws WorkerException {
@@ -58,6 +59,7 @@ class SupervisorTest {
         public void stop() {
             assertThat(runningWith).isNotNull();
             runningWith = null;
+            onStop.run();
         }
 
         @Override
@@ -332,5 +334,14 @@ class SupervisorTest {
         assertThat(supervisor.isDue()).isFalse();
         time.advance(Duration.ofSeconds(2));
         assertThat(supervisor.isDue()).isTrue();
+    }
+
+    @Test
+    void aShutdownDuringARestartPreventsTheNextStart() throws Exception {
+        worker.moved = true;
+        worker.onStop = supervisor::release;
+        supervisor.tick();
+        assertThat(worker.runningWith).isNull();
+        assertThat(worker.starts).isOne();
     }
 }

@@ -29,6 +29,8 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.TestMethodOrder;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /**
  * A donor presses Ctrl-C during generation: clients get the same text without an error, and the
@@ -230,6 +232,17 @@ class LeaveIT {
             System.err.println("the pool's folder was " + scratch);
             throw e;
         }
+    }
+
+    @ParameterizedTest
+    @Order(6)
+    @ValueSource(strings = {"worker: starting", "is ready at"})
+    void aSignalDuringStartUpIsAGracefulShutdown(String line) throws Exception {
+        Node worker = pool().startWorker("early-" + line.length());
+        await().pollInterval(Duration.ofMillis(5)).until(() -> worker.output().contains(line));
+        worker.signal("TERM");
+        awaitCleanExit(worker);
+        assertThat(worker.output()).contains("Bye");
     }
 
     /** Sends SIGTERM to a worker during a generation that depends on a second, stopped worker. */

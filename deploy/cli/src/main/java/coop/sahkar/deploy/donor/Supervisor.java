@@ -73,7 +73,7 @@ public final class Supervisor implements AutoCloseable {
     private long countedTokens;
     private long countedBytes;
     private boolean running;
-    private boolean released;
+    private volatile boolean released;
     private String pauseReason = "";
     private long retryAtMillis;
     private long savedAtMillis;
@@ -163,9 +163,15 @@ public final class Supervisor implements AutoCloseable {
         publish();
     }
 
-    /** Stops supervising, so that the caller can shut the worker down. */
-    public synchronized void release() {
+    /**
+     * Stops supervising, so that the caller can shut the worker down. Waits for a start or stop
+     * that is under way; no other start follows.
+     */
+    public void release() {
         released = true;
+        synchronized (this) {
+            LOG.debug("supervision has ended; the worker is {}", running ? "running" : "stopped");
+        }
     }
 
     public Status status() {
@@ -221,7 +227,7 @@ public final class Supervisor implements AutoCloseable {
             pauseReason = reason;
             output.accept(reason.isEmpty() ? "Resuming" : reason);
         }
-        if (!running && reason.isEmpty() && time.monotonicMillis() >= retryAtMillis) {
+        if (!running && !released && reason.isEmpty() && time.monotonicMillis() >= retryAtMillis) {
             problems.resolve(Problems.Kind.GPU);
             worker.start(controls);
             running = true;

@@ -222,16 +222,29 @@ public final class WorkerCommand extends Subcommand {
             note(WorkerJoin.join(options, time));
             return ExitCode.OK;
         }
-        note(startMessage(joinToken, membership));
-        Logging.addLogFile(data.createFolder("logs"), "worker");
-        serve(launch, options, folder, encrypted, time);
+        WorkerConsole console = new WorkerConsole(encrypted, time::now, this::note);
+        try (WorkerShutdown shutdown =
+                new WorkerShutdown(
+                        drainSeconds,
+                        time.stretch(WorkerShutdown.TAKE_OVER_MILLIS),
+                        console::print,
+                        () -> Runtime.getRuntime().halt(ExitCode.OK))) {
+            shutdown.installSignalHandlers(exitWithParent);
+            note(startMessage(joinToken, membership));
+            Logging.addLogFile(data.createFolder("logs"), "worker");
+            serve(launch, options, folder, console, shutdown, time);
+        }
         return ExitCode.OK;
     }
 
     private void serve(
-            Launch launch, WorkerOptions options, WorkerFolder folder, boolean encrypted, Time time)
+            Launch launch,
+            WorkerOptions options,
+            WorkerFolder folder,
+            WorkerConsole console,
+            WorkerShutdown shutdown,
+            Time time)
             throws InterruptedException {
-        WorkerConsole console = new WorkerConsole(encrypted, time::now, this::note);
         try (ResourceScope lifetime = new ResourceScope()) {
             RestartableWorker worker =
                     lifetime.add(
@@ -258,6 +271,7 @@ public final class WorkerCommand extends Subcommand {
                     supervisor,
                     worker,
                     console,
+                    shutdown,
                     () -> {
                         launch.save();
                         startPage(folder, supervisor, console, time).ifPresent(lifetime::add);
@@ -270,24 +284,24 @@ public final class WorkerCommand extends Subcommand {
     /**
      * Supervises the worker until it is shut down, or must stop; doctor then shows the reason too.
      */
-    private void run(
+    private static void run(
             Supervisor supervisor,
             RestartableWorker worker,
             WorkerConsole console,
+            WorkerShutdown shutdown,
             Runnable onStarted)
             throws WorkerException, InterruptedException {
         try {
-            supervisor.start();
-            WorkerShutdown shutdown =
-                    new WorkerShutdown(
-                            () -> {
-                                supervisor.release();
-                                return worker.node();
-                            },
-                            drainSeconds,
-                            console::print);
-            shutdown.installSignalHandlers(exitWithParent);
-            onStarted.run();
+            shutdown.setWorker(() -> {
+                supervisor.release();
+                return worker.node();
+            });
+            if (!shutdown.isRequested()) {
+                supervisor.start();
+            }
+            if (!shutdown.isRequested()) { // a signal may have arrived during the start
+                onStarted.run();
+            }
             while (!shutdown.await(POLL_MILLIS)) {
                 console.requireUniqueId();
                 if (supervisor.isDue() || !console.isServing()) {

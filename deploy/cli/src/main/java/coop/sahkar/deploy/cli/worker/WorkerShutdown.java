@@ -4,7 +4,10 @@ import coop.sahkar.deploy.terminal.HumanFormat;
 import coop.sahkar.worker.agent.WorkerNode;
 import coop.sahkar.worker.store.piece.ShardKey;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
+import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -17,15 +20,28 @@ import org.jspecify.annotations.Nullable;
 /**
  * Shuts down a worker on signals: the first Ctrl-C or SIGTERM drains its sessions to other workers,
  * and the second stops it immediately.
+ *
+ * <p>A signal may arrive while the worker is starting, restarting or resuming. The drain then
+ * follows that step, so that the coordinators are notified and a GPU probe is not mistaken for a
+ * crash. The step cannot be interrupted, so the drain timeout or a second signal halts the process
+ * instead.
  */
-final class WorkerShutdown {
+final class WorkerShutdown implements AutoCloseable {
+    /** A worker that is neither starting nor stopping can be drained within this time. */
+    static final long TAKE_OVER_MILLIS = 2_000;
+
     /** Coordinators replan within this time. */
     private static final long EXPLAIN_AFTER_NANOS = TimeUnit.SECONDS.toNanos(2);
 
-    private final Supplier<Optional<WorkerNode>> takeOver;
+    private final CompletableFuture<Supplier<Optional<WorkerNode>>> takeOver =
+            new CompletableFuture<>();
     private final long timeoutSeconds;
+    private final long takeOverMillis;
     private final Consumer<String> output;
+    private final Runnable halt;
+    private final Map<String, Object> previousHandlers = new TreeMap<>();
     private final AtomicBoolean requested = new AtomicBoolean();
+    private final CountDownLatch takenOver = new CountDownLatch(1);
     private final CountDownLatch finished = new CountDownLatch(1);
     private volatile boolean forced;
     private volatile @Nullable WorkerNode draining;
@@ -36,27 +52,48 @@ final class WorkerShutdown {
     /**
      * Creates the handler.
      *
-     * @param takeOver ends pausing and resuming, and returns the worker unless it is paused
      * @param timeoutSeconds how long sessions may take to migrate or finish
+     * @param takeOverMillis how long a signal waits before it regards the worker as still starting
      * @param output prints a line for the donor
+     * @param halt ends the process without running shutdown hooks, which would wait for the start
      */
     WorkerShutdown(
-            Supplier<Optional<WorkerNode>> takeOver, long timeoutSeconds, Consumer<String> output) {
-        this.takeOver = takeOver;
+            long timeoutSeconds, long takeOverMillis, Consumer<String> output, Runnable halt) {
         this.timeoutSeconds = timeoutSeconds;
+        this.takeOverMillis = takeOverMillis;
         this.output = output;
+        this.halt = halt;
     }
 
     /**
-     * Registers the signal handlers.
+     * Registers the signal handlers until {@link #close}.
      *
      * @param parentHandlesInterrupt whether a parent process handles Ctrl-C
      */
     void installSignalHandlers(boolean parentHandlesInterrupt) {
-        Signals.register("TERM", this::onSignal);
-        if (!parentHandlesInterrupt) {
-            Signals.register("INT", this::onSignal);
+        for (String name : parentHandlesInterrupt ? List.of("TERM") : List.of("TERM", "INT")) {
+            previousHandlers.put(name, Signals.register(name, this::onSignal));
         }
+    }
+
+    /**
+     * Provides the worker to drain; an earlier signal waits for this call.
+     *
+     * @param worker ends pausing and resuming, and returns the worker unless it is stopped
+     */
+    void setWorker(Supplier<Optional<WorkerNode>> worker) {
+        takeOver.complete(worker);
+    }
+
+    /** True once a signal has arrived. */
+    boolean isRequested() {
+        return requested.get();
+    }
+
+    @Override
+    public void close() {
+        previousHandlers.forEach(Signals::unregister);
+        takenOver.countDown();
     }
 
     /** Waits up to {@code millis} for the shutdown to finish; returns whether it has. */
@@ -64,13 +101,32 @@ final class WorkerShutdown {
         return finished.await(millis, TimeUnit.MILLISECONDS);
     }
 
-    private void onSignal() {
-        if (requested.compareAndSet(false, true)) {
-            Thread.ofPlatform().name("sahkar-departure").start(this::drain);
+    /** Handles a signal. May block, because each signal has its own thread. */
+    void onSignal() {
+        boolean first = requested.compareAndSet(false, true);
+        if (first) {
+            Thread.ofPlatform().daemon().name("sahkar-departure").start(this::drain);
         } else {
             output.accept("Leaving immediately");
             forceStop();
         }
+        try {
+            if (!awaitTakeOver(first ? timeoutSeconds : 0)) {
+                output.accept("Bye");
+                halt.run();
+            }
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+    }
+
+    /** Waits for a start or stop that is under way; false on timeout. */
+    private boolean awaitTakeOver(long seconds) throws InterruptedException {
+        if (!takenOver.await(takeOverMillis, TimeUnit.MILLISECONDS) && seconds > 0) {
+            output.accept(
+                    "Leaving once the worker has started or stopped. Press Ctrl-C again to leave now");
+        }
+        return takenOver.await(seconds, TimeUnit.SECONDS);
     }
 
     private void forceStop() {
@@ -83,7 +139,8 @@ final class WorkerShutdown {
 
     private void drain() {
         try {
-            WorkerNode node = takeOver.get().orElse(null);
+            WorkerNode node = takeOver.join().get().orElse(null);
+            takenOver.countDown();
             if (node == null) {
                 output.accept("Bye");
                 return;
