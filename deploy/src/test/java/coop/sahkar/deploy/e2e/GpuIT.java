@@ -1,21 +1,19 @@
 package coop.sahkar.deploy.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.client.Completion;
-import coop.sahkar.client.GenerationOptions;
-import coop.sahkar.client.InferenceRequest;
-import coop.sahkar.client.TokenStream;
 import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.deploy.judge.Verdict;
+import coop.sahkar.proto.RouteStage;
 import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.testing.SystemStage;
+import coop.sahkar.worker.stage.StageException;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.concurrent.Callable;
 import org.junit.jupiter.api.Assumptions;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -26,14 +24,12 @@ import org.junit.jupiter.api.io.TempDir;
  */
 @SystemStage
 class GpuIT {
-    private static final int TOKENS_BEFORE_FAULT = 8;
-
-    @TempDir private static Path scratch = Path.of("");
+    @TempDir private Path scratch = Path.of("");
 
     @Test
     void aGpuWorkerServesAStageAndCanBeKilledDuringGeneration() throws Exception {
-        try (TestPool pool = TestPool.start(scratch)) {
-            Node gpuWorker = pool.startWorkerIn(GpuIT::withGpu, "card", "--gpu", "999");
+        try (TestPool pool = TestPool.start(scratch).withProxies()) {
+            Node gpuWorker = pool.startWorkerIn(GpuIT::withGpu, "gpu", "--gpu", "999");
             pool.awaitPresent(1);
             if (gpuWorker.output().contains("found no GPU")) {
                 Assumptions.abort("no GPU; install mesa-vulkan-drivers, and build where npm works");
@@ -42,21 +38,14 @@ class GpuIT {
             pool.startWorker("worker-2", "--gpu", "off");
             pool.awaitPresent(3);
             pool.publish(Distribution.bundledModel(), 3);
-            await("the GPU worker to serve a shard").until(() -> pool.chain().contains("card"));
+            pool.awaitTwoReplicas(3);
             gpuWorker.awaitOutput("offloading 999 layers");
             assertThat(gpuWorker.output()).doesNotContain("GPU disabled, falling back to the CPU");
 
-            Completion baseline = pool.client().complete(question(pool));
-            assertThat(baseline.text()).isNotBlank();
-            String text =
-                    completeWithFault(
-                            pool,
-                            () -> {
-                                gpuWorker.kill();
-                                return gpuWorker;
-                            });
-            assertThat(text).isNotBlank();
-            assertThat(gpuWorker.alive()).isFalse();
+            Completion onGpu = pool.client().complete(Questions.steady(pool.model()));
+            assertThat(onGpu.answering().route()).extracting(RouteStage::workerId).contains("gpu");
+            assertMatchesTheCpu(onGpu);
+            assertSurvives(pool, gpuWorker, _ -> gpuWorker.kill());
         }
     }
 
@@ -66,7 +55,7 @@ class GpuIT {
     void aDriverCrashOnlyPausesGeneration() throws Exception {
         Path lost = scratch.resolve("lost");
         Path driver = compileFailingDriver();
-        try (TestPool pool = TestPool.start(scratch)) {
+        try (TestPool pool = TestPool.start(scratch).withProxies()) {
             Node gpuWorker =
                     pool.startWorkerIn(
                             command ->
@@ -74,21 +63,21 @@ class GpuIT {
                                             command,
                                             "LD_PRELOAD=" + driver,
                                             "CARD_LOST_FILE=" + lost),
-                            "lent-card");
+                            "gpu");
             pool.awaitPresent(1);
             Assumptions.assumeTrue(gpuWorker.output().contains("iB of GPU memory"), "no GPU");
             pool.publish(Distribution.bundledModel(), 1);
             pool.awaitOneShardEach(1);
             gpuWorker.awaitOutput("layers of span");
 
-            assertThat(completeWithFault(pool, () -> Files.createFile(lost))).isNotBlank();
+            assertSurvives(pool, gpuWorker, _ -> Files.createFile(lost));
             gpuWorker.awaitOutput("its driver just crashed");
             assertThat(gpuWorker.alive()).as("the same process").isTrue();
-            assertThat(pool.client().complete(question(pool)).text()).isNotBlank();
+            assertMatchesTheCpu(pool.client().complete(Questions.steady(pool.model())));
         }
     }
 
-    private static Path compileFailingDriver() throws InterruptedException {
+    private Path compileFailingDriver() throws InterruptedException {
         try {
             return Preload.compile("cards/lost.c", scratch.resolve("lost.so"));
         } catch (IOException e) {
@@ -104,25 +93,19 @@ class GpuIT {
         return all;
     }
 
-    private static InferenceRequest question(TestPool pool) {
-        return InferenceRequest.ask(pool.model(), "What is a worker?")
-                .with(GenerationOptions.builder().temperature(0).maxTokens(32).build());
+    /** Asserts that a generation outlasts a fault of the GPU worker, with the right text. */
+    private void assertSurvives(TestPool pool, Node gpuWorker, FaultedGeneration.Fault fault)
+            throws Exception {
+        FaultedGeneration generation = FaultedGeneration.runOnSlowLinks(pool, fault);
+        generation.assertRepairedWithout(gpuWorker.id());
+        assertMatchesTheCpu(generation.completion());
     }
 
-    /** Injects a fault during generation, and returns the generated text. */
-    private static String completeWithFault(TestPool pool, Callable<?> fault) throws Exception {
-        int tokens = 0;
-        boolean done = false;
-        try (TokenStream stream = pool.client().stream(question(pool))) {
-            while (stream.hasNext()) {
-                tokens += stream.next().tokens();
-                if (tokens >= TOKENS_BEFORE_FAULT && !done) {
-                    fault.call();
-                    done = true;
-                }
-            }
-            assertThat(done).as("the completion is long enough").isTrue();
-            return stream.completion().text();
+    /** A GPU rounds differently, so its text may diverge from the CPU's, but only at a near tie. */
+    private void assertMatchesTheCpu(Completion completion) throws StageException {
+        try (WholeModel whole = new WholeModel(Distribution.bundledModel(), scratch)) {
+            Verdict verdict = whole.judge(Questions.STEADY, completion, Questions.STEADY_TOKENS);
+            assertThat(verdict.isPlausible()).as("%s: %s", verdict, completion.text()).isTrue();
         }
     }
 }

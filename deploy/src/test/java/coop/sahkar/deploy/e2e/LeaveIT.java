@@ -150,7 +150,7 @@ class LeaveIT {
                             });
             awaitCleanExit(worker);
             assertThat(worker.output().substring(before.length()))
-                    .contains("All sessions handed over or finished. Bye");
+                    .contains(WAITING, "All sessions handed over or finished. Bye");
             recomputed.add(totalIncrease(rows, recomputedRows()));
             pool().startWorker(worker.id());
         }

@@ -3,12 +3,10 @@ package coop.sahkar.deploy.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.client.TextPiece;
-import coop.sahkar.client.TokenStream;
 import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.deploy.e2e.FaultedGeneration.Fault;
 import coop.sahkar.deploy.network.LatencyProxy;
 import coop.sahkar.deploy.network.NamespaceNetwork;
-import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.v1.RepairStatus;
 import coop.sahkar.proto.v1.RepairsStatus;
 import coop.sahkar.testing.CampaignOnly;
@@ -20,7 +18,6 @@ import java.util.List;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -38,7 +35,6 @@ class NetworkFaultIT {
      */
     private static final List<Integer> STAGES = List.of(0, 1, 2);
 
-    private static final int PIECES_BEFORE_FAULT = 10;
     private static final long DELAY_MILLIS = 25;
     private static final int OTHER_CLIENTS = 3;
 
@@ -55,40 +51,6 @@ class NetworkFaultIT {
 
     @TempDir private Path scratch = Path.of("");
 
-    /** A completion, with the arrival times of its pieces and the time of the fault. */
-    private record TimedCompletion(
-            String before, String text, List<Long> atNanos, long faultNanos) {
-        long pauseMillis() {
-            long longest = 0;
-            for (int i = 1; i < atNanos.size(); i++) {
-                if (atNanos.get(i) > faultNanos) {
-                    longest = Math.max(longest, atNanos.get(i) - atNanos.get(i - 1));
-                }
-            }
-            return TimeUnit.NANOSECONDS.toMillis(longest);
-        }
-
-        /**
-         * Ignores short gaps, because accepted draft tokens arrive together with the preceding
-         * token.
-         */
-        long medianRoundTripMillis() {
-            List<Long> gaps = new ArrayList<>();
-            for (int i = 1; i < atNanos.size(); i++) {
-                long gap = atNanos.get(i) - atNanos.get(i - 1);
-                if (gap > TimeUnit.MILLISECONDS.toNanos(DELAY_MILLIS)) {
-                    gaps.add(gap);
-                }
-            }
-            return TimeUnit.NANOSECONDS.toMillis(
-                    gaps.stream().sorted().skip(gaps.size() / 2).findFirst().orElseThrow());
-        }
-    }
-
-    private interface Fault {
-        void inject(List<String> route) throws Exception;
-    }
-
     @BeforeEach
     void needsNetworks() {
         NamespaceSupport.orSkip("network faults");
@@ -100,12 +62,12 @@ class NetworkFaultIT {
                 TestPool pool = TestPool.withDefaultTimeouts(scratch, internet.localAddress())) {
             for (int i = 1; i <= 6; i++) {
                 internet.addHost("worker-" + i);
-                start(pool, internet, "worker-" + i);
+                pool.startWorkerOn(internet, "worker-" + i, 0);
             }
             pool.awaitPresent(6);
             pool.publish(Distribution.bundledModel(), 3);
             awaitSixWorkers(pool);
-            String baseline = generate(pool, _ -> {}).text();
+            String baseline = FaultedGeneration.run(pool, _ -> {}).text();
             FaultSuite suite = new FaultSuite(pool, internet, baseline);
             suite.unplugEachStage();
             suite.dropOneDirection();
@@ -132,36 +94,47 @@ class NetworkFaultIT {
                         LatencyProxy.open(
                                 internet.localAddress(),
                                 new InetSocketAddress(internet.address(id), port)));
-                start(pool, internet, id, port, "--advertise", internet.localAddress());
+                pool.startWorkerOn(internet, id, port, "--advertise", internet.localAddress());
             }
             pool.awaitPresent(3);
             pool.publish(Distribution.bundledModel(), 3);
-            String baseline = generate(pool, _ -> {}).text();
+            String baseline = FaultedGeneration.run(pool, _ -> {}).text();
 
-            TimedCompletion delayed =
-                    generate(
+            FaultedGeneration delayed =
+                    FaultedGeneration.run(
                             pool,
                             _ -> proxies.forEach(proxy -> proxy.setDelayMillis(DELAY_MILLIS)));
-            TimedCompletion slow = generate(pool, _ -> {});
+            FaultedGeneration slow = FaultedGeneration.run(pool, _ -> {});
             // A busy machine can stall a worker long enough to trigger the failure detector.
             await("a completion without a repair")
                     .until(() -> {
                         long before = repairs(pool);
-                        assertThat(generate(pool, _ -> {}).text()).isEqualTo(baseline);
+                        assertThat(FaultedGeneration.run(pool, _ -> {}).text()).isEqualTo(baseline);
                         return repairs(pool) == before;
                     });
 
             System.out.printf(
                     "delay of %d ms each way: longest pause %d ms, then a round trip of %d ms%n",
-                    DELAY_MILLIS, delayed.pauseMillis(), slow.medianRoundTripMillis());
+                    DELAY_MILLIS, delayed.longestPause().toMillis(), medianRoundTripMillis(slow));
             assertThat(delayed.text()).isEqualTo(baseline);
             assertThat(slow.text()).isEqualTo(baseline);
-            assertThat(slow.medianRoundTripMillis()).isGreaterThanOrEqualTo(3 * DELAY_MILLIS);
+            assertThat(medianRoundTripMillis(slow)).isGreaterThanOrEqualTo(3 * DELAY_MILLIS);
         } finally {
             for (LatencyProxy proxy : proxies) {
                 proxy.close();
             }
         }
+    }
+
+    /** Ignores short gaps, because accepted draft tokens arrive with the preceding token. */
+    private static long medianRoundTripMillis(FaultedGeneration generation) {
+        List<Long> gaps =
+                generation.gapsAfterFault().stream()
+                        .map(Duration::toMillis)
+                        .filter(millis -> millis > DELAY_MILLIS)
+                        .sorted()
+                        .toList();
+        return gaps.get(gaps.size() / 2);
     }
 
     private static long repairs(TestPool pool) {
@@ -208,15 +181,15 @@ class NetworkFaultIT {
         /** Once a repair has located the fault, later routes avoid it. */
         private void checkPersistentFault(String what, Fault fault) throws Exception {
             awaitHealthy();
-            TimedCompletion faulted = generate(pool, fault);
-            int repairs = report(what, faulted, faulted.faultNanos(), 0);
+            FaultedGeneration faulted = FaultedGeneration.run(pool, fault);
+            int repairs = report(what, faulted);
             assertMatchesBaseline(what, faulted);
             for (int i = 1; i == 1 || (repairs > 0 && i <= MAX_REQUESTS_WITH_REPAIRS); i++) {
                 long began = System.nanoTime();
-                TimedCompletion next = generate(pool, _ -> {});
+                FaultedGeneration next = FaultedGeneration.run(pool, _ -> {});
                 Duration took = Duration.ofNanos(System.nanoTime() - began);
                 String name = what + ", request " + i + " after it";
-                repairs = report(name, next, began, 0);
+                repairs = report(name, next);
                 assertMatchesBaseline(name, next);
                 TimeLimit.check(name, took, PAUSE_BOUND);
             }
@@ -227,26 +200,22 @@ class NetworkFaultIT {
         void concurrentClients() throws Exception {
             awaitHealthy();
             try (ExecutorService clients = Executors.newVirtualThreadPerTaskExecutor()) {
-                List<Future<TimedCompletion>> others = new ArrayList<>();
+                List<Future<FaultedGeneration>> others = new ArrayList<>();
                 for (int i = 0; i < OTHER_CLIENTS; i++) {
-                    others.add(clients.submit(() -> generate(pool, _ -> {})));
+                    others.add(clients.submit(() -> FaultedGeneration.run(pool, _ -> {})));
                 }
-                TimedCompletion faulted = generate(pool, route -> internet.unplug(route.get(1)));
-                for (Future<TimedCompletion> other : others) {
+                FaultedGeneration faulted =
+                        FaultedGeneration.run(pool, route -> internet.unplug(route.get(1)));
+                for (Future<FaultedGeneration> other : others) {
                     assertThat(other.get().text()).isEqualTo(baseline);
                 }
                 internet.heal();
-                report(
-                        "cable of stage 1, %d clients".formatted(OTHER_CLIENTS + 1),
-                        faulted,
-                        faulted.faultNanos(),
-                        0);
+                report("cable of stage 1, %d clients".formatted(OTHER_CLIENTS + 1), faulted);
                 assertMatchesBaseline("cable with concurrent clients", faulted);
             }
         }
 
-        private void assertMatchesBaseline(String what, TimedCompletion completion) {
-            assertThat(baseline).as(what).startsWith(completion.before());
+        private void assertMatchesBaseline(String what, FaultedGeneration completion) {
             assertThat(completion.text()).as(what).isEqualTo(baseline);
         }
 
@@ -284,89 +253,29 @@ class NetworkFaultIT {
          * acknowledgements are dropped, the generation may finish before the fault is detected.
          */
         private int checkFault(String what, Fault fault) throws Exception {
-            long began = System.nanoTime();
             awaitHealthy();
-            long healthyNanos = System.nanoTime();
-            TimedCompletion completion = generate(pool, fault);
-            int repairs =
-                    report(
-                            what,
-                            completion,
-                            completion.faultNanos(),
-                            TimeUnit.NANOSECONDS.toMillis(healthyNanos - began));
+            FaultedGeneration completion = FaultedGeneration.run(pool, fault);
+            int repairs = report(what, completion);
             internet.heal();
             assertMatchesBaseline(what, completion);
-            TimeLimit.check(what, Duration.ofMillis(completion.pauseMillis()), PAUSE_BOUND);
+            TimeLimit.check(what, completion.longestPause(), PAUSE_BOUND);
             return repairs;
         }
 
-        private int report(
-                String what, TimedCompletion completion, long sinceNanos, long recoveryMillis) {
-            List<RepairStatus> repairs = pool.status().getRepairs().getLastList();
-            long sinceMillis = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - sinceNanos);
-            StringBuilder found = new StringBuilder();
-            int count = 0;
-            for (RepairStatus repair : repairs.reversed()) {
-                if (repair.getAgoMillis() < sinceMillis) {
-                    count++;
-                    found.append(
-                            "; found after %d ms: %s %s"
-                                    .formatted(
-                                            sinceMillis - repair.getAgoMillis(),
-                                            repair.getLostWorkersList(),
-                                            repair.getCause()));
-                }
-            }
+        private int report(String what, FaultedGeneration generation) {
+            List<RepairStatus> repairs = generation.repairs();
             System.out.printf(
-                    "%s: pause %d ms%s (healthy after %d ms)%n",
-                    what, completion.pauseMillis(), found, recoveryMillis);
-            return count;
+                    "%s: pause %d ms, repairs %s%n",
+                    what,
+                    generation.longestPause().toMillis(),
+                    repairs.stream()
+                            .map(repair -> repair.getLostWorkersList() + " " + repair.getCause())
+                            .toList());
+            return repairs.size();
         }
     }
 
     private static void awaitSixWorkers(TestPool pool) {
         pool.awaitOneShardEach(6);
-    }
-
-    private static void start(TestPool pool, NamespaceNetwork internet, String id)
-            throws Exception {
-        start(pool, internet, id, 0);
-    }
-
-    private static void start(
-            TestPool pool, NamespaceNetwork internet, String id, int port, String... more)
-            throws Exception {
-        List<String> arguments = new ArrayList<>();
-        arguments.addAll(List.of("--listen", internet.address(id) + ":" + port));
-        arguments.add("--expose-without-encryption");
-        arguments.addAll(List.of(more));
-        pool.startWorkerIn(
-                command -> internet.inNamespace(id, command), id, arguments.toArray(String[]::new));
-    }
-
-    private static TimedCompletion generate(TestPool pool, Fault fault) throws Exception {
-        StringBuilder text = new StringBuilder();
-        List<Long> times = new ArrayList<>();
-        int next = -1;
-        String before = "";
-        long faultNanos = System.nanoTime();
-        try (TokenStream stream = pool.client().stream(Questions.steady(pool.model()))) {
-            while (stream.hasNext()) {
-                TextPiece piece = stream.next();
-                assertThat(next < 0 || piece.position() == next).as("each token once").isTrue();
-                next = piece.position() + piece.tokens();
-                text.append(piece.text());
-                times.add(System.nanoTime());
-                if (times.size() == PIECES_BEFORE_FAULT) {
-                    faultNanos = System.nanoTime();
-                    before = text.toString();
-                    fault.inject(
-                            stream.answering().orElseThrow().route().stream()
-                                    .map(RouteStage::workerId)
-                                    .toList());
-                }
-            }
-        }
-        return new TimedCompletion(before, text.toString(), times, faultNanos);
     }
 }

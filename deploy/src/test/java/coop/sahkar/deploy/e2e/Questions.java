@@ -3,7 +3,10 @@ package coop.sahkar.deploy.e2e;
 import coop.sahkar.client.GenerationOptions;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.InferenceRequest;
+import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.testing.TestDefaults;
+import coop.sahkar.worker.stage.StageException;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.ExecutorService;
@@ -20,10 +23,10 @@ final class Questions {
      * story has near ties of a few thousandths, so rows recomputed in different batches, which
      * differ in their last bits, may legitimately change it.
      */
-    private static final String STEADY = "Count from 3 to 30.";
+    static final String STEADY = "Count from 3 to 30.";
 
     /** As long as a story. */
-    private static final int STEADY_TOKENS = 123;
+    static final int STEADY_TOKENS = 123;
 
     private static final List<String> NAMES =
             List.of("Mina", "Omar", "Lucia", "Tariq", "Meera", "Ravi");
@@ -41,6 +44,13 @@ final class Questions {
     /** A request for a long greedy completion that does not depend on batching. */
     static InferenceRequest steady(String model) {
         return InferenceRequest.ask(model, STEADY).with(greedy().maxTokens(STEADY_TOKENS).build());
+    }
+
+    /** The completion of {@link #steady} by the unsplit model in this process. */
+    static String steadyText(Path scratch) throws StageException {
+        try (WholeModel whole = new WholeModel(Distribution.bundledModel(), scratch)) {
+            return whole.generate(STEADY, STEADY_TOKENS);
+        }
     }
 
     /** A request for the first few tokens of a greedy completion. */

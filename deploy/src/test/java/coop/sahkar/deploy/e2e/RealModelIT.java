@@ -9,16 +9,11 @@ import com.microsoft.playwright.options.ColorScheme;
 import coop.sahkar.client.Completion;
 import coop.sahkar.client.GenerationOptions;
 import coop.sahkar.client.InferenceRequest;
-import coop.sahkar.client.TextPiece;
-import coop.sahkar.client.TokenStream;
 import coop.sahkar.coordinator.accounts.HostKey;
 import coop.sahkar.deploy.judge.Verdict;
-import coop.sahkar.proto.RouteStage;
 import coop.sahkar.testing.SystemStage;
 import java.nio.file.Path;
-import java.util.ArrayList;
 import java.util.List;
-import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
@@ -49,9 +44,6 @@ class RealModelIT {
                     "Write a short poem about rivers.",
                     "Give me three tips for sleeping well.");
 
-    /** Tokens of the last completion that are received before a worker is killed. */
-    private static final int TOKENS_BEFORE_KILL = 12;
-
     private static final String ANSWER = "li.assistant .markdown";
     private static final int MIN_NEW_CHARS = 60;
 
@@ -72,7 +64,7 @@ class RealModelIT {
     @BeforeAll
     void start() throws Exception {
         file = RealModel.orSkip("completions of a real model");
-        pool = TestPool.serving(scratch, file, STAGES, STAGES);
+        pool = TestPool.serving(TestPool.start(scratch).withProxies(), file, STAGES, STAGES);
     }
 
     @BeforeEach
@@ -161,28 +153,14 @@ class RealModelIT {
     /** Kills a worker of the route during generation. */
     private static Completion completeWithWorkerKilled(TestPool pool, InferenceRequest request)
             throws Exception {
-        List<Integer> positions = new ArrayList<>();
-        boolean killPending = true;
-        try (TokenStream stream = pool.client().stream(request)) {
-            while (stream.hasNext()) {
-                TextPiece piece = stream.next();
-                for (int i = 0; i < piece.tokens(); i++) {
-                    positions.add(piece.position() + i);
-                }
-                if (killPending && positions.size() >= TOKENS_BEFORE_KILL) {
-                    killPending = false;
-                    List<RouteStage> route = stream.answering().orElseThrow().route();
-                    pool.node(route.get(route.size() / 2).workerId()).kill();
-                }
-            }
-            assertThat(killPending).as("the completion is long enough").isFalse();
-            assertThat(positions)
-                    .as("no token twice, none left out")
-                    .isEqualTo(
-                            IntStream.range(0, positions.size())
-                                    .mapToObj(i -> positions.getFirst() + i)
-                                    .toList());
-            return stream.completion();
-        }
+        FaultedGeneration generation =
+                FaultedGeneration.runOnSlowLinks(
+                        pool, request, route -> pool.node(middle(route)).kill());
+        generation.assertRepairedWithout(middle(generation.route()));
+        return generation.completion();
+    }
+
+    private static String middle(List<String> route) {
+        return route.get(route.size() / 2);
     }
 }
