@@ -2,6 +2,7 @@ package coop.sahkar.deploy.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.client.Completion;
 import coop.sahkar.client.InferenceException;
 import coop.sahkar.testing.TestDefaults;
 import java.util.List;
@@ -14,7 +15,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
 final class Bystander {
     private final Pool pool;
     private final String expected;
-    private final List<String> completions = new CopyOnWriteArrayList<>();
+    private final List<Completion> completions = new CopyOnWriteArrayList<>();
     private final List<InferenceException> failures = new CopyOnWriteArrayList<>();
     private final Thread thread = new Thread(this::requestLoop, "bystander");
     private volatile boolean stopped;
@@ -26,13 +27,13 @@ final class Bystander {
 
     /** Records the baseline completion and starts the loop. */
     static Bystander of(Pool pool) {
-        Bystander bystander = new Bystander(pool, story(pool));
+        Bystander bystander = new Bystander(pool, story(pool).text());
         bystander.thread.start();
         return bystander;
     }
 
-    private static String story(Pool pool) {
-        return pool.client().complete(Questions.steady(pool.model())).text();
+    private static Completion story(Pool pool) {
+        return pool.client().complete(Questions.steady(pool.model()));
     }
 
     private void requestLoop() {
@@ -47,9 +48,25 @@ final class Bystander {
 
     /** Stops the loop, and asserts that every request succeeded with the baseline text. */
     void assertUndisturbed() throws InterruptedException {
+        assertUndisturbedExceptOn("");
+    }
+
+    /** Like {@link #assertUndisturbed}, but accepts any text from routes with a faulty worker. */
+    void assertUndisturbedExceptOn(String faulty) throws InterruptedException {
+        stop();
+        assertThat(failures).isEmpty();
+        assertThat(completions)
+                .isNotEmpty()
+                .filteredOn(completion ->
+                        completion.answering().route().stream()
+                                .noneMatch(stage -> stage.workerId().equals(faulty)))
+                .extracting(Completion::text)
+                .allMatch(expected::equals);
+    }
+
+    /** Stops the loop after the current request. */
+    void stop() throws InterruptedException {
         stopped = true;
         thread.join(TestDefaults.HANG);
-        assertThat(failures).isEmpty();
-        assertThat(completions).isNotEmpty().allMatch(expected::equals);
     }
 }
