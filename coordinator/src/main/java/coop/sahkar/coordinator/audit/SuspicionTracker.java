@@ -38,6 +38,14 @@ final class SuspicionTracker {
     /** The maximum number of tracked workers; the same as the pool's limit. */
     private static final int MAX_WORKERS = Transition.MAX_WORKERS;
 
+    private static final Comparator<Score> LEAST_RECENT_FIRST =
+            Comparator.comparingLong(Score::turn);
+
+    private static final Comparator<Score> LONGEST_STREAK_FIRST =
+            Comparator.comparingInt(Score::failureStreak)
+                    .reversed()
+                    .thenComparing(LEAST_RECENT_FIRST);
+
     private final NavigableMap<String, Score> scores = new TreeMap<>();
 
     /** The trials that each worker has left outside the budget; a worker not listed is new. */
@@ -51,10 +59,12 @@ final class SuspicionTracker {
      * @param suspicion the CUSUM score; 0 if not under suspicion
      * @param failedTrials failed trials since the score was last 0
      * @param conclusiveTrials conclusive trials since then
+     * @param failureStreak the number of its latest trials that all failed
      * @param turn the sequence number of its last audit
      */
-    record Score(int suspicion, int failedTrials, int conclusiveTrials, long turn) {
-        private static final Score NONE = new Score(0, 0, 0, 0);
+    record Score(
+            int suspicion, int failedTrials, int conclusiveTrials, int failureStreak, long turn) {
+        private static final Score NONE = new Score(0, 0, 0, 0, 0);
 
         /** Returns whether the score has reached the exclusion threshold. */
         boolean isFaulty() {
@@ -78,14 +88,16 @@ final class SuspicionTracker {
                                     before.suspicion() + FAILURE_WEIGHT,
                                     before.failedTrials() + 1,
                                     before.conclusiveTrials() + 1,
+                                    before.failureStreak() + 1,
                                     turn);
                     case TrialResult.Agreed() when before.suspicion() <= 1 ->
-                            new Score(0, 0, 0, turn);
+                            new Score(0, 0, 0, 0, turn);
                     case TrialResult.Agreed() ->
                             new Score(
                                     before.suspicion() - 1,
                                     before.failedTrials(),
                                     before.conclusiveTrials() + 1,
+                                    0,
                                     turn);
                     case TrialResult.OthersSuspected(var others) -> {
                         others.forEach(this::markSuspect);
@@ -125,17 +137,14 @@ final class SuspicionTracker {
 
     private Score markVisited(Score before) {
         return new Score(
-                before.suspicion(), before.failedTrials(), before.conclusiveTrials(), turn);
+                before.suspicion(), before.failedTrials(), before.conclusiveTrials(), 0, turn);
     }
 
     /** Gives the worker a minimal score, so that it is audited soon. */
     private void markSuspect(String worker) {
         Score current = scoreOf(worker);
         if (current.suspicion() == 0) {
-            put(
-                    worker,
-                    new Score(
-                            1, current.failedTrials(), current.conclusiveTrials(), current.turn()));
+            put(worker, new Score(1, 0, 0, 0, current.turn()));
         }
     }
 
@@ -153,12 +162,17 @@ final class SuspicionTracker {
         return workers.stream().anyMatch(worker -> scoreOf(worker).suspicion() > 0);
     }
 
-    /** Selects the least recently audited worker; every second turn is reserved for suspects. */
+    /**
+     * Selects the least recently audited worker. Every second turn is reserved for suspects, and
+     * the longest failure streak goes first, so that honest suspects hardly delay an exclusion. No
+     * suspect starves the others: a streak ends with an exclusion, or with any other result.
+     */
     Optional<String> nextToAudit(SortedSet<String> workers) {
         boolean suspectsOnly = turn % 2 == 0 && anySuspect(workers);
+        Comparator<Score> order = suspectsOnly ? LONGEST_STREAK_FIRST : LEAST_RECENT_FIRST;
         return workers.stream()
                 .filter(worker -> !suspectsOnly || scoreOf(worker).suspicion() > 0)
-                .min(Comparator.comparingLong(worker -> scoreOf(worker).turn()));
+                .min(Comparator.comparing(this::scoreOf, order));
     }
 
     /** Resets a worker's record. */

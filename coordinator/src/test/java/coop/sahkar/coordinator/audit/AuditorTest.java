@@ -21,6 +21,7 @@ class AuditorTest {
     private static final boolean CAMPAIGN = Boolean.getBoolean("sahkar.campaign");
     private static final int SEEDS = CAMPAIGN ? 1_000 : 40;
     private static final int LONG_SEEDS = CAMPAIGN ? 100 : 4;
+    private static final int MAX_TRIALS_TO_CATCH = 31;
     private static final int MAX_REQUESTS_TO_CATCH = 10_000;
 
     /** Use between two audits that pays for any trial. */
@@ -60,16 +61,32 @@ class AuditorTest {
         }
     }
 
+    /**
+     * At least every second trial goes to the workers in turn, so the fifth worker has its first
+     * within ten. It then gets every second trial, unless an honest worker's failure streak is as
+     * long, which costs two trials and takes a new failure each time.
+     */
     @Test
     void consistentlyWrongWorkerIsExcludedQuickly() throws InterruptedException {
+        int undisturbed = 2 * 5 + 2 * (SuspicionTracker.FAILURES_TO_EXCLUDE - 1);
+        int delayed = 0;
         for (long seed = 0; seed < SEEDS; seed++) {
             AuditedPool pool = new AuditedPool(3, seed);
             pool.faults.put("b2", Fault.WRONG);
-            // Each of the nine workers is audited in turn; then the suspect gets every second
-            // trial.
-            audit(pool, 9 + 2 * SuspicionTracker.FAILURES_TO_EXCLUDE + 6, seed);
+            AuditCounts counts = new AuditCounts();
+            Auditor auditor = auditor(pool, counts, seed);
+            int trials = 0;
+            for (; pool.excluded().isEmpty() && trials < MAX_TRIALS_TO_CATCH; trials++) {
+                run(auditor, pool, 1);
+            }
             assertThat(pool.excluded()).as("seed %s", seed).containsExactly("b2");
+            int honestFailures = (int) counts.outvoted() - SuspicionTracker.FAILURES_TO_EXCLUDE;
+            assertThat(trials)
+                    .as("seed %s", seed)
+                    .isLessThanOrEqualTo(undisturbed + 2 * honestFailures);
+            delayed += trials > undisturbed ? 1 : 0;
         }
+        assertThat(delayed).as("pools with a delay").isLessThanOrEqualTo(SEEDS / 20);
     }
 
     @ParameterizedTest
