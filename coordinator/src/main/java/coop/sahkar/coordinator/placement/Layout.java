@@ -15,6 +15,12 @@ final class Layout {
     /** The number of rounds in which workers shift compute time to the worst-served models. */
     private static final int SHARING_ROUNDS = 6;
 
+    /**
+     * The part of a shard's time that it keeps per round even if no flow uses it, since a later
+     * round may.
+     */
+    private static final double MIN_RETAINED_TIME = 0.25;
+
     /** The score penalty for each additional stage of a model. */
     private static final double STAGE_PENALTY = 0.02;
 
@@ -211,7 +217,7 @@ final class Layout {
             double sum = 0;
             double worst = Double.MAX_VALUE;
             for (int model = 0; model < supply.length; model++) {
-                supply[model] = supplyRatio(model, timeShares);
+                supply[model] = serveAndReleaseIdleTime(model, timeShares);
                 double value = supply[model] > 0 ? Math.log(supply[model]) : uncoveredScore(model);
                 sum += value;
                 worst = Math.min(worst, value);
@@ -414,7 +420,11 @@ final class Layout {
         return models.get(m).costs().tokenNanos(span(worker, m), workers.get(worker));
     }
 
-    private double supplyRatio(int m, double[][] timeShares) {
+    /**
+     * Returns a model's throughput relative to its demand, and reduces its time shares to what that
+     * throughput uses. A shard that is not the bottleneck thus leaves time to other models.
+     */
+    private double serveAndReleaseIdleTime(int m, double[][] timeShares) {
         int last = segmentCount(m);
         double[][] rates = new double[last + 1][last + 1];
         for (int worker = 0; worker < firsts.length; worker++) {
@@ -423,7 +433,15 @@ final class Layout {
                         1e9 * timeShares[worker][m] / tokenNanos(worker, m);
             }
         }
-        return MaxFlow.compute(rates) / models.get(m).spec().demand();
+        double throughput = MaxFlow.compute(rates);
+        for (int worker = 0; worker < firsts.length; worker++) {
+            if (timeShares[worker][m] > 0) {
+                double flow = rates[ends[worker][m]][firsts[worker][m]];
+                double idle = rates[firsts[worker][m]][ends[worker][m]];
+                timeShares[worker][m] *= Math.max(MIN_RETAINED_TIME, flow / (flow + idle));
+            }
+        }
+        return throughput / models.get(m).spec().demand();
     }
 
     /**

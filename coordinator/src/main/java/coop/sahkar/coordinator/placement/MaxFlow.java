@@ -22,7 +22,8 @@ final class MaxFlow {
     /**
      * Returns the maximum flow from the first split point to the last.
      *
-     * @param rates the capacity between each pair of split points; modified by the call
+     * @param rates the capacity between each pair of split points, as {@code [first][end]}. The
+     *     call leaves the unused capacity there, and the flow in {@code [end][first]}.
      */
     static double compute(double[][] rates) {
         return new MaxFlow(rates).run();

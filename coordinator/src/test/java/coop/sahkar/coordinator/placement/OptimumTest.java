@@ -13,6 +13,7 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collections;
 import java.util.List;
+import java.util.OptionalDouble;
 import java.util.Random;
 import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
@@ -33,6 +34,18 @@ class OptimumTest {
     private static final int SEEDS = Boolean.getBoolean("sahkar.campaign") ? 300 : 20;
     private static final int MAX_STEPS = 8;
 
+    /** The share of the optimum in every pool with one model, and in 99 % of those with two. */
+    private static final double MIN_SHARE = 0.85;
+
+    /**
+     * The share in every pool with two models. The optimum counts only the worst-served model,
+     * whereas the planner also counts the other. And the optimum may give two workers opposite
+     * priorities, whereas the planner's estimate shifts the time of all workers in one direction.
+     */
+    private static final double MIN_SHARE_WITH_TIME_SHARING = 0.8;
+
+    private static final double MIN_MEAN_SHARE = 0.98;
+
     /**
      * The planner only approximates time sharing, so it may judge a barely sufficient placement
      * insufficient.
@@ -49,40 +62,65 @@ class OptimumTest {
     @ParameterizedTest
     @CsvSource({"1,2,5", "1,3,4", "1,4,3", "2,2,3", "2,3,2"})
     void servesNearlyWhatTheBestPlacementServes(int models, int workers, int units) {
+        List<Double> shares = new ArrayList<>();
         for (int seed = 0; seed < SEEDS; seed++) {
-            PlanInput input = pool(new Random(seed * 31L + workers), models, workers, units);
-            ExhaustivePlacements all = new ExhaustivePlacements(input);
-            // Maximum throughput, indexed by the number of redundant models.
-            double[] best = new double[models + 1];
-            int[] promised = {0};
-            all.forEach(p -> {
-                double served = all.throughput(p);
-                if (served > 0) {
-                    int redundant = all.redundant(p);
-                    best[redundant] = Math.max(best[redundant], served);
-                    int due = served >= DEMAND_MARGIN ? redundant : all.redundantAtMinDemand(p);
-                    promised[0] = Math.max(promised[0], due);
-                }
-            });
-            Plan plan = Planner.plan(input);
-            List<List<AssignedShard>> planned = all.of(plan.assignments());
-            boolean possible = Arrays.stream(best).anyMatch(served -> served > 0);
-            assertThat(plan.shortfalls().isEmpty()).as("seed %d", seed).isEqualTo(possible);
-            if (possible) {
-                int redundant = all.redundant(planned);
-                assertThat(redundant)
-                        .as("seed %d: %s", seed, plan)
-                        .isGreaterThanOrEqualTo(promised[0]);
-                int comparable = redundant;
-                while (best[comparable] == 0) {
-                    comparable--;
-                }
-                double max = Arrays.stream(best, comparable, best.length).max().orElseThrow();
-                assertThat(all.throughput(planned))
-                        .as("seed %d: %s", seed, plan)
-                        .isGreaterThanOrEqualTo(0.85 * max);
+            OptionalDouble share = shareOfOptimum(seed, models, workers, units);
+            if (share.isPresent()) {
+                assertThat(share.getAsDouble())
+                        .as("seed %d", seed)
+                        .isGreaterThanOrEqualTo(
+                                models == 1 ? MIN_SHARE : MIN_SHARE_WITH_TIME_SHARING);
+                shares.add(Math.min(1, share.getAsDouble()));
             }
         }
+        assertThat(shares)
+                .filteredOn(share -> share < MIN_SHARE)
+                .hasSizeLessThanOrEqualTo(SEEDS / 100);
+        assertThat(shares.stream().mapToDouble(share -> share).average().orElseThrow())
+                .isGreaterThanOrEqualTo(MIN_MEAN_SHARE);
+    }
+
+    /** In the best placement, a shard that is not its model's bottleneck leaves time to another. */
+    @ParameterizedTest
+    @CsvSource({"73,2,3", "167,2,3", "71,3,2"})
+    void givesTheIdleTimeOfAShardToAnotherModel(int seed, int workers, int units) {
+        assertThat(shareOfOptimum(seed, 2, workers, units).orElseThrow()).isGreaterThan(0.88);
+    }
+
+    /**
+     * Checks a plan's coverage and redundancy, and returns its throughput relative to the best
+     * comparable placement; empty if no placement covers all models.
+     */
+    private static OptionalDouble shareOfOptimum(int seed, int models, int workers, int units) {
+        PlanInput input = pool(new Random(seed * 31L + workers), models, workers, units);
+        ExhaustivePlacements all = new ExhaustivePlacements(input);
+        // Maximum throughput, indexed by the number of redundant models.
+        double[] best = new double[models + 1];
+        int[] promised = {0};
+        all.forEach(p -> {
+            double served = all.throughput(p);
+            if (served > 0) {
+                int redundant = all.redundant(p);
+                best[redundant] = Math.max(best[redundant], served);
+                int due = served >= DEMAND_MARGIN ? redundant : all.redundantAtMinDemand(p);
+                promised[0] = Math.max(promised[0], due);
+            }
+        });
+        Plan plan = Planner.plan(input);
+        List<List<AssignedShard>> planned = all.of(plan.assignments());
+        boolean possible = Arrays.stream(best).anyMatch(served -> served > 0);
+        assertThat(plan.shortfalls().isEmpty()).as("seed %d", seed).isEqualTo(possible);
+        if (!possible) {
+            return OptionalDouble.empty();
+        }
+        int redundant = all.redundant(planned);
+        assertThat(redundant).as("seed %d: %s", seed, plan).isGreaterThanOrEqualTo(promised[0]);
+        int comparable = redundant;
+        while (best[comparable] == 0) {
+            comparable--;
+        }
+        double max = Arrays.stream(best, comparable, best.length).max().orElseThrow();
+        return OptionalDouble.of(all.throughput(planned) / max);
     }
 
     @ParameterizedTest
