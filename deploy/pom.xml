@@ -123,13 +123,108 @@
             </plugin>
             <plugin>
                 <groupId>org.apache.maven.plugins</groupId>
+                <artifactId>maven-antrun-plugin</artifactId>
+                <version>3.1.0</version>
+                <executions>
+                    <!-- The assembly only adds: a library of another version would stay beside the new one. What
+                         'sahkar prepare' has recorded is good for one build only, and knows which. Picocli comes as
+                         classes that no record takes. -->
+                    <execution>
+                        <id>clear</id>
+                        <phase>prepare-package</phase>
+                        <goals>
+                            <goal>run</goal>
+                        </goals>
+                        <configuration>
+                            <target unless="sahkar.built">
+                                <delete dir="${project.basedir}/target/younger"/>
+                                <delete includeemptydirs="true">
+                                    <fileset dir="${distribution}" excludes="aot/**"
+                                             defaultexcludes="false" erroronmissingdir="false"/>
+                                </delete>
+                                <java classname="coop.sahkar.deploy.packaging.ClassVersionUpgrader" fork="true" failonerror="true"
+                                      jvm="${java.home}/bin/java" classpath="${project.build.outputDirectory}">
+                                    <arg value="${info.picocli:picocli:jar}"/>
+                                    <arg value="${project.basedir}/target/younger"/>
+                                </java>
+                            </target>
+                        </configuration>
+                    </execution>
+                    <!-- Lists the jars that a pool's installer installs, and fails if they lack a class. -->
+                    <execution>
+                        <id>donor-jars</id>
+                        <phase>package</phase>
+                        <goals>
+                            <goal>run</goal>
+                        </goals>
+                        <configuration>
+                            <target unless="sahkar.built">
+                                <java classname="coop.sahkar.deploy.packaging.DonorJars" fork="true" failonerror="true"
+                                      jvm="${java.home}/bin/java" classpathref="maven.runtime.classpath">
+                                    <jvmarg line="-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"/>
+                                    <arg value="${distribution}"/>
+                                </java>
+                            </target>
+                        </configuration>
+                    </execution>
+                    <!-- ./sahkar compares the sources' times with this one. -->
+                    <execution>
+                        <id>stamp</id>
+                        <phase>package</phase>
+                        <goals>
+                            <goal>run</goal>
+                        </goals>
+                        <configuration>
+                            <target unless="sahkar.built">
+                                <touch file="${distribution}/.built"/>
+                            </target>
+                        </configuration>
+                    </execution>
+                    <!-- The system stage and the campaign start hundreds of processes; they pass without this too, but later. -->
+                    <execution>
+                        <id>prepare</id>
+                        <phase>pre-integration-test</phase>
+                        <goals>
+                            <goal>run</goal>
+                        </goals>
+                        <configuration>
+                            <target if="test.prepare" unless="skipITs">
+                                <exec executable="sh">
+                                    <arg value="-c"/>
+                                    <arg value="&quot;$0&quot; prepare || echo 'The tests go on without, and take longer.'"/>
+                                    <arg value="${distribution}/bin/sahkar"/>
+                                </exec>
+                            </target>
+                        </configuration>
+                    </execution>
+                    <execution>
+                        <id>skipped</id>
+                        <phase>post-integration-test</phase>
+                        <goals>
+                            <goal>run</goal>
+                        </goals>
+                        <configuration>
+                            <target unless="maven.test.skip">
+                                <java classname="coop.sahkar.deploy.rules.SkippedTests" fork="true"
+                                      jvm="${java.home}/bin/java" classpath="${project.build.testOutputDirectory}">
+                                    <arg value="${maven.multiModuleProjectDirectory}"/>
+                                    <arg value="${maven.build.timestamp}"/>
+                                </java>
+                            </target>
+                        </configuration>
+                    </execution>
+                </executions>
+            </plugin>
+            <!-- After antrun, since plugins run in this order within a phase: clear, folder, donor-jars, archive. -->
+            <plugin>
+                <groupId>org.apache.maven.plugins</groupId>
                 <artifactId>maven-assembly-plugin</artifactId>
                 <version>3.7.1</version>
                 <executions>
                     <!-- The same files twice: unpacked as target/sahkar, and packed with a top folder. -->
                     <execution>
                         <id>folder</id>
-                        <phase>package</phase>
+                        <phase>prepare-package</phase>
                         <goals>
                             <goal>single</goal>
                         </goals>
@@ -212,83 +307,6 @@
                                     <linkTarget>../lib/sahkar/bin/sahkar</linkTarget>
                                 </data>
                             </dataSet>
-                        </configuration>
-                    </execution>
-                </executions>
-            </plugin>
-            <plugin>
-                <groupId>org.apache.maven.plugins</groupId>
-                <artifactId>maven-antrun-plugin</artifactId>
-                <version>3.1.0</version>
-                <executions>
-                    <!-- The assembly only adds: a library of another version would stay beside the new one. What
-                         'sahkar prepare' has recorded is good for one build only, and knows which. Picocli comes as
-                         classes that no record takes. -->
-                    <execution>
-                        <id>clear</id>
-                        <phase>prepare-package</phase>
-                        <goals>
-                            <goal>run</goal>
-                        </goals>
-                        <configuration>
-                            <target unless="sahkar.built">
-                                <delete dir="${project.basedir}/target/younger"/>
-                                <delete includeemptydirs="true">
-                                    <fileset dir="${distribution}" excludes="aot/**"
-                                             defaultexcludes="false" erroronmissingdir="false"/>
-                                </delete>
-                                <java classname="coop.sahkar.deploy.packaging.ClassVersionUpgrader" fork="true" failonerror="true"
-                                      jvm="${java.home}/bin/java" classpath="${project.build.outputDirectory}">
-                                    <arg value="${info.picocli:picocli:jar}"/>
-                                    <arg value="${project.basedir}/target/younger"/>
-                                </java>
-                            </target>
-                        </configuration>
-                    </execution>
-                    <!-- ./sahkar compares the sources' times with this one. -->
-                    <execution>
-                        <id>stamp</id>
-                        <phase>package</phase>
-                        <goals>
-                            <goal>run</goal>
-                        </goals>
-                        <configuration>
-                            <target unless="sahkar.built">
-                                <touch file="${distribution}/.built"/>
-                            </target>
-                        </configuration>
-                    </execution>
-                    <!-- The system stage and the campaign start hundreds of processes; they pass without this too, but later. -->
-                    <execution>
-                        <id>prepare</id>
-                        <phase>pre-integration-test</phase>
-                        <goals>
-                            <goal>run</goal>
-                        </goals>
-                        <configuration>
-                            <target if="test.prepare" unless="skipITs">
-                                <exec executable="sh">
-                                    <arg value="-c"/>
-                                    <arg value="&quot;$0&quot; prepare || echo 'The tests go on without, and take longer.'"/>
-                                    <arg value="${distribution}/bin/sahkar"/>
-                                </exec>
-                            </target>
-                        </configuration>
-                    </execution>
-                    <execution>
-                        <id>skipped</id>
-                        <phase>post-integration-test</phase>
-                        <goals>
-                            <goal>run</goal>
-                        </goals>
-                        <configuration>
-                            <target unless="maven.test.skip">
-                                <java classname="coop.sahkar.deploy.rules.SkippedTests" fork="true"
-                                      jvm="${java.home}/bin/java" classpath="${project.build.testOutputDirectory}">
-                                    <arg value="${maven.multiModuleProjectDirectory}"/>
-                                    <arg value="${maven.build.timestamp}"/>
-                                </java>
-                            </target>
                         </configuration>
                     </execution>
                 </executions>

@@ -50,6 +50,8 @@
         <dependencySet>
             <outputDirectory>lib</outputDirectory>
             <scope>runtime</scope>
+            <!-- This module's classes are only for the build. -->
+            <useProjectArtifact>false</useProjectArtifact>
             <excludes>
                 <!-- Annotations that only their compilers read, under the LGPL. -->
                 <exclude>com.google.code.findbugs:annotations</exclude>

@@ -2,7 +2,7 @@ package coop.sahkar.coordinator;
 
 import coop.sahkar.coordinator.common.AtomicFiles;
 import coop.sahkar.coordinator.common.CoordinatorException;
-import coop.sahkar.coordinator.raft.RaftNode;
+import coop.sahkar.coordinator.raft.DefaultGroup;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -61,7 +61,7 @@ public record Identity(String id, UUID groupId, boolean joined) {
                 .filter(line -> line.startsWith(GROUP_PREFIX))
                 .map(line -> UUID.fromString(line.substring(GROUP_PREFIX.length())))
                 .findFirst()
-                .orElse(RaftNode.DEFAULT_GROUP_ID);
+                .orElse(DefaultGroup.ID);
     }
 
     private static CoordinatorException invalidDirectory(

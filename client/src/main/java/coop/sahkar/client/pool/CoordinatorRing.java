@@ -81,7 +81,7 @@ final class CoordinatorRing {
     static Failure unreachable(List<String> triedAddresses, Status status) {
         return Failure.of(
                 FailureKind.NETWORK,
-                "No coordinator responds at %s; check the address, that one is running (sahkar coordinator), and that the CA certificate is specified if it uses TLS."
+                "No coordinator responds at %s; check the address, that one is running, and that the CA certificate is specified if it uses TLS."
                         .formatted(String.join(", ", triedAddresses)),
                 status.asException());
     }

@@ -35,7 +35,7 @@ public final class CaBootstrap {
         NodeFolder folder = NodeFolder.in(dataDir);
         if (folder.credentials().isPresent()) {
             throw new IdentityException(
-                    "%s already holds a certificate, which 'sahkar coordinator' uses; remove that folder only if you no longer need it to admit nodes"
+                    "%s already holds a certificate, which the coordinator uses; remove that folder only if you no longer need it to admit nodes"
                             .formatted(folder.path()));
         }
         try {

@@ -179,7 +179,7 @@ final class CommandSubmitter {
                     e);
         } catch (ExecutionException e) {
             throw new LogUnavailableException(
-                    "the coordinators have no quorum; 'sahkar coordinator status' shows which are offline",
+                    "the coordinators have no quorum; an operator must start those that are offline",
                     e);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();

@@ -1,6 +1,5 @@
 package coop.sahkar.coordinator.raft;
 
-import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.UUID;
 import org.apache.ratis.protocol.RaftGroup;
@@ -19,12 +18,6 @@ import org.apache.ratis.protocol.RaftPeerId;
  * @param alone whether it is assumed to be the only member and need not wait for others
  */
 public record RaftNode(UUID groupId, Address self, List<Address> initialMembers, boolean alone) {
-    private static final String DEFAULT_GROUP_NAME = "sahkar pool";
-
-    /** The group id of pools that have not generated their own. */
-    public static final UUID DEFAULT_GROUP_ID =
-            UUID.nameUUIDFromBytes(DEFAULT_GROUP_NAME.getBytes(StandardCharsets.US_ASCII));
-
     /**
      * A coordinator's Raft address.
      *

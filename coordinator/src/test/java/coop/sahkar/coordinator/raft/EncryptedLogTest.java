@@ -89,7 +89,7 @@ class EncryptedLogTest {
 
     private RatisLog start(RaftNode.Address self, Transport transport) {
         return RatisLog.start(
-                new RaftNode(RaftNode.DEFAULT_GROUP_ID, self, addresses, false),
+                new RaftNode(DefaultGroup.ID, self, addresses, false),
                 directory.resolve(self.id()),
                 () -> new CommandId(3, ids.incrementAndGet()),
                 30_000,

@@ -46,7 +46,7 @@ public final class RaftLogScenario {
     public static RatisLog open(Path folder) throws IOException {
         RaftNode.Address self = new RaftNode.Address("c1", "127.0.0.1", FreePort.pick());
         return RatisLog.start(
-                new RaftNode(RaftNode.DEFAULT_GROUP_ID, self, List.of(self), true),
+                new RaftNode(DefaultGroup.ID, self, List.of(self), true),
                 folder,
                 () -> id(WORKER_NUMBER.get()),
                 START_MILLIS,

@@ -35,7 +35,7 @@ class RaftSettingsTest {
         for (String id : List.of("follower", "leader")) {
             members.add(new RaftNode.Address(id, "127.0.0.1", FreePort.pick()));
         }
-        RaftNode node = new RaftNode(RaftNode.DEFAULT_GROUP_ID, members.getFirst(), members, false);
+        RaftNode node = new RaftNode(DefaultGroup.ID, members.getFirst(), members, false);
         try (RaftServer follower =
                 RaftServer.newBuilder()
                         .setServerId(node.peerId())

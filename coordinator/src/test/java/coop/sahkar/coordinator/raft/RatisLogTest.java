@@ -65,7 +65,7 @@ class RatisLogTest {
     @Test
     void theTimeoutFactorDelaysNeitherTheFirstElectionNorHeartbeats() {
         RaftNode.Address self = new RaftNode.Address("c1", "127.0.0.1", 0);
-        RaftNode node = new RaftNode(RaftNode.DEFAULT_GROUP_ID, self, List.of(self), true);
+        RaftNode node = new RaftNode(DefaultGroup.ID, self, List.of(self), true);
         RaftProperties settings = RaftSettings.of(node, directory.toFile(), Time.system(100));
         assertThat(Rpc.firstElectionTimeoutMax(settings)).isEqualTo(RaftSettings.millis(30));
         assertThat(Rpc.timeoutMin(settings)).isEqualTo(RaftSettings.millis(400));
@@ -175,7 +175,7 @@ class RatisLogTest {
     private RatisLog start(int port) {
         RaftNode.Address self = new RaftNode.Address("c1", "127.0.0.1", port);
         return RatisLog.start(
-                new RaftNode(RaftNode.DEFAULT_GROUP_ID, self, List.of(self), true),
+                new RaftNode(DefaultGroup.ID, self, List.of(self), true),
                 directory,
                 () -> new CommandId(1, ids.incrementAndGet()),
                 10_000,

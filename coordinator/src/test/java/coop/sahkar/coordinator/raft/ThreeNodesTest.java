@@ -181,7 +181,7 @@ class ThreeNodesTest {
 
     private RatisLog open(RaftNode.Address self) {
         return RatisLog.open(
-                new RaftNode(RaftNode.DEFAULT_GROUP_ID, self, addresses, false),
+                new RaftNode(DefaultGroup.ID, self, addresses, false),
                 directory.resolve(self.id()),
                 () -> new CommandId(3, ids.incrementAndGet()),
                 Transport.OPEN,

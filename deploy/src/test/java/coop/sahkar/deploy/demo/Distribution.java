@@ -79,6 +79,16 @@ public final class Distribution {
         return new Distribution(otherBuild, scratch, javaOptions, settings).withDefaultTimeouts();
     }
 
+    /** Returns a copy that runs only the files that a pool's installer installs. */
+    public Distribution asInstalledByDonor() {
+        return new Distribution(DonorCopy.FOLDER, scratch, javaOptions, settings);
+    }
+
+    /** The launcher of {@link #asInstalledByDonor}. */
+    public static Path donorLauncher() {
+        return DonorCopy.FOLDER.resolve("bin/sahkar");
+    }
+
     /** Starts a command with empty stdin and with temporary files in the scratch folder. */
     Process start(Path out, Path err, List<String> arguments) throws IOException {
         return command(arguments)

@@ -10,6 +10,7 @@ import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.deploy.e2e.Homes.Nat;
 import coop.sahkar.deploy.network.NamespaceNetwork;
 import coop.sahkar.testing.SystemStage;
+import coop.sahkar.worker.stage.StageException;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -29,6 +30,8 @@ import tools.jackson.databind.json.JsonMapper;
 /** Workers of an encrypted pool, behind NAT routers in network namespaces. */
 @SystemStage
 class DirectLinksIT {
+    private static final int MAX_TOKENS = 100;
+
     @TempDir private Path scratch = Path.of("");
 
     private final List<Node> nodes = new ArrayList<>();
@@ -115,17 +118,10 @@ class DirectLinksIT {
                         .equals(List.of("relayed", "relayed", "relayed")));
         run("publish", Distribution.bundledModel().toString(), "--min-stages", "3");
 
+        String expected = baseline();
         await().pollInterval(Duration.ZERO)
                 .until(() -> {
-                    assertThat(
-                                    run(
-                                            "chat",
-                                            "--temperature",
-                                            "0",
-                                            "--max-tokens",
-                                            "100",
-                                            "Tell me a story about a fox."))
-                            .isNotBlank();
+                    assertThat(chat()).isEqualTo(expected);
                     return link("a", "b").equals("hole_punch")
                             && link("b", "hidden").equals("relayed");
                 });
@@ -149,7 +145,18 @@ class DirectLinksIT {
 
         awaitLink("a", "b", "port_mapping");
         awaitLink("b", "a", "port_mapping");
-        assertThat(run("chat", "--max-tokens", "10", "What is a worker?")).isNotBlank();
+        assertThat(chat()).isEqualTo(baseline());
+    }
+
+    private String chat() {
+        return run("chat", "--max-tokens", Integer.toString(MAX_TOKENS), Questions.STEADY).strip();
+    }
+
+    /** What the unsplit model responds to {@link #chat}. */
+    private String baseline() throws StageException {
+        try (WholeModel model = new WholeModel(Distribution.bundledModel(), scratch)) {
+            return model.generate(Questions.STEADY, MAX_TOKENS).strip();
+        }
     }
 
     private void startWorker(String id, String... more) throws IOException {
@@ -176,7 +183,7 @@ class DirectLinksIT {
                                 "--data",
                                 scratch.resolve(id).toString()));
         arguments.addAll(List.of(more));
-        ProcessBuilder command = sahkar.command(arguments);
+        ProcessBuilder command = sahkar.asInstalledByDonor().command(arguments);
         nodes.add(Node.start(command.command(homes.wrap(id, command.command())), id, scratch));
     }
 

@@ -15,6 +15,7 @@ import coop.sahkar.testing.StricterInCampaign;
 import coop.sahkar.testing.SystemStage;
 import coop.sahkar.worker.gguf.GgufFile;
 import coop.sahkar.worker.gguf.ModelSizes;
+import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -47,7 +48,8 @@ class DonorControlsIT {
 
     @Test
     void pausesBreakNoGeneration() throws Exception {
-        try (TestPool pool = TestPool.serving(scratch, Distribution.bundledModel(), WORKERS, 2)) {
+        try (TestPool pool =
+                TestPool.serving(startPool(), Distribution.bundledModel(), WORKERS, 2)) {
             pool.awaitSpares();
             String expected = pool.client().complete(Questions.steady(pool.model())).text();
             List<StreamingClientLoop> clients =
@@ -92,7 +94,7 @@ class DonorControlsIT {
     @Test
     void publishLeavesTwoCopiesAndAPauseFreesMemoryWithoutLosingThem() throws Exception {
         Path model = RealModel.orSkip("the memory of a paused worker");
-        try (TestPool pool = TestPool.start(scratch)) {
+        try (TestPool pool = startPool()) {
             Node donor = pool.startWorker(DONOR);
             Node other = pool.startWorker("worker-2");
             pool.awaitPresent(2);
@@ -118,7 +120,7 @@ class DonorControlsIT {
 
     @Test
     void limitsAreRememberedAndApplyWhileTheWorkerRuns() throws Exception {
-        try (TestPool pool = TestPool.start(scratch).withWorkers("300M", Map.of())) {
+        try (TestPool pool = startPool().withWorkers("300M", Map.of())) {
             Node first = pool.startWorker(DONOR);
             pool.awaitPresent(1);
             first.close();
@@ -157,10 +159,7 @@ class DonorControlsIT {
         long lent = footprint.memoryBytes(new Span(0, footprint.blockCount()), CONTEXT, KvMode.Q8);
         try (TestPool pool =
                 TestPool.serving(
-                        TestPool.start(scratch).withWorkers(Long.toString(lent), Map.of()),
-                        model,
-                        1,
-                        1)) {
+                        startPool().withWorkers(Long.toString(lent), Map.of()), model, 1, 1)) {
             assertThat(pool.shards()).extracting(ShardReport::getKvCells).containsExactly(CONTEXT);
             assertThat(
                             pool.client()
@@ -176,7 +175,7 @@ class DonorControlsIT {
     @Test
     void theLoadOfOtherProgramsPausesAWorker() throws Exception {
         AtomicBoolean busy = new AtomicBoolean(true);
-        try (TestPool pool = TestPool.start(scratch)) {
+        try (TestPool pool = startPool()) {
             Node donor = pool.startWorker(DONOR, "--when-idle", "5s");
             for (int i = 0; i < Runtime.getRuntime().availableProcessors(); i++) {
                 Thread.ofPlatform()
@@ -201,7 +200,7 @@ class DonorControlsIT {
     @Test
     void thePageShowsTokensAndPausesTheWorker() throws Exception {
         try (Chromium chromium = Chromium.start();
-                TestPool pool = TestPool.serving(scratch, Distribution.bundledModel(), 1, 1)) {
+                TestPool pool = TestPool.serving(startPool(), Distribution.bundledModel(), 1, 1)) {
             var _ = pool.client().complete(Questions.steady(pool.model()));
             String url =
                     pool.asDonor(DONOR, "limits").err().replaceFirst("(?s).*page: (\\S+).*", "$1");
@@ -233,5 +232,9 @@ class DonorControlsIT {
                 pool.awaitPresent(1);
             }
         }
+    }
+
+    private TestPool startPool() throws IOException {
+        return TestPool.start(scratch).withDonorCopy();
     }
 }

@@ -1,20 +1,30 @@
 package coop.sahkar.deploy.e2e;
 
+import static java.util.Map.entry;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.contentOf;
 import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import coop.sahkar.coordinator.FreePort;
+import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.deploy.e2e.Homes.Nat;
+import coop.sahkar.deploy.network.NamespaceNetwork;
+import coop.sahkar.deploy.packaging.DonorJarsIT;
 import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.TimeUnit;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -25,19 +35,29 @@ import tools.jackson.databind.json.JsonMapper;
 @SystemStage
 class InstallerIT {
     private static final long MAX_DOWNLOAD_BYTES = 100_000_000;
+    private static final Pattern CRASH =
+            Pattern.compile(
+                    "NoClassDefFoundError|ClassNotFoundException|Internal error|\\n\\s+at \\S+\\(");
 
     @TempDir private Path scratch = Path.of("");
     private final List<Process> processes = new ArrayList<>();
+    private final Set<String> commandsRun = new TreeSet<>();
     private String address = "";
+
+    /** The command that enters the donor's network namespace. */
+    private String enterHome = "";
 
     /** A running shell command and the file with its output. */
     private record Shell(Process process, Path log) {
-        String output() throws IOException {
-            return Files.readString(log);
+        /** What the command has printed; fails if that shows a crash. */
+        String output() {
+            String output = contentOf(log.toFile(), StandardCharsets.UTF_8);
+            assertThat(output).doesNotContainPattern(CRASH);
+            return output;
         }
 
-        String finish(int exitCode) throws IOException, InterruptedException {
-            assertThat(process.waitFor(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)).isTrue();
+        String finish(int exitCode) {
+            assertThat(process.onExit()).succeedsWithin(TestDefaults.HANG);
             assertThat(process.exitValue()).as(output()).isEqualTo(exitCode);
             return output();
         }
@@ -52,30 +72,104 @@ class InstallerIT {
     }
 
     @Test
-    void aDonorInstallsServesAndUninstalls() throws Exception {
-        String line = startPool();
-        String token = asFounder("identity token -c " + address).strip();
-        String command = line.replace("{token}", token);
+    void aDonorInstallsRunsEveryCommandAndUninstalls() throws Exception {
+        NamespaceSupport.orSkip("the commands of a donor's installation behind NAT routers");
+        try (NamespaceNetwork internet = NamespaceNetwork.create();
+                Homes homes = new Homes(internet)) {
+            homes.addHome("donor", Nat.DROPPING);
+            homes.addHome("mapper", Nat.RANDOM_PORTS);
+            enterHome = String.join(" ", homes.wrap("donor", List.of()));
+            String line = startPool(internet.localAddress());
+            String command = line.replace("{token}", joinToken());
+            Shell donor =
+                    start(
+                            "donor",
+                            "exec %s sh -c \"$0\"".formatted(enterHome),
+                            command + " --download-java --memory 1G --threads 1");
+            awaitOutput(donor, "is installed.");
+            assertThat(donor.output()).contains("Joined 'forest' as worker ");
+            Path installed = scratch.resolve("donor/.local/lib/sahkar/current");
+            assertThat(installed.resolve("runtime/bin/java")).isExecutable();
+            assertThat(downloadedBytes(installed)).isLessThan(MAX_DOWNLOAD_BYTES);
 
-        Shell donor = start("donor", command + " --download-java --memory 1G --threads 1");
-        asFounder("publish " + Distribution.bundledModel());
-        assertThat(donor.output()).contains("Joined 'forest' as worker ", "is installed.");
-        Path installed = scratch.resolve("donor/.local/lib/sahkar/current");
-        assertThat(installed.resolve("runtime/bin/java")).isExecutable();
-        assertThat(downloadedBytes(installed)).isLessThan(MAX_DOWNLOAD_BYTES);
+            // No direct path leads to this worker, so it looks for a router that forwards a port.
+            Shell mapper =
+                    start(
+                            "donor",
+                            "SAHKAR_JOIN=%s exec %s sahkar worker --port-mapping --data ../mapper --memory 1G --threads 1"
+                                    .formatted(
+                                            joinToken(),
+                                            String.join(" ", homes.wrap("mapper", List.of()))));
+            commandsRun.add("worker");
+            List<String> offered = offeredCommands();
+            useThePool();
+            awaitOutput(mapper, "No router offers port mapping");
+            asDonor(0, "drain --data ../mapper");
+            mapper.finish(0);
+            controlTheWorker();
+            assertNothingInstalled("reuser", command, "This machine did not join.");
 
-        String secret = asFounder("keys create --account asha").strip();
-        assertThat(asDonor(0, "chat --key " + secret + " 'What is a worker?'")).contains("worker");
-        assertThat(asDonor(0, "status")).contains("sahkar-tiny");
-        assertThat(asDonor(0, "--help")).contains("  upgrade ").doesNotContain("  demo ");
-        assertThat(asDonor(2, "coordinator")).contains("needs the full distribution");
-        assertThat(asDonor(0, "upgrade")).contains("nothing to upgrade");
+            assertThat(asDonor(0, "uninstall --delete-data")).contains("The worker has left");
+            donor.finish(0);
+            assertThat(filesOf("donor")).isEmpty();
+            assertThat(commandsRun).containsExactlyInAnyOrderElementsOf(offered);
+        }
+    }
 
-        assertNothingInstalled("reuser", command, "This machine did not join.");
+    private List<String> offeredCommands() throws Exception {
+        String help = asDonor(0, "help");
+        assertThat(help).doesNotContainPattern(DonorJarsIT.MISSING_COMMAND);
+        return Pattern.compile("(?m)^  (?!sahkar )([a-z]+) +\\p{Lu}")
+                .matcher(help)
+                .results()
+                .map(match -> match.group(1))
+                .toList();
+    }
 
-        assertThat(asDonor(0, "uninstall --delete-data")).contains("The worker has left");
-        donor.finish(0);
-        assertThat(filesOf("donor")).isEmpty();
+    /** Signs in as an operator, who may run every command. Uninstalling would keep that account. */
+    private void useThePool() throws Exception {
+        String link = asFounder("invite --role operator").strip();
+        String account = " --data ../account";
+        assertThat(asDonor(0, "join '" + link + "' --name asha" + account)).contains("asha");
+        asDonor(0, "publish " + Distribution.bundledModel() + account);
+        assertThat(asDonor(0, "chat 'What is a worker?'" + account)).contains("volunteer");
+        Map<String, String> expected =
+                Map.ofEntries(
+                        entry("complete -n 4 --json 'A worker is'" + account, "\"text\""),
+                        entry("models", "sahkar-tiny"),
+                        entry("providers", "groq"),
+                        entry("status", "sahkar-tiny"),
+                        entry("doctor", "llama.cpp"),
+                        entry("invite" + account, "/invite#"),
+                        entry("workers" + account, "w-"),
+                        entry("identity list --data ../founder/.local/share/sahkar", "worker"),
+                        entry("keys list" + account, "asha"),
+                        entry("usage" + account, "asha"),
+                        entry("member list" + account, "asha"),
+                        entry("policy" + account, "anonymous"),
+                        entry("vote" + account, "propos"),
+                        entry("ledger" + account, "earned"),
+                        entry("record verify" + account, "The record is valid"),
+                        entry("version", "sahkar"),
+                        entry("upgrade", "nothing to upgrade"));
+        for (Map.Entry<String, String> command : new TreeMap<>(expected).entrySet()) {
+            assertThat(asDonor(0, command.getKey())).containsIgnoringCase(command.getValue());
+        }
+    }
+
+    private void controlTheWorker() throws Exception {
+        assertThat(asDonor(0, "limits --disk 2G")).contains("2.0 GiB");
+        assertThat(asDonor(0, "pause")).contains("Paused until you resume");
+        assertThat(asDonor(0, "resume")).contains("The worker is running");
+        // ServiceIT installs a service, in a systemd of its own.
+        assertThat(asDonor(1, "service --user remove worker"))
+                .containsAnyOf("has no systemd", "No worker is installed");
+        assertThat(start("donor", "sahkar coordinator").finish(2))
+                .contains("needs the full distribution");
+        assertThat(
+                        start("donor", "sahkar status -c 127.0.0.1:" + FreePort.pick())
+                                .finish(ExitCode.UNREACHABLE))
+                .contains("ask the pool's operator");
     }
 
     @Test
@@ -83,7 +177,7 @@ class InstallerIT {
         assumeTrue(
                 "root".equals(System.getProperty("user.name")),
                 "installing on a full disk, which needs root");
-        String command = startPool().replace("{token}", "sahkar-join-unused");
+        String command = startPool(Pool.LOOPBACK).replace("{token}", "sahkar-join-unused");
         Files.writeString(scratch.resolve("line.sh"), command);
         String onSmallDisk =
                 "unshare -m sh -c 'mount -t tmpfs -o size=20m tmpfs ~ && ! sh %s && find ~ -type f'"
@@ -94,8 +188,8 @@ class InstallerIT {
     }
 
     /** Starts a coordinator, and returns its command for donors. */
-    private String startPool() throws Exception {
-        address = "127.0.0.1:" + FreePort.pick();
+    private String startPool(String host) throws Exception {
+        address = host + ":" + FreePort.pick(host);
         Shell coordinator =
                 start(
                         "founder",
@@ -143,10 +237,22 @@ class InstallerIT {
     }
 
     private String asDonor(int exitCode, String arguments) throws Exception {
-        return start("donor", "sahkar " + arguments).finish(exitCode);
+        commandsRun.add(arguments.split(" ", 2)[0]);
+        return start("donor", enterHome + " sahkar " + arguments).finish(exitCode);
     }
 
-    private Shell start(String person, String command) throws IOException {
+    private String joinToken() throws Exception {
+        return asFounder("identity token -c " + address).strip();
+    }
+
+    private static void awaitOutput(Shell shell, String text) {
+        await(text)
+                .failFast(() -> assertThat(shell.process().isAlive()).as(shell.output()).isTrue())
+                .until(shell::output, output -> output.contains(text));
+    }
+
+    /** Runs a shell command in a person's home folder; {@code parameters} start at {@code $0}. */
+    private Shell start(String person, String command, String... parameters) throws IOException {
         Path home = Files.createDirectories(scratch.resolve(person));
         Path log = Files.createTempFile(scratch, person, ".txt");
         ProcessBuilder builder = new Distribution(scratch).command(List.of());
@@ -156,7 +262,8 @@ class InstallerIT {
         environment.put("PATH", home + "/.local/bin:/usr/bin:/bin");
         environment.put("SAHKAR_FETCH_JDK", "off");
         environment.put("SAHKAR_DRAIN_TIMEOUT", "0"); // no other worker can take over
-        builder.command("sh", "-c", command).redirectErrorStream(true).redirectOutput(log.toFile());
+        builder.command("sh", "-c", command).command().addAll(List.of(parameters));
+        builder.directory(home.toFile()).redirectErrorStream(true).redirectOutput(log.toFile());
         Process process = builder.start();
         processes.add(process);
         process.getOutputStream().close();

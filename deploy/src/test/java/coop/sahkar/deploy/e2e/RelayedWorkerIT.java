@@ -62,7 +62,7 @@ class RelayedWorkerIT {
     @Test
     @CampaignOnly
     void anUnreachableWorkerIsRelayedAndAvoidedWhenPossible() throws Exception {
-        running = TestPool.start(scratch);
+        running = TestPool.start(scratch).withDonorCopy();
         start("worker-1", List.of());
         start("worker-2", List.of());
         start("hidden", UNREACHABLE);
@@ -91,7 +91,7 @@ class RelayedWorkerIT {
     @Test
     @CampaignOnly
     void relayedWorkersServeAllStagesAndASpareTakesOverFromEach() throws Exception {
-        running = TestPool.start(scratch);
+        running = TestPool.start(scratch).withDonorCopy();
         for (int i = 1; i <= 2 * RELAYED_STAGES; i++) {
             start("worker-" + i, List.of("--relay", "always"));
         }
@@ -118,6 +118,7 @@ class RelayedWorkerIT {
         try (PrivateNetwork network = PrivateNetwork.create()) {
             running =
                     TestPool.withDefaultTimeouts(scratch, PrivateNetwork.outside())
+                            .withDonorCopy()
                             .withTightWorkers();
             List<String> listenOptions =
                     List.of(

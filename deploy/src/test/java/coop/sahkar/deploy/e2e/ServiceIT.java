@@ -110,9 +110,10 @@ class ServiceIT {
                     home.resolve(".config").toString());
         }
 
-        /** Runs a command of the distribution in the namespace, and returns its output. */
+        /** Runs a command of a donor's installation in the namespace, and returns its output. */
         String sahkar(int exitCode, String... arguments) throws IOException, InterruptedException {
-            List<String> command = new ArrayList<>(List.of(Distribution.launcher().toString()));
+            List<String> command =
+                    new ArrayList<>(List.of(Distribution.donorLauncher().toString()));
             command.addAll(List.of(arguments));
             Distribution.Run run = inside(command.toArray(String[]::new));
             assertThat(run.exitCode()).as(run.out()).isEqualTo(exitCode);

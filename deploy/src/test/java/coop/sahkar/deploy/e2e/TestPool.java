@@ -46,6 +46,7 @@ final class TestPool extends Pool {
     private final List<LatencyProxy> proxies = new CopyOnWriteArrayList<>();
     private String memory = AMPLE_MEMORY;
     private boolean proxied;
+    private boolean donorCopy;
 
     private TestPool(Path scratch, String host, Distribution sahkar) throws IOException {
         super(scratch, host, FreePort.pick(host));
@@ -105,6 +106,16 @@ final class TestPool extends Pool {
     TestPool withTightWorkers() {
         memory = ONE_SHARD_MEMORY;
         return this;
+    }
+
+    /** Runs workers and donors' commands from now on from the files that a donor installs. */
+    TestPool withDonorCopy() {
+        donorCopy = true;
+        return this;
+    }
+
+    private Distribution workerDistribution() {
+        return donorCopy ? sahkar.asInstalledByDonor() : sahkar;
     }
 
     /** Puts workers started from now on behind proxies, for {@link #slowLinks}. */
@@ -179,17 +190,18 @@ final class TestPool extends Pool {
                                 "--data",
                                 scratch().resolve(COORDINATOR).toString()));
         arguments.addAll(List.of(more));
-        return start(COORDINATOR, arguments);
+        return start(sahkar, COORDINATOR, arguments);
     }
 
     /** Starts or restarts a worker, and does not wait. */
     Node startWorker(String id, String... more) throws IOException {
-        return start(id, workerArguments(id, more));
+        return start(workerDistribution(), id, workerArguments(id, more));
     }
 
     /** Restarts a worker with only the options that it does not remember. */
     Node restartWithoutLimits(String id) throws IOException {
         return start(
+                workerDistribution(),
                 id,
                 List.of(
                         "worker",
@@ -204,6 +216,12 @@ final class TestPool extends Pool {
     InProcessCli.Run asDonor(String id, String... command) {
         List<String> arguments = new ArrayList<>(List.of(command));
         arguments.addAll(List.of("--data", scratch().resolve(id).toString()));
+        if (donorCopy) {
+            Distribution.Run run =
+                    Assertions.assertDoesNotThrow(
+                            () -> workerDistribution().run(arguments.toArray(String[]::new)));
+            return new InProcessCli.Run(run.exitCode(), run.out(), run.err());
+        }
         return InProcessCli.run(
                 Map.of("HOME", scratch().toString()), arguments.toArray(String[]::new));
     }
@@ -219,7 +237,7 @@ final class TestPool extends Pool {
     /** Runs {@code sahkar drain} for a worker in a separate process. */
     Node drain(String id) throws IOException {
         List<String> arguments = List.of("drain", "--data", scratch().resolve(id).toString());
-        return Node.start(sahkar.command(arguments), "drain-" + id, scratch());
+        return Node.start(workerDistribution().command(arguments), "drain-" + id, scratch());
     }
 
     /** Starts a CLI command against this pool in a separate process, and does not wait. */
@@ -258,7 +276,7 @@ final class TestPool extends Pool {
      */
     Node startWorkerIn(UnaryOperator<List<String>> wrapper, String id, String... more)
             throws IOException {
-        ProcessBuilder command = sahkar.command(workerArguments(id, more));
+        ProcessBuilder command = workerDistribution().command(workerArguments(id, more));
         command.command(wrapper.apply(command.command()));
         return register(Node.start(command, id, scratch()));
     }
@@ -276,8 +294,8 @@ final class TestPool extends Pool {
                 command -> network.inNamespace(id, command), id, options.toArray(String[]::new));
     }
 
-    private Node start(String id, List<String> arguments) throws IOException {
-        ProcessBuilder command = sahkar.command(arguments);
+    private Node start(Distribution from, String id, List<String> arguments) throws IOException {
+        ProcessBuilder command = from.command(arguments);
         command.environment().putAll(environment);
         return register(Node.start(command, id, scratch()));
     }

@@ -23,7 +23,7 @@ class NoticeIT {
     private static Set<String> bundledLibraries() throws IOException {
         try (Stream<Path> jars = Files.list(LIBRARIES)) {
             return jars.map(jar -> jar.getFileName().toString())
-                    .filter(name -> !name.startsWith("sahkar-"))
+                    .filter(name -> name.endsWith(".jar") && !name.startsWith("sahkar-"))
                     // What follows the first hyphen before a digit is the version.
                     .map(name -> name.replaceFirst("-\\d.*", ""))
                     .collect(Collectors.toCollection(TreeSet::new));

@@ -11,21 +11,11 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
 /** Selects the files of a distribution that a donor needs, by their paths in the installation. */
-final class DonorFiles {
-    /**
-     * The jars that only a coordinator or the lab loads. A new dependency is served unless it is
-     * listed here, so an omission costs download size and breaks nothing.
-     */
-    private static final Pattern SERVER_JARS =
-            Pattern.compile(
-                    "lib/(armeria|ratis|netty|byte-buddy|brotli4j|native|service|context-propagation"
-                            + "|reactive-streams|jackson-datatype|jackson-(core|databind)-2"
-                            + "|protobuf-jackson|protobuf-java-util|grpc-services|opentelemetry"
-                            + "|acme4j|jose4j|commons|dompurify|highlightjs|katex|marked|preact"
-                            + "|sahkar-lab)[-.].*");
+public final class DonorFiles {
+    /** The file names of a donor's jars, one per line. The build derives them from the code. */
+    public static final String JAR_LIST = "lib/donor-jars.txt";
 
-    private static final Pattern PROGRAM =
-            Pattern.compile("LICENSE|NOTICE|bin/[^/]+|lib/[^/]+\\.jar");
+    private static final Pattern SCRIPTS_AND_LICENCES = Pattern.compile("LICENSE|NOTICE|bin/[^/]+");
 
     /** The subfolder of a platform's llama.cpp that holds its GPU backends. */
     private static final String GPU_BACKENDS = "/cards/";
@@ -33,16 +23,17 @@ final class DonorFiles {
     private DonorFiles() {}
 
     /** The launcher, the jars and the licences. */
-    static SortedMap<String, Path> program(Path distribution) throws IOException {
-        return list(
-                distribution,
-                "",
-                2,
-                name -> PROGRAM.matcher(name).matches() && !SERVER_JARS.matcher(name).matches());
+    public static SortedMap<String, Path> program(Path distribution) throws IOException {
+        SortedMap<String, Path> files =
+                list(distribution, "", 2, SCRIPTS_AND_LICENCES.asMatchPredicate());
+        for (String jar : Files.readAllLines(distribution.resolve(JAR_LIST))) {
+            files.put("lib/" + jar, distribution.resolve("lib").resolve(jar));
+        }
+        return files;
     }
 
     /** A platform's llama.cpp: either its GPU backends, or everything else. */
-    static SortedMap<String, Path> llama(Path distribution, String platform, boolean gpu)
+    public static SortedMap<String, Path> llama(Path distribution, String platform, boolean gpu)
             throws IOException {
         String folder = "lib/llama/" + platform + "/";
         return list(

@@ -190,6 +190,8 @@ class InstallScriptTest {
         Path bin = Files.createDirectories(distribution.resolve("bin"));
         writeScript(bin.resolve("sahkar"), launcher);
         writeScript(bin.resolve("find-java.sh"), "find_java_home() { :; }");
+        Files.createDirectory(distribution.resolve("lib"));
+        Files.createFile(distribution.resolve(DonorFiles.JAR_LIST));
         releases.add(
                 new Archives(
                         new DownloadSource(

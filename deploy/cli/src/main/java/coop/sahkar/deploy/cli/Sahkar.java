@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.cli;
 
+import coop.sahkar.deploy.cli.install.Advice;
 import coop.sahkar.deploy.cli.install.DonorInstallation;
 import coop.sahkar.deploy.cli.support.BooleanConverter;
 import coop.sahkar.deploy.cli.support.CommandFailure;
@@ -35,15 +36,6 @@ import picocli.CommandLine.Spec;
             ""
         },
         footer = {
-            "",
-            "To try it on this machine alone:",
-            "  sahkar demo \"What is a worker?\"",
-            "",
-            "To run a pool, start each in its own terminal:",
-            "  sahkar coordinator",
-            "  sahkar worker",
-            "  sahkar publish MODEL.gguf",
-            "  sahkar chat",
             "",
             "Every option can also be set in the environment (SAHKAR_WORKER_MEMORY=8G, or",
             "SAHKAR_MEMORY=8G for every command that has it) or in a file of lines such as",
@@ -157,9 +149,11 @@ public final class Sahkar implements Runnable {
         if (service != null) {
             service.setStopAtPositional(
                     true); // The remaining options belong to the wrapped command.
+            ServiceCommand.describe(service.getCommandSpec().usageMessage());
         }
         UsageMessageSpec usage = command.getCommandSpec().usageMessage();
         usage.commandListHeading("")
+                .footerHeading("%n" + Advice.FIRST_STEPS.text().replace("\n", "%n") + "%n")
                 .exitCodeListHeading("%nExit codes:%n")
                 .exitCodeList(exitCodes());
         usage.sectionMap().put(UsageMessageSpec.SECTION_KEY_COMMAND_LIST, CommandGroups::render);

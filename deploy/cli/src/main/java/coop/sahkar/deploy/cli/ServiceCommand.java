@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.cli;
 
+import coop.sahkar.deploy.cli.install.Advice;
 import coop.sahkar.deploy.cli.install.DonorInstallation;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.ExitCode;
@@ -20,6 +21,7 @@ import picocli.CommandLine;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Model.OptionSpec;
+import picocli.CommandLine.Model.UsageMessageSpec;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Parameters;
@@ -29,12 +31,6 @@ import picocli.CommandLine.Spec;
 /** {@code sahkar service}. */
 @Command(
         name = "service",
-        description = {
-            "Run a worker or a coordinator as a systemd service.",
-            "",
-            "Options after 'worker' or 'coordinator' are passed to that command. The service also reads the settings file, but not your environment. Installing again restarts it with the new options. As root this installs a system service, otherwise a user service.",
-            ""
-        },
         footer = {
             "",
             "Examples:",
@@ -65,7 +61,10 @@ final class ServiceCommand extends Subcommand {
     @Parameters(index = "0", paramLabel = "ACTION", description = "install, show or remove.")
     private Action action = Action.SHOW;
 
-    @Parameters(index = "1", paramLabel = "COMMAND", description = "worker or coordinator.")
+    @Parameters(
+            index = "1",
+            paramLabel = "COMMAND",
+            description = "The command that the service runs.")
     private String command = "";
 
     @Parameters(
@@ -74,12 +73,24 @@ final class ServiceCommand extends Subcommand {
             description = "install: options for COMMAND.")
     private List<String> options = List.of();
 
+    /** Sets the description, which names only the commands that this copy of Sahkar has. */
+    static void describe(UsageMessageSpec usage) {
+        String commands = Advice.SERVICE_COMMANDS.text();
+        usage.description(
+                "Run %s as a systemd service.".formatted(commands),
+                "",
+                "Options after %s are passed to that command. The service also reads the settings file, but not your environment. Installing again restarts it with the new options. As root this installs a system service, otherwise a user service."
+                        .formatted(commands),
+                "");
+    }
+
     @Override
     public Integer call() throws InterruptedException {
         if (!COMMANDS.contains(command)) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    "A service runs 'worker' or 'coordinator', not '%s'.".formatted(command));
+                    "A service runs %s, not '%s'."
+                            .formatted(Advice.SERVICE_COMMANDS.text(), command));
         }
         DonorInstallation.requireCommand(command);
         if (!Files.isDirectory(Path.of("/run/systemd/system"))) {

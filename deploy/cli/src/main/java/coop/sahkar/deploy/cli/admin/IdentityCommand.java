@@ -35,7 +35,7 @@ import picocli.CommandLine.Parameters;
         description = {
             "Manage the certificates and join tokens of a co-operative.",
             "",
-            "Certificates make a pool that spans several machines encrypted and closed. 'sahkar coordinator init' creates a co-operative; 'init' here does the same for an existing, stopped coordinator. 'token' issues a join token, which contains the coordinators' addresses, what is needed to verify them, and a secret. Workers and new coordinators use it at startup (--join); 'join' here is for publishers. 'list' shows the nodes that have joined; 'revoke' makes the whole pool reject a node's certificates.",
+            "Certificates make a pool that spans several machines encrypted and closed. 'init' creates a co-operative for an existing, stopped coordinator. 'token' issues a join token, which contains the coordinators' addresses, what is needed to verify them, and a secret. Workers and new coordinators use it at startup (--join); 'join' here is for publishers. 'list' shows the nodes that have joined; 'revoke' makes the whole pool reject a node's certificates.",
             "",
             "token, list and revoke need a coordinator's certificate: run them on its machine, as its user. Only coordinators that have the CA key, tls/authority.pem, issue tokens and renew certificates: the first coordinator, and any other that you copy the key to.",
             ""
@@ -43,7 +43,6 @@ import picocli.CommandLine.Parameters;
         footer = {
             "",
             "Examples:",
-            "  sahkar coordinator init --name forest --listen 192.168.1.10:7311 --raft-listen 192.168.1.10:7312",
             "  sahkar identity token -c 192.168.1.10:7311 --role worker --minutes 30 > token",
             "  sahkar worker --listen 192.168.1.20:7400 --join token",
             "  sahkar status -c 192.168.1.10:7311 --ca ca.pem",

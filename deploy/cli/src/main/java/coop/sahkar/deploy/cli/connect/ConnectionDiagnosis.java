@@ -1,6 +1,7 @@
 package coop.sahkar.deploy.cli.connect;
 
 import coop.sahkar.client.CoordinatorAddress;
+import coop.sahkar.deploy.cli.install.Advice;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.proto.NetworkErrors;
@@ -95,8 +96,8 @@ public final class ConnectionDiagnosis {
                     "No coordinator answers at %s: unknown host %s; check --coordinator."
                             .formatted(address, address.host());
             case CONNECTION_REFUSED ->
-                    "No coordinator answers at %s: nothing listens there; start it ('sahkar coordinator'), or name another with --coordinator."
-                            .formatted(address);
+                    "No coordinator answers at %s: nothing listens there; %s, or name another with --coordinator."
+                            .formatted(address, Advice.START_COORDINATOR.text());
             case NO_RESPONSE ->
                     "No coordinator answers at %s: the host does not respond; check that it is up and that no firewall blocks it."
                             .formatted(address);
@@ -141,8 +142,8 @@ public final class ConnectionDiagnosis {
 
     private static String notReady(CoordinatorAddress address, String serverMessage) {
         return serverMessage.isEmpty()
-                ? "The coordinator at %s is running but not ready; try again, or check with 'sahkar coordinator status' whether it reaches a majority."
-                        .formatted(address)
+                ? "The coordinator at %s is running but not ready; try again, or %s."
+                        .formatted(address, Advice.CHECK_MAJORITY.text())
                 : withServerMessage(address, serverMessage);
     }
 
@@ -154,8 +155,8 @@ public final class ConnectionDiagnosis {
         return probe == AddressProbe.PLAINTEXT
                 ? "The coordinator at %s was unavailable but has recovered: try again."
                         .formatted(address)
-                : "The coordinator at %s is running but cannot reach a majority: start the coordinators that are down; 'sahkar coordinator status' lists them."
-                        .formatted(address);
+                : "The coordinator at %s is running but cannot reach a majority: %s."
+                        .formatted(address, Advice.RESTORE_MAJORITY.text());
     }
 
     private static String withServerMessage(CoordinatorAddress address, String serverMessage) {

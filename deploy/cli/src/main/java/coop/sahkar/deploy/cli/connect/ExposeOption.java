@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.cli.connect;
 
+import coop.sahkar.deploy.cli.install.Advice;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.deploy.cli.support.ExitCode;
@@ -57,8 +58,8 @@ public final class ExposeOption {
             if (!allowed && !encrypted && !endpoint.isLoopback()) {
                 throw new CommandFailure(
                         ExitCode.USAGE,
-                        "%s can be reached from other machines and is not encrypted: anyone on the network path could read prompts and responses. Create a co-operative ('sahkar coordinator init'), join one (--join FILE), or add --expose-without-encryption if you trust your network."
-                                .formatted(endpoint));
+                        "%s can be reached from other machines and is not encrypted: anyone on the network path could read prompts and responses. %s, or add --expose-without-encryption if you trust your network."
+                                .formatted(endpoint, Advice.ENCRYPT.text()));
             }
         }
     }

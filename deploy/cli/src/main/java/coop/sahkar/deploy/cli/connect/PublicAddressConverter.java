@@ -1,7 +1,7 @@
 package coop.sahkar.deploy.cli.connect;
 
 import coop.sahkar.coordinator.gateway.core.PublicAddress;
-import io.netty.util.NetUtil;
+import io.grpc.netty.shaded.io.netty.util.NetUtil;
 import java.net.IDN;
 import java.net.InetAddress;
 import java.util.Locale;

@@ -1,6 +1,7 @@
 package coop.sahkar.deploy.cli.doctor;
 
 import coop.sahkar.deploy.cli.doctor.Finding.Scope;
+import coop.sahkar.deploy.cli.install.Advice;
 import java.util.Locale;
 
 /**
@@ -31,11 +32,11 @@ public enum FindingType {
     UNREADABLE("{reason}", "make it readable for the coordinator's user"),
     UNANSWERED("{reason}", "sahkar doctor --coordinator HOST:PORT"),
     COORDINATOR_SILENT(
-            "The coordinator at {address} does not answer", "sahkar coordinator, on its machine"),
+            "The coordinator at {address} does not answer", Advice.START_REMOTE_COORDINATOR.text()),
     NO_MAJORITY(
             Scope.POOL,
             "Coordinator {coordinator} cannot reach a majority of the coordinators",
-            "sahkar coordinator status; start those that are down"),
+            Advice.FIND_STOPPED_COORDINATORS.text()),
     OWN_WORKER_EXCLUDED(
             Scope.POOL,
             "This machine's worker {worker} is excluded: {reason}",
@@ -76,9 +77,7 @@ public enum FindingType {
     WORKER_VERSION(
             "{workers} sahkar {version}, and this is {own_version}",
             "install the newer version there, one node at a time"),
-    BACKUP_OLD(
-            "The newest backup is from {day}",
-            "sahkar coordinator backup FILE; see --backup for daily backups"),
+    BACKUP_OLD("The newest backup is from {day}", Advice.BACK_UP.text()),
     BACKUP_MISSING("There is no backup", BACKUP_OLD.remedy),
     PUBLIC_NAME_UNRESOLVED(
             Scope.NETWORK,

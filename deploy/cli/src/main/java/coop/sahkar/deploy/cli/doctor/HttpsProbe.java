@@ -1,12 +1,8 @@
 package coop.sahkar.deploy.cli.doctor;
 
-import com.fasterxml.jackson.core.JsonProcessingException;
-import com.fasterxml.jackson.databind.JsonNode;
-import com.fasterxml.jackson.databind.ObjectMapper;
-import com.fasterxml.jackson.databind.node.MissingNode;
 import coop.sahkar.coordinator.gateway.core.PublicAddress;
 import coop.sahkar.proto.tls.PublicTrust;
-import io.netty.handler.ssl.util.InsecureTrustManagerFactory;
+import io.grpc.netty.shaded.io.netty.handler.ssl.util.InsecureTrustManagerFactory;
 import java.io.IOException;
 import java.io.InputStream;
 import java.net.InetSocketAddress;
@@ -20,6 +16,11 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLSocket;
+import tools.jackson.core.JacksonException;
+import tools.jackson.databind.DeserializationFeature;
+import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.json.JsonMapper;
+import tools.jackson.databind.node.MissingNode;
 
 /**
  * The response to one HTTPS request, as a browser would get it from one IP address of a name. The
@@ -30,6 +31,10 @@ import javax.net.ssl.SSLSocket;
  */
 record HttpsProbe(List<X509Certificate> chain, JsonNode body) {
     private static final int MAX_RESPONSE_BYTES = 16 * 1024;
+
+    /** The end of a chunked response follows the body. */
+    private static final JsonMapper JSON =
+            JsonMapper.builder().disable(DeserializationFeature.FAIL_ON_TRAILING_TOKENS).build();
 
     /**
      * Sends a GET request.
@@ -93,10 +98,8 @@ record HttpsProbe(List<X509Certificate> chain, JsonNode body) {
     private static JsonNode json(String response) {
         int start = response.indexOf('{', response.indexOf("\r\n\r\n"));
         try {
-            return start < 0
-                    ? MissingNode.getInstance()
-                    : new ObjectMapper().readTree(response.substring(start));
-        } catch (JsonProcessingException _) {
+            return start < 0 ? MissingNode.getInstance() : JSON.readTree(response.substring(start));
+        } catch (JacksonException _) {
             return MissingNode.getInstance();
         }
     }

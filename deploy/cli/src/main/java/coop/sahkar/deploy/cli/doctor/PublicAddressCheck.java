@@ -1,12 +1,11 @@
 package coop.sahkar.deploy.cli.doctor;
 
-import com.fasterxml.jackson.databind.JsonNode;
 import coop.sahkar.coordinator.common.AddressScope;
 import coop.sahkar.coordinator.gateway.core.PublicAddress;
 import coop.sahkar.deploy.cli.doctor.Finding.Urgency;
 import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.proto.tls.Hosts;
-import io.netty.util.NetUtil;
+import io.grpc.netty.shaded.io.netty.util.NetUtil;
 import java.io.IOException;
 import java.net.Inet6Address;
 import java.net.InetAddress;
@@ -23,6 +22,7 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Collectors;
+import tools.jackson.databind.JsonNode;
 
 /**
  * Checks a pool's public name as a visitor would use it: DNS, port, certificate, and the addresses
@@ -85,7 +85,7 @@ final class PublicAddressCheck {
      */
     void checkPublic(PublicAddress name, List<String> gateways) throws InterruptedException {
         Optional<HttpsProbe> inside = tryGet(name, known, "/health");
-        String poolId = inside.map(probe -> probe.body().path("pool").asText()).orElse("");
+        String poolId = inside.map(probe -> probe.body().path("pool").asString("")).orElse("");
         List<InetSocketAddress> reached = new ArrayList<>();
         for (InetAddress address : resolve(name)) {
             InetSocketAddress target = new InetSocketAddress(address, name.port());
@@ -143,7 +143,7 @@ final class PublicAddressCheck {
                 target.getAddress() instanceof Inet6Address ? Urgency.SOON : unreachable();
         try {
             JsonNode health = HttpsProbe.get(name, target, "/health", timeoutMillis).body();
-            if (!poolId.isEmpty() && health.path("pool").asText().equals(poolId)) {
+            if (!poolId.isEmpty() && health.path("pool").asString("").equals(poolId)) {
                 notes.add("Checked: %s reaches this pool at %s.".formatted(name.url(), address));
                 return true;
             }
@@ -180,10 +180,10 @@ final class PublicAddressCheck {
         } else if (expiry.isBefore(now.plus(EXPIRY_WARNING))) {
             add(Urgency.SOON, FindingType.PUBLIC_CERTIFICATE_EXPIRING, dated);
         }
-        String problem = printable(probe.body().path("problem").asText(""));
+        String problem = printable(probe.body().path("problem").asString(""));
         Map<String, Object> explained = Map.of("name", name.host(), "reason", problem);
         boolean trustedHere = probe.isTrustedHere();
-        if (!trustedHere && !probe.body().path("trusted").asBoolean()) {
+        if (!trustedHere && !probe.body().path("trusted").asBoolean(false)) {
             Urgency urgency = problem.isEmpty() ? Urgency.LATER : Urgency.SOON;
             add(urgency, FindingType.PUBLIC_CERTIFICATE_UNTRUSTED, explained);
         } else if (!problem.isEmpty()) {

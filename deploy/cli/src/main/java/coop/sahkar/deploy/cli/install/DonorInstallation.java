@@ -17,7 +17,8 @@ import java.util.Set;
  * @param home the running version's folder, {@code ROOT/versions/VERSION}
  */
 public record DonorInstallation(Path home) {
-    private static final Set<String> MISSING_COMMANDS =
+    /** The commands that it lacks. The build omits the jars that only these need. */
+    public static final Set<String> MISSING_COMMANDS =
             Set.of("coordinator", "demo", "prepare", "bench", "faults", "simulate");
 
     /** The installation that is running; empty for a full distribution. */

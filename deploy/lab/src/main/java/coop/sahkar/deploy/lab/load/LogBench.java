@@ -3,6 +3,7 @@ package coop.sahkar.deploy.lab.load;
 import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.coordinator.log.ManifestReader;
+import coop.sahkar.coordinator.raft.DefaultGroup;
 import coop.sahkar.coordinator.raft.RaftNode;
 import coop.sahkar.coordinator.raft.RatisLog;
 import coop.sahkar.coordinator.state.AssignedShard;
@@ -107,7 +108,7 @@ public final class LogBench implements AutoCloseable {
 
     private RatisLog start(RaftNode.Address self, List<RaftNode.Address> peers, Path folder) {
         return RatisLog.start(
-                new RaftNode(RaftNode.DEFAULT_GROUP_ID, self, peers, false),
+                new RaftNode(DefaultGroup.ID, self, peers, false),
                 folder.resolve(self.id()),
                 () -> new CommandId(1, ids.incrementAndGet()),
                 START_MILLIS,

@@ -1,0 +1,62 @@
+package coop.sahkar.deploy.cli.install;
+
+/**
+ * Every text of a donor's commands that names a command of the full distribution, with its
+ * replacement for a {@link DonorInstallation}.
+ */
+public enum Advice {
+    FIRST_STEPS(
+            """
+            To try it on this machine alone:
+              sahkar demo "What is a worker?"
+
+            To run a pool, start each in its own terminal:
+              sahkar coordinator
+              sahkar worker
+              sahkar publish MODEL.gguf
+              sahkar chat\
+            """,
+            """
+            To lend this machine, check it, and use the pool:
+              sahkar worker
+              sahkar doctor
+              sahkar chat\
+            """),
+    START_COORDINATOR("start it ('sahkar coordinator')", "ask the pool's operator to start it"),
+    START_REMOTE_COORDINATOR(
+            "sahkar coordinator, on its machine", "ask the pool's operator to start it"),
+    CHECK_MAJORITY(
+            "check with 'sahkar coordinator status' whether it reaches a majority",
+            "ask the pool's operator whether it reaches a majority"),
+    RESTORE_MAJORITY(
+            "start the coordinators that are down; 'sahkar coordinator status' lists them",
+            "ask the pool's operator to start the coordinators that are down"),
+    FIND_STOPPED_COORDINATORS(
+            "sahkar coordinator status; start those that are down",
+            "ask the pool's operator to start those that are down"),
+    BACK_UP(
+            "sahkar coordinator backup FILE; see --backup for daily backups",
+            "make one with the installation that runs the coordinator"),
+    ENCRYPT(
+            "Create a co-operative ('sahkar coordinator init'), join one (--join FILE)",
+            "Join a co-operative (--join FILE)"),
+    SERVICE_COMMANDS("'worker' or 'coordinator'", "'worker'");
+
+    private final String full;
+    private final String donor;
+
+    Advice(String full, String donor) {
+        this.full = full;
+        this.donor = donor;
+    }
+
+    /** The text for the running copy of Sahkar. */
+    public String text() {
+        return DonorInstallation.current().isPresent() ? donor : full;
+    }
+
+    /** The text for a copy from a pool's installer. */
+    public String donorText() {
+        return donor;
+    }
+}
