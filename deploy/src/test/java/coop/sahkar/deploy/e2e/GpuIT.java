@@ -3,6 +3,7 @@ package coop.sahkar.deploy.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.client.Completion;
+import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.deploy.judge.Verdict;
 import coop.sahkar.proto.RouteStage;
@@ -24,6 +25,9 @@ import org.junit.jupiter.api.io.TempDir;
  */
 @SystemStage
 class GpuIT {
+    /** The emulated GPU takes about a second per token. */
+    private static final int TOKENS = 32;
+
     @TempDir private Path scratch = Path.of("");
 
     @Test
@@ -42,7 +46,7 @@ class GpuIT {
             gpuWorker.awaitOutput("offloading 999 layers");
             assertThat(gpuWorker.output()).doesNotContain("GPU disabled, falling back to the CPU");
 
-            Completion onGpu = pool.client().complete(Questions.steady(pool.model()));
+            Completion onGpu = pool.client().complete(question(pool));
             assertThat(onGpu.answering().route()).extracting(RouteStage::workerId).contains("gpu");
             assertMatchesTheCpu(onGpu);
             assertSurvives(pool, gpuWorker, _ -> gpuWorker.kill());
@@ -73,7 +77,7 @@ class GpuIT {
             assertSurvives(pool, gpuWorker, _ -> Files.createFile(lost));
             gpuWorker.awaitOutput("its driver just crashed");
             assertThat(gpuWorker.alive()).as("the same process").isTrue();
-            assertMatchesTheCpu(pool.client().complete(Questions.steady(pool.model())));
+            assertMatchesTheCpu(pool.client().complete(question(pool)));
         }
     }
 
@@ -83,6 +87,10 @@ class GpuIT {
         } catch (IOException e) {
             return Assumptions.abort("the failing driver needs a C compiler: " + e);
         }
+    }
+
+    private static InferenceRequest question(TestPool pool) {
+        return Questions.steady(pool.model(), TOKENS);
     }
 
     /** Makes llama.cpp accept an emulated GPU. */
@@ -96,7 +104,7 @@ class GpuIT {
     /** Asserts that a generation outlasts a fault of the GPU worker, with the right text. */
     private void assertSurvives(TestPool pool, Node gpuWorker, FaultedGeneration.Fault fault)
             throws Exception {
-        FaultedGeneration generation = FaultedGeneration.runOnSlowLinks(pool, fault);
+        FaultedGeneration generation = FaultedGeneration.runOnSlowLinks(pool, question(pool), fault);
         generation.assertRepairedWithout(gpuWorker.id());
         assertMatchesTheCpu(generation.completion());
     }
@@ -104,7 +112,7 @@ class GpuIT {
     /** A GPU rounds differently, so its text may diverge from the CPU's, but only at a near tie. */
     private void assertMatchesTheCpu(Completion completion) throws StageException {
         try (WholeModel whole = new WholeModel(Distribution.bundledModel(), scratch)) {
-            Verdict verdict = whole.judge(Questions.STEADY, completion, Questions.STEADY_TOKENS);
+            Verdict verdict = whole.judge(Questions.STEADY, completion, TOKENS);
             assertThat(verdict.isPlausible()).as("%s: %s", verdict, completion.text()).isTrue();
         }
     }

@@ -43,7 +43,12 @@ final class Questions {
 
     /** A request for a long greedy completion that does not depend on batching. */
     static InferenceRequest steady(String model) {
-        return InferenceRequest.ask(model, STEADY).with(greedy().maxTokens(STEADY_TOKENS).build());
+        return steady(model, STEADY_TOKENS);
+    }
+
+    /** A request for the first tokens of {@link #steady(String)}. */
+    static InferenceRequest steady(String model, int tokens) {
+        return InferenceRequest.ask(model, STEADY).with(greedy().maxTokens(tokens).build());
     }
 
     /** The completion of {@link #steady} by the unsplit model in this process. */
