@@ -52,7 +52,7 @@ class DocumentationTest {
 
     /** Matches command lines of other programs. */
     private static final Pattern OTHER_PROGRAM =
-            Pattern.compile("(curl|docker|promtool|cp|claude|lm_eval) .*");
+            Pattern.compile("(curl|docker|promtool|cp|claude|lm_eval|\\.ci/\\w+) .*");
 
     /** JDK types that the documentation mentions. */
     private static final Set<String> JDK = Set.of("Flow");
