@@ -29,7 +29,7 @@ abstract class BareMachine {
     static final List<String> TOOLS =
             List.of(
                     ("cat cp curl cut date dirname env find flock grep gzip head ldd ls mkdir mktemp mount mv openssl"
-                                    + " readlink rm rmdir sed sh sha256sum sha512sum shasum sort tar tee tr"
+                                    + " readlink rm rmdir sed sh sha256sum sha512sum shasum sort tail tar tee tr"
                                     + " uname wc wget")
                             .split(" ", -1));
 
