@@ -9,9 +9,12 @@ import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.v1.AuditsStatus;
 import coop.sahkar.testing.CampaignOnly;
 import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Stream;
@@ -31,6 +34,40 @@ class IdlePoolIT {
     private static final Duration SETTLING = Duration.ofMinutes(1);
 
     @TempDir private Path scratch = Path.of("");
+
+    /**
+     * The CPU time of a process, and the part of it that the JIT compilers used. Compiling is a
+     * one-time cost, but periodic tasks reach its thresholds only over many minutes.
+     */
+    private record CpuTime(Duration total, Duration compiling) {
+        static CpuTime of(Node node) {
+            long compilingNanos = 0;
+            try (DirectoryStream<Path> threads =
+                    Files.newDirectoryStream(Path.of("/proc/" + node.pid() + "/task"))) {
+                for (Path thread : threads) {
+                    compilingNanos += compilingNanos(thread);
+                }
+            } catch (IOException e) {
+                throw new UncheckedIOException(e);
+            }
+            return new CpuTime(
+                    ProcessHandle.of(node.pid())
+                            .flatMap(process -> process.info().totalCpuDuration())
+                            .orElseThrow(),
+                    Duration.ofNanos(compilingNanos));
+        }
+
+        private static long compilingNanos(Path thread) {
+            try {
+                return Files.readString(thread.resolve("comm")).contains("CompilerThre")
+                        ? Long.parseLong(
+                                Files.readString(thread.resolve("schedstat")).split(" ", 2)[0])
+                        : 0;
+            } catch (IOException threadHasEnded) {
+                return 0;
+            }
+        }
+    }
 
     @Test
     void anIdlePoolComputesNothingAndPaysNoCredits() throws Exception {
@@ -61,28 +98,15 @@ class IdlePoolIT {
                             .toList();
             long trials = trials(pool);
             long bytes = loopbackBytes();
-            List<Duration> before = nodes.stream().map(IdlePoolIT::cpuTime).toList();
+            List<CpuTime> before = nodes.stream().map(CpuTime::of).toList();
 
             Thread.sleep(WINDOW);
 
-            List<Duration> after = nodes.stream().map(IdlePoolIT::cpuTime).toList();
+            List<CpuTime> after = nodes.stream().map(CpuTime::of).toList();
             System.out.printf(
                     "traffic of the whole pool: %d B/s%n",
                     (loopbackBytes() - bytes) / WINDOW.toSeconds());
-            for (int i = 0; i < nodes.size(); i++) {
-                Duration used = after.get(i).minus(before.get(i));
-                System.out.printf(
-                        "%s: %.2f %% of a core, %s%n",
-                        nodes.get(i).id(),
-                        100.0 * used.toMillis() / WINDOW.toMillis(),
-                        ByteSizes.format(nodes.get(i).residentBytes()));
-            }
-            for (int i = 0; i < nodes.size(); i++) {
-                TimeLimit.check(
-                        "CPU time of " + nodes.get(i).id(),
-                        after.get(i).minus(before.get(i)),
-                        WINDOW.dividedBy(i == 0 ? 50 : 100));
-            }
+            checkCpuTimes(nodes, before, after);
             assertThat(trials(pool)).isEqualTo(trials);
             assertThat(pool.ledger().getAccountsList())
                     .allMatch(account -> account.getBalanceMicros() == 0);
@@ -94,10 +118,25 @@ class IdlePoolIT {
         return audits.getAgreed() + audits.getOutvoted() + audits.getOpen();
     }
 
-    private static Duration cpuTime(Node node) {
-        return ProcessHandle.of(node.pid())
-                .flatMap(process -> process.info().totalCpuDuration())
-                .orElseThrow();
+    /** The target is 2 % of a core for the coordinator, and 1 % for a worker. */
+    private static void checkCpuTimes(List<Node> nodes, List<CpuTime> before, List<CpuTime> after)
+            throws IOException, InterruptedException {
+        List<Runnable> checks = new ArrayList<>();
+        for (int i = 0; i < nodes.size(); i++) {
+            String id = nodes.get(i).id();
+            Duration total = after.get(i).total().minus(before.get(i).total());
+            Duration steady = total.minus(after.get(i).compiling()).plus(before.get(i).compiling());
+            System.out.printf(
+                    "%s: %.2f %% of a core, %.2f %% without the JIT, %s%n",
+                    id,
+                    100.0 * total.toMillis() / WINDOW.toMillis(),
+                    100.0 * steady.toMillis() / WINDOW.toMillis(),
+                    ByteSizes.format(nodes.get(i).residentBytes()));
+            Duration target = WINDOW.dividedBy(id.equals(Pool.COORDINATOR) ? 50 : 100);
+            checks.add(() -> TimeLimit.check(id + " without the JIT", steady, target));
+            checks.add(() -> TimeLimit.check(id + " in total", total, target.multipliedBy(2)));
+        }
+        checks.forEach(Runnable::run); // after every figure has been printed
     }
 
     private static long loopbackBytes() throws IOException {
