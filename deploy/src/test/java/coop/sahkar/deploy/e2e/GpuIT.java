@@ -104,7 +104,8 @@ class GpuIT {
     /** Asserts that a generation outlasts a fault of the GPU worker, with the right text. */
     private void assertSurvives(TestPool pool, Node gpuWorker, FaultedGeneration.Fault fault)
             throws Exception {
-        FaultedGeneration generation = FaultedGeneration.runOnSlowLinks(pool, question(pool), fault);
+        FaultedGeneration generation =
+                FaultedGeneration.runOnSlowLinks(pool, question(pool), fault);
         generation.assertRepairedWithout(gpuWorker.id());
         assertMatchesTheCpu(generation.completion());
     }
