@@ -277,7 +277,7 @@ public final class RouteMonitor {
         }
         int fault = brokenLink();
         if (fault != NO_STAGE && fault == suspect) {
-            return blameBrokenLink(fault);
+            return rowsWaitBefore(fault - 1) ? HEALTHY : blameBrokenLink(fault);
         }
         suspect = fault;
         boolean compared = previousReplies[0] != null;
@@ -286,6 +286,18 @@ public final class RouteMonitor {
             backoffExponent++;
         }
         return fault == NO_STAGE ? HEALTHY : new Retransmit();
+    }
+
+    /**
+     * True if an earlier stage has yet to compute or replay rows, so that a retransmission has not
+     * reached this one.
+     */
+    private boolean rowsWaitBefore(int stage) {
+        return Arrays.stream(replies, 0, stage)
+                .anyMatch(reply ->
+                        reply != null
+                                && !reply.computing()
+                                && reply.receivedPositions() > reply.sentEnd());
     }
 
     /** For the link that leaves the head, the downstream stage is always blamed, never the head. */

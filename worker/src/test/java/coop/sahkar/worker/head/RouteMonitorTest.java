@@ -173,6 +173,28 @@ class RouteMonitorTest {
                 .isEqualTo(new Lost(List.of(2), "receives nothing from the upstream stage"));
     }
 
+    @ParameterizedTest
+    @CsvSource({
+        "20", // the head's replay waits for a congested link
+        "9" // the rows wait in the head's queue
+    })
+    void aLinkIsNotBlamedUntilTheRetransmissionHasReachedIt(int held) {
+        roundTrips(5, 10);
+        assertThat(probeBrokenLastLink(1, held, 20)).isEqualTo(new Retransmit());
+        assertThat(probeBrokenLastLink(2, held, 20)).isEqualTo(new Healthy());
+        assertThat(probeBrokenLastLink(3, held, 20)).isEqualTo(new Healthy());
+        assertThat(probeBrokenLastLink(4, 9, 9)).isInstanceOf(Lost.class);
+    }
+
+    /** Probes a route whose tail has received nothing, given the head's positions. */
+    private Verdict probeBrokenLastLink(int round, int held, int queued) {
+        assertThat(tickAfter(300)).isEqualTo(new ProbeAll(round));
+        replyToProbe(round, 0, held, queued, 9);
+        replyToProbe(round, 1, 9, 9, 9);
+        replyToProbe(round, 2, 0, 0, 0);
+        return tickAfter(0);
+    }
+
     @Test
     void ifTheReplacementReceivesNothingEitherTheUpstreamStageIsBlamed() {
         roundTrips(5, 10);
