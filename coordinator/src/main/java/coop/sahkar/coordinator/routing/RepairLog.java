@@ -8,6 +8,7 @@ import java.util.Deque;
 import java.util.List;
 import java.util.function.LongSupplier;
 import java.util.function.Predicate;
+import java.util.stream.Stream;
 
 /**
  * Counts the route repairs seen by this coordinator and keeps the most recent ones. Soft state. A
@@ -132,12 +133,19 @@ public final class RepairLog implements RepairTracker {
         }
     }
 
-    /** Records that the same repair was requested again because there was no route. */
+    /**
+     * Records that the same repair was requested again because there was no route. Its lost workers
+     * stay listed, although a head soon stops excluding them.
+     */
     private static void markRetried(
             Repair repair, List<String> lost, String cause, long nowMillis) {
         repair.lastRequestMillis = nowMillis;
         repair.waitingForRoute = false;
-        repair.lost = List.copyOf(lost);
+        repair.lost =
+                Stream.concat(repair.lost.stream(), lost.stream())
+                        .distinct()
+                        .limit(Limits.MAX_STAGES)
+                        .toList();
         repair.cause = truncate(cause);
     }
 

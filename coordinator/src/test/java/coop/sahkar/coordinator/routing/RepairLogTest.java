@@ -44,6 +44,14 @@ class RepairLogTest {
     }
 
     @Test
+    void aRepairNamesEveryWorkerThatItsRequestsReported() {
+        begin(SESSION, 2);
+        log.onStarted(SESSION, "m", 2, List.of("v", "w"), "both are lost");
+        log.onStarted(SESSION, "m", 2, List.of(), "either may have returned");
+        assertThat(log.view().recent().getFirst().lost()).containsExactly("w", "v");
+    }
+
+    @Test
     void aReplacedHeadIsDistinguishedFromItsSuccessor() {
         begin(SESSION, 17);
         assertThat(log.isSuperseded(SESSION, 2)).as("requested by the head of epoch 1").isTrue();
