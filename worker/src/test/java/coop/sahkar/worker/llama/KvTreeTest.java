@@ -16,6 +16,7 @@ import java.lang.foreign.Arena;
 import java.lang.foreign.ValueLayout;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Random;
 import java.util.stream.Stream;
@@ -39,6 +40,7 @@ class KvTreeTest {
     private final Random random = new Random(3);
     private final List<Integer> committed = new ArrayList<>();
     private final List<Node<String>> nodes = new ArrayList<>();
+    private int[] previousPath = {};
 
     static Stream<Arguments> models() {
         return TestModels.currentLibraries()
@@ -137,13 +139,19 @@ class KvTreeTest {
         return tokens;
     }
 
-    private static float[] logitsOf(List<Integer> tokens, LlamaStage stage, BatchInput rows)
+    /** Computes a plain sequence, from where it differs from the previous one. */
+    private float[] logitsOf(List<Integer> tokens, LlamaStage stage, BatchInput rows)
             throws StageException {
-        stage.truncate(0, 0);
+        int[] path = tokens.stream().mapToInt(Integer::intValue).toArray();
+        int shared = Arrays.mismatch(previousPath, Arrays.copyOf(path, path.length - 1));
+        previousPath = path;
         rows.clear();
-        tokens.forEach(
-                token -> rows.add(token, rows.count(), 0, rows.count() == tokens.size() - 1));
+        for (int i = stage.truncate(0, shared < 0 ? path.length - 1 : shared);
+                i < path.length;
+                i++) {
+            rows.add(path[i], i, 0, i == path.length - 1);
+        }
         stage.compute(rows);
-        return stage.logits(tokens.size() - 1).toArray(ValueLayout.JAVA_FLOAT);
+        return stage.logits(rows.count() - 1).toArray(ValueLayout.JAVA_FLOAT);
     }
 }
