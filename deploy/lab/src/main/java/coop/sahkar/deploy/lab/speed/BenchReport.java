@@ -22,7 +22,7 @@ import java.util.Map;
  *     upper bound for any chain on these CPUs
  * @param prefill the prefill speed of the baseline and the chain
  * @param sessions one session with a short prompt on the chain, and all sessions concurrently
- * @param stages the workers' own timings, in route order
+ * @param stages the timings of each span's busiest replica, in route order
  * @param workers the memory of each worker
  */
 public record BenchReport(

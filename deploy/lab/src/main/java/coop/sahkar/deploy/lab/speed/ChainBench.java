@@ -18,8 +18,11 @@ import coop.sahkar.worker.stage.StageException;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
-import java.util.Comparator;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
+import java.util.SortedMap;
+import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.stream.IntStream;
@@ -91,7 +94,7 @@ public final class ChainBench {
                         new BaselineModel(library, model, plan.threads(), plan.kvPositions());
                 InProcessPipeline pipeline =
                         InProcessPipeline.create(
-                                library, model, spans(pool), pool.folder(), plan)) {
+                                library, model, spans(pool.workers()), pool.folder(), plan)) {
             String prompt = prompt(baseline, plan.promptTokens());
             String shortPrompt = prompt(baseline, 16);
             Samples samples = new Samples();
@@ -121,7 +124,7 @@ public final class ChainBench {
                     samples.inMemory.pairs(),
                     samples.prefill.pairs(),
                     samples.sessions.pairs(),
-                    stageTimings(pool),
+                    stageTimings(pool.workers()),
                     memory(pool));
         } catch (StageException | IOException e) {
             throw new BenchException(String.valueOf(e.getMessage()), e);
@@ -218,30 +221,38 @@ public final class ChainBench {
         return IntStream.range(0, plan.sessions()).mapToObj(i -> prompt + " " + i).toList();
     }
 
-    /** The workers' spans, in route order. */
-    private static List<Span> spans(DemoPool pool) {
-        return pool.workers().stream()
+    /** The workers' spans, in route order; each once, however many replicas it has. */
+    static List<Span> spans(List<WorkerStatus> workers) {
+        return workers.stream()
                 .flatMap(worker -> worker.getShardsList().stream())
                 .map(shard -> new Span(shard.getSpan().getFirst(), shard.getSpan().getEnd()))
+                .distinct()
                 .sorted()
                 .toList();
     }
 
-    /** The workers' own timings, in route order. */
-    private static List<BenchReport.StageTiming> stageTimings(DemoPool pool) {
-        return pool.workers().stream()
-                .flatMap(worker ->
-                        worker.getShardsList().stream()
-                                .map(shard ->
-                                        new BenchReport.StageTiming(
-                                                worker.getHello().getWorkerId(),
-                                                shard.getSpan().getFirst(),
-                                                shard.getLoneDecodeMicros(),
-                                                shard.getLoneTokenMicros(),
-                                                shard.getLoneOutsideMicros(),
-                                                shard.getInnerHopMicros())))
-                .sorted(Comparator.comparingInt(BenchReport.StageTiming::firstBlock))
-                .toList();
+    /** The timings of each span's busiest replica, in route order. */
+    static List<BenchReport.StageTiming> stageTimings(List<WorkerStatus> workers) {
+        Map<Integer, Long> mostRows = new HashMap<>();
+        SortedMap<Integer, BenchReport.StageTiming> timings = new TreeMap<>();
+        for (WorkerStatus worker : workers) {
+            for (ShardReport shard : worker.getShardsList()) {
+                int first = shard.getSpan().getFirst();
+                if (shard.getRowsComputed() > mostRows.getOrDefault(first, -1L)) {
+                    mostRows.put(first, shard.getRowsComputed());
+                    timings.put(
+                            first,
+                            new BenchReport.StageTiming(
+                                    worker.getHello().getWorkerId(),
+                                    first,
+                                    shard.getLoneDecodeMicros(),
+                                    shard.getLoneTokenMicros(),
+                                    shard.getLoneOutsideMicros(),
+                                    shard.getInnerHopMicros()));
+                }
+            }
+        }
+        return List.copyOf(timings.values());
     }
 
     private List<BenchReport.WorkerMemory> memory(DemoPool pool) {
