@@ -535,7 +535,8 @@
                 <groups>!campaign</groups>
             </properties>
         </profile>
-        <!-- The system stage: tests that need or change more of the machine, one at a time. -->
+        <!-- The system stage: tests that need or change more of the machine. Those with pools run two at a time,
+             because each leaves much of the CPU idle while it waits. -->
         <profile>
             <id>system</id>
             <properties>
@@ -543,7 +544,7 @@
                 <test.prepare>true</test.prepare>
                 <test.together>1</test.together>
                 <test.waiters>1</test.waiters>
-                <test.pools>1</test.pools>
+                <test.pools>2</test.pools>
             </properties>
         </profile>
         <!-- More seeds, crashes, kills and requests than every build has time for, and time limits; for an idle machine.

@@ -3,6 +3,7 @@ package coop.sahkar.deploy.demo;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
+import coop.sahkar.deploy.e2e.ChangesHostNetwork;
 import coop.sahkar.deploy.network.NamespaceNetwork;
 import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.testing.SystemStage;
@@ -40,6 +41,7 @@ class FaultsIT {
     /** {@code NetworkFaultIT} cuts links, too. */
     @Test
     @CampaignOnly
+    @ChangesHostNetwork
     void generationsSurviveOneWayLinkFailures() throws Exception {
         Optional<String> obstacle = NamespaceNetwork.unavailableReason();
         assumeTrue(obstacle.isEmpty(), () -> "cuts of the network: " + obstacle.get());

@@ -135,6 +135,7 @@ class ChangingMachineIT {
     }
 
     @Test
+    @ChangesHostNetwork
     void aWorkerFollowsItsMachineToANewAddress(@TempDir Path scratch) throws Exception {
         NamespaceSupport.orSkip("a change of address");
         try (NamespaceNetwork network = NamespaceNetwork.create();

@@ -12,6 +12,7 @@ import org.junit.jupiter.api.Test;
  * coordinator is killed, and a worker must stop cleanly.
  */
 @SystemStage
+@ChangesHostNetwork
 class ContainerIT {
     private static final String MODEL =
             "/opt/sahkar/models/sahkar-tiny/sahkar-tiny-Q8_0.gguf"; // in the image

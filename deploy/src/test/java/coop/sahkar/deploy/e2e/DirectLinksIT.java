@@ -29,6 +29,7 @@ import tools.jackson.databind.json.JsonMapper;
 
 /** Workers of an encrypted pool, behind NAT routers in network namespaces. */
 @SystemStage
+@ChangesHostNetwork
 class DirectLinksIT {
     private static final int MAX_TOKENS = 100;
 

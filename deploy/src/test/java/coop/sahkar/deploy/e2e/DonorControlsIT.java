@@ -198,6 +198,7 @@ class DonorControlsIT {
     }
 
     @Test
+    @UsesBrowser
     void thePageShowsTokensAndPausesTheWorker() throws Exception {
         try (Chromium chromium = Chromium.start();
                 TestPool pool = TestPool.serving(startPool(), Distribution.bundledModel(), 1, 1)) {

@@ -27,6 +27,7 @@ import org.junit.jupiter.api.io.TempDir;
  * network. Commands that run in this JVM reach the pool over the bridge.
  */
 @SystemStage
+@ChangesHostNetwork
 class EncryptedPoolIT {
     /** Lower than in other tests, because this one kills the leader and waits for an election. */
     private static final int TIMEOUT_FACTOR = 10;

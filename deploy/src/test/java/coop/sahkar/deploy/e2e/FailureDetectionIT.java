@@ -20,6 +20,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.TestMethodOrder;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.parallel.Isolated;
 
 /**
  * Faults that close no connection, which only the failure detectors can find. The pool has the
@@ -29,6 +30,7 @@ import org.junit.jupiter.api.io.TempDir;
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @TestMethodOrder(MethodOrderer.OrderAnnotation.class)
 @SystemStage
+@Isolated("its failure detectors have their default timeouts")
 class FailureDetectionIT {
     private static final List<String> WORKERS =
             List.of("worker-1", "worker-2", "worker-3", "worker-4");

@@ -23,6 +23,7 @@ import org.junit.jupiter.api.io.TempDir;
  * network namespaces with the default codecs.
  */
 @SystemStage
+@ChangesHostNetwork
 class GemmaIT {
     private static final int STAGES = 3;
     private static final int MAX_TOKENS = 24;

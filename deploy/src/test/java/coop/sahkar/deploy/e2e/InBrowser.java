@@ -10,6 +10,7 @@ import tools.jackson.databind.ObjectMapper;
 
 /** Base class of tests that use a pool's pages in a browser. Skips without a browser. */
 @SystemStage
+@UsesBrowser
 abstract class InBrowser extends WithPool {
     private Chromium chromium;
 

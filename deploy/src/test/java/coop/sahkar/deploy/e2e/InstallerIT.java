@@ -33,6 +33,7 @@ import tools.jackson.databind.json.JsonMapper;
 
 /** Donors with empty home folders paste the command of a pool that has only its own CA. */
 @SystemStage
+@ChangesHostNetwork
 class InstallerIT {
     private static final long MAX_DOWNLOAD_BYTES = 100_000_000;
     private static final Pattern CRASH =

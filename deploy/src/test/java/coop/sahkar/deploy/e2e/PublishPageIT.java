@@ -21,6 +21,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** An operator publishes models using only a browser. */
 @SystemStage
+@UsesBrowser
 class PublishPageIT {
     @TempDir private Path scratch = Path.of("");
 

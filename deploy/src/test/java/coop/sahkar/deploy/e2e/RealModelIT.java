@@ -102,6 +102,7 @@ class RealModelIT {
     }
 
     @Test
+    @UsesBrowser
     void theChatPageShowsTheRepairAndTheTextContinues() throws Exception {
         try (WholeModel whole = new WholeModel(file, scratch)) {
             assumeTrue(whole.hasChatTemplate(), "the model has no chat template");

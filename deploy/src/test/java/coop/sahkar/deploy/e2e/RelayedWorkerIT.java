@@ -25,9 +25,11 @@ import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.parallel.Isolated;
 
 /** Workers that cannot accept connections serve through the coordinator's relay. */
 @SystemStage
+@Isolated("its failure detectors have their default timeouts")
 class RelayedWorkerIT {
     /** Every address 127.x.y.z is this machine, but the worker listens on 127.0.0.1 only. */
     private static final List<String> UNREACHABLE = List.of("--advertise", "127.0.0.2");

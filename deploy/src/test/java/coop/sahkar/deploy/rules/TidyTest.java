@@ -28,6 +28,10 @@ class TidyTest {
             Pattern.compile("sahkar\\.campaign|\\b(TimeLimit|CrashSample)\\.");
     private static final Pattern CAMPAIGN_CLASS =
             Pattern.compile("(?m)^@(StricterInCampaign|CampaignOnly)$");
+    private static final Pattern HOST_NETWORK_CHANGE =
+            Pattern.compile("\\b(NamespaceSupport|NamespaceNetwork|PrivateNetwork|Containers)\\.");
+    private static final Pattern HOST_NETWORK_LOCK =
+            Pattern.compile("(?m)@ChangesHostNetwork|^@(Isolated|CampaignOnly)");
 
     @Test
     void linesAreShort() {
@@ -63,11 +67,23 @@ class TidyTest {
     /** The campaign selects by annotation, so it would never use such a class's larger sizes. */
     @Test
     void theCampaignRunsEveryTestThatDependsOnIt() {
+        assertEachUseIsMarked(".*(Test|IT)", CAMPAIGN_USE, CAMPAIGN_CLASS);
+    }
+
+    /** The system stage runs two classes at a time. */
+    @Test
+    void browsersNeverRunBesideAChangeOfTheNetwork() {
+        assertEachUseIsMarked(".*IT", HOST_NETWORK_CHANGE, HOST_NETWORK_LOCK);
+        assertEachUseIsMarked(
+                ".*", Pattern.compile("Chromium\\.start\\(\\)"), Pattern.compile("@UsesBrowser"));
+    }
+
+    private static void assertEachUseIsMarked(String classes, Pattern use, Pattern annotation) {
         assertThat(SourceTree.javaFiles())
-                .filteredOn(path -> path.toString().matches(".*(Test|IT)\\.java"))
-                .filteredOn(path -> CAMPAIGN_USE.matcher(SourceTree.read(path)).find())
+                .filteredOn(path -> path.toString().matches(classes + "\\.java"))
+                .filteredOn(path -> use.matcher(SourceTree.read(path)).find())
                 .isNotEmpty()
-                .allMatch(path -> CAMPAIGN_CLASS.matcher(SourceTree.read(path)).find());
+                .allMatch(path -> annotation.matcher(SourceTree.read(path)).find());
     }
 
     /**

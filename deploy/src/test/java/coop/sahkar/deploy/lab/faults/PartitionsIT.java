@@ -22,10 +22,12 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
+import org.junit.jupiter.api.parallel.Isolated;
 
 /** Partitions the network between three coordinators in separate network namespaces. */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @SystemStage
+@Isolated("its failure detectors have their default timeouts")
 class PartitionsIT {
     private static final int CLIENTS = 12;
 
