@@ -22,6 +22,7 @@ import java.util.List;
  *     route has no middle stage, or a worker that lacks this feature
  * @param servedBy the names of the accounts whose workers may serve the session; empty for any.
  *     Repairs must preserve this
+ * @param kv how the session competes for KV cache
  */
 @Internal
 public record Ticket(
@@ -36,7 +37,37 @@ public record Ticket(
         long generation,
         boolean extendedSampling,
         ByteString tailKey,
-        List<String> servedBy) {
+        List<String> servedBy,
+        KvTerms kv) {
+    /** A ticket whose maximum length is reserved. */
+    public Ticket(
+            SessionId session,
+            int epoch,
+            String modelId,
+            int blockCount,
+            List<RouteStage> stages,
+            String account,
+            int maxPositions,
+            long expiresAtMillis,
+            long generation,
+            boolean extendedSampling,
+            ByteString tailKey,
+            List<String> servedBy) {
+        this(
+                session,
+                epoch,
+                modelId,
+                blockCount,
+                stages,
+                account,
+                maxPositions,
+                expiresAtMillis,
+                generation,
+                extendedSampling,
+                tailKey,
+                servedBy,
+                KvTerms.FIXED);
+    }
 
     /** A ticket without a tail key, which any worker may serve. */
     public Ticket(
@@ -125,7 +156,8 @@ public record Ticket(
                 generation,
                 extendedSampling,
                 key,
-                servedBy);
+                servedBy,
+                kv);
     }
 
     /** Returns a copy that only the workers of these accounts may serve. */
@@ -142,7 +174,30 @@ public record Ticket(
                 generation,
                 extendedSampling,
                 tailKey,
-                accounts);
+                accounts,
+                kv);
+    }
+
+    public Ticket withKv(KvTerms terms) {
+        return new Ticket(
+                session,
+                epoch,
+                modelId,
+                blockCount,
+                stages,
+                account,
+                maxPositions,
+                expiresAtMillis,
+                generation,
+                extendedSampling,
+                tailKey,
+                servedBy,
+                terms);
+    }
+
+    /** Returns the KV cells that a stage reserves while the session has this many tokens. */
+    public int reservation(int tokens) {
+        return kv.reservation(tokens, maxPositions);
     }
 
     /** Returns a copy with another route, and therefore without a tail key. */
@@ -159,7 +214,8 @@ public record Ticket(
                 generation,
                 extendedSampling,
                 ByteString.EMPTY,
-                servedBy);
+                servedBy,
+                kv);
     }
 
     public RouteStage head() {

@@ -162,6 +162,9 @@ public final class Tickets {
                 .setExtendedSampling(ticket.extendedSampling())
                 .setTailKey(ticket.tailKey())
                 .addAllServedBy(ticket.servedBy())
+                .setExpectedTokens(ticket.kv().expectedTokens())
+                .setRunningSessions(ticket.kv().runningSessions())
+                .setCachedSessions(ticket.kv().cachedSessions())
                 .build();
     }
 
@@ -184,7 +187,11 @@ public final class Tickets {
                 wire.getGeneration(),
                 wire.getExtendedSampling(),
                 wire.getTailKey(),
-                wire.getServedByList());
+                wire.getServedByList(),
+                new KvTerms(
+                        wire.getExpectedTokens(),
+                        wire.getRunningSessions(),
+                        wire.getCachedSessions()));
     }
 
     private static Refused refused(Problem.Kind kind, String message) {

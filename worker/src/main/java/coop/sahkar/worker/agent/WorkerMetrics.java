@@ -187,6 +187,10 @@ final class WorkerMetrics {
         stageCounter(
                 "sahkar_stage_asked", "Requests to resend positions", StageStats::resendRequests);
         stageCounter("sahkar_stage_resent", "Frames resent", StageStats::resentFrames);
+        stageCounter(
+                "sahkar_stage_preemptions",
+                "Sessions paused because the KV cache was full",
+                StageStats::preemptions);
         stageCounter("sahkar_stage_repairs", "Routes repaired by this head", StageStats::repairs);
         stageCounter(
                 "sahkar_stage_reopened",

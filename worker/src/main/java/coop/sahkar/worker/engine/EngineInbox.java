@@ -51,7 +51,8 @@ public abstract sealed class EngineInbox implements StageInbox permits StageEngi
     }
 
     /**
-     * Cancels a generation and frees its KV cache in all stages. Its sink may not be notified.
+     * Cancels a generation; the stages may cache what they have computed. Its sink may not be
+     * notified.
      *
      * @param epoch the epoch in which it was started on this head
      */

@@ -6,12 +6,15 @@ import coop.sahkar.proto.Ticket;
 import coop.sahkar.worker.engine.batch.BatchPolicy;
 import coop.sahkar.worker.engine.session.Admission;
 import coop.sahkar.worker.engine.session.StageSession;
+import coop.sahkar.worker.head.CheckpointPlan;
 import coop.sahkar.worker.head.Chunk;
 import coop.sahkar.worker.head.GenerationStart;
 import coop.sahkar.worker.head.HeadGeneration;
 import coop.sahkar.worker.head.PastTurn;
 import coop.sahkar.worker.stage.CachedPrefix;
 import coop.sahkar.worker.stage.EngineLimits;
+import coop.sahkar.worker.stage.GenerationProfile;
+import coop.sahkar.worker.stage.LoadedStage;
 import coop.sahkar.worker.stage.SharedPrefix;
 import coop.sahkar.worker.stage.StageMessage.Frame;
 import coop.sahkar.worker.stage.StageMessage.Open;
@@ -20,6 +23,7 @@ import coop.sahkar.worker.stage.Vocabulary;
 import java.nio.ByteBuffer;
 import java.util.ArrayDeque;
 import java.util.Arrays;
+import java.util.List;
 import java.util.Queue;
 import java.util.function.Consumer;
 import java.util.stream.IntStream;
@@ -37,14 +41,16 @@ final class GenerationManager {
     private static final ByteBuffer NO_HIDDEN = ByteBuffer.allocate(0).asReadOnlyBuffer();
 
     private final @Nullable Vocabulary vocabulary;
+    private final boolean recurrent;
     private final BatchPolicy policy;
     private final EngineLimits limits;
 
     /** Bounded by the open sessions, each of which has one round trip's tokens pending. */
     private final Queue<StageSession> pendingEmits = new ArrayDeque<>();
 
-    GenerationManager(@Nullable Vocabulary vocabulary, BatchPolicy policy, EngineLimits limits) {
-        this.vocabulary = vocabulary;
+    GenerationManager(LoadedStage loaded, BatchPolicy policy, EngineLimits limits) {
+        this.vocabulary = loaded.vocabulary();
+        this.recurrent = loaded.stage().recurrent();
         this.policy = policy;
         this.limits = limits;
     }
@@ -148,16 +154,28 @@ final class GenerationManager {
                 new CachedPrefix(turn, isTurnStart ? 0 : maxKept, 0, 0, sharedPrefix);
         if (existing != null && previous != null) {
             int common = Math.min(maxKept, previous.commonPrefixLength(start));
+            CachedPrefix last = existing.retention();
             retention =
                     existing.turn() == turn
-                            ? retention.withPositions(common)
+                            ? new CachedPrefix(
+                                    turn,
+                                    common,
+                                    last.priorTurn(),
+                                    Math.min(common, last.priorPositions()))
                             : new CachedPrefix(
                                     turn, retention.positions(), existing.turn(), common);
         }
-        int[] tokens =
-                IntStream.concat(Arrays.stream(start.prompt()), Arrays.stream(start.committed()))
-                        .toArray();
-        return Open.atHead(start.ticket(), start.sampling(), retention, null, tokens);
+        int[] tokens = start.allTokens();
+        boolean hasCheckpoints = recurrent && start.cacheTtlMillis() > 0;
+        GenerationProfile profile =
+                new GenerationProfile(
+                        tokens.length,
+                        start.cacheTtlMillis(),
+                        start.sampling().embedding(),
+                        hasCheckpoints && vocabulary != null
+                                ? CheckpointPlan.of(start.prompt(), vocabulary::isEndOfGeneration)
+                                : List.of());
+        return Open.atHead(start.ticket(), start.sampling(), retention, null, profile, tokens);
     }
 
     /**

@@ -144,7 +144,7 @@ public final class StageCore {
         this.scheduler = new BatchScheduler(stage, policy, rows);
         this.admission = new Admission(table, shape, limits);
         this.replay = new ReplayHandler(outbox, meter, limits, policy);
-        this.generations = new GenerationManager(loaded.vocabulary(), policy, limits);
+        this.generations = new GenerationManager(loaded, policy, limits);
         this.outputs = new BatchOutputReader(stage);
         this.kvSender = new KvTransferSender(table, scheduler, outbox, stage, limits);
         this.kvReceiver = new KvTransferReceiver(table, stage, outbox, replay, meter, limits);
@@ -240,10 +240,14 @@ public final class StageCore {
                 }
             }
             session.touch(result.doneNanos());
+            if (session.state().isActive()) {
+                table.checkpointIfDue(session);
+            }
             generations.withGeneration(session, head -> head.onBatchComputed(nanos));
         }
         batch.drafts().forEach(slice -> onDraftsComputed(slice, output));
         speculator.onBatch(batch.rows().count(), nanos);
+        scheduler.onComputed(nanos);
         output.toPeers().addAll(outbox.drain());
     }
 
@@ -355,7 +359,8 @@ public final class StageCore {
         if (problem == null) {
             problem =
                     existing == null
-                            ? admission.checkAdmission(ticket, 0)
+                            ? admission.checkAdmission(
+                                    ticket, 0, start.prompt().length + start.committed().length)
                             : generations.checkNewerEpoch(existing, ticket);
         }
         if (problem != null) {
@@ -374,7 +379,7 @@ public final class StageCore {
             forwardOpen(open);
             session.restoreKv();
         } else {
-            GenerationManager.reject(start, admission.noCapacity(ticket));
+            GenerationManager.reject(start, admission.noCapacity(open));
             return;
         }
         HeadGeneration generation = generations.createGeneration(start, session.held(), now);
@@ -388,7 +393,7 @@ public final class StageCore {
         StageSession session = table.find(id);
         HeadGeneration generation = session == null ? null : session.generation();
         if (session != null && generation != null && generation.startEpoch() == epoch) {
-            generations.withGeneration(session, HeadGeneration::cancel);
+            generations.withGeneration(session, HeadGeneration::interrupt);
             feed(session, nanoClock.getAsLong());
         }
     }
@@ -460,6 +465,9 @@ public final class StageCore {
             if (session.state() instanceof SessionState.Migrating(var transfer)) {
                 kvSender.tick(session, transfer, now);
                 continue;
+            }
+            if (!session.state().isActive()) {
+                continue; // an earlier session has preempted it
             }
             kvReceiver.tick(session, now);
             speculator.reportLoss(session);
@@ -534,7 +542,7 @@ public final class StageCore {
         Problem problem =
                 existing == null ? admission.checkOpen(open) : admission.reopen(existing, open);
         if (problem != null) {
-            if (existing != null) {
+            if (existing != null && !existing.isCached()) {
                 free(existing);
             }
             String self = ticket.stages().get(open.stage()).workerId();
@@ -586,6 +594,7 @@ public final class StageCore {
                 int validEnd = session.drafts().firstMismatch(frame);
                 if (validEnd == frame.firstPosition() && session.accept(frame, arrivedNanos)) {
                     scheduler.markReady(session);
+                    grow(session);
                 } else {
                     int missingFrom = Math.min(validEnd, session.end());
                     replay.requestFrom(session, missingFrom, nanoClock.getAsLong());
@@ -608,6 +617,7 @@ public final class StageCore {
         Problem problem = speculator.onFrame(session, frame);
         if (problem == null) {
             speculator.reportLoss(session);
+            grow(session);
         } else {
             outbox.send(fail(session, problem, sender.workerId()));
         }
@@ -680,7 +690,7 @@ public final class StageCore {
      */
     private void feed(StageSession session, long arrivedNanos) {
         HeadGeneration generation = session.generation();
-        if (generation == null) {
+        if (generation == null || !session.state().isActive()) {
             return;
         }
         speculator.sync(session, generation, nanoClock.getAsLong());
@@ -704,6 +714,34 @@ public final class StageCore {
                 speculator.sync(session, generation, nanoClock.getAsLong());
             }
         }
+        grow(session);
+    }
+
+    /** Reserves KV cells for a session's queued rows, preempting sessions until they fit. */
+    private void grow(StageSession session) {
+        for (StageSession victim = table.grow(session);
+                victim != null;
+                victim = session.state().isActive() ? table.grow(session) : null) {
+            preempt(victim);
+        }
+    }
+
+    /**
+     * Caches a session and hands it back to its gateway, which resumes it when there is room. It
+     * reserves nothing in any stage meanwhile, so stages cannot deadlock.
+     */
+    private void preempt(StageSession session) {
+        Problem problem = admission.preemption(session);
+        meter.preemptions.incrementAndGet();
+        String self = session.self().workerId();
+        if (session.generation() == null) {
+            Failed failed = new Failed(session.id(), session.epoch(), problem, self);
+            outbox.send(session.ticket().head(), failed);
+            end(session, session.profile().cacheMillis());
+        } else {
+            generations.withGeneration(session, generation -> generation.fail(problem, self));
+            feed(session, nanoClock.getAsLong());
+        }
     }
 
     /**
@@ -715,11 +753,11 @@ public final class StageCore {
                 Problem.of(Problem.Kind.CANCELLED, "A newer route has taken the session over.");
         generations.withGeneration(existing, generation -> generation.fail(replaced, ""));
         scheduler.remove(existing);
-        if (!table.reroute(existing, open)) {
+        boolean moved = table.reroute(existing, open);
+        if (!moved && !existing.isCached()) {
             free(existing);
-            return false;
         }
-        return true;
+        return moved;
     }
 
     // Closing sessions
@@ -742,21 +780,21 @@ public final class StageCore {
     }
 
     /**
-     * Ends a head's session in all stages, caching it after a successful generation. Stages beyond
-     * a broken link may miss the message.
+     * Ends a head's session in all stages, caching it unless the generation has failed. Stages
+     * beyond a broken link may miss the message.
      */
     private void endEverywhere(StageSession session) {
         List<RouteStage> stages = session.ticket().stages();
         HeadGeneration generation = session.generation();
-        int cacheMillis =
-                generation == null || generation.hasFailed() ? 0 : generation.cacheTtlMillis();
+        int cacheMillis = generation == null ? 0 : generation.cacheTtlMillis();
         end(session, cacheMillis);
         if (generation != null && generation.hasFailed()) {
             for (int i = 2; i < stages.size(); i++) {
                 // A stage on this worker forwards the Close itself. Sending it from here would
                 // unregister that stage's session before its own Close arrives.
                 if (!stages.get(i - 1).workerId().equals(session.self().workerId())) {
-                    outbox.send(stages.get(i), new Close(session.id(), session.epoch()));
+                    outbox.send(
+                            stages.get(i), new Close(session.id(), session.epoch(), cacheMillis));
                 }
             }
         }
@@ -771,8 +809,8 @@ public final class StageCore {
         if (cacheMillis > 0 && session.state().isActive() && !admission.isDraining()) {
             int cappedMillis = Math.min(cacheMillis, PrefixCache.MAX_TTL_MILLIS);
             scheduler.remove(session);
-            table.moveToCache(
-                    session, nanoClock.getAsLong() + TimeUnit.MILLISECONDS.toNanos(cappedMillis));
+            long now = nanoClock.getAsLong();
+            table.moveToCache(session, now, now + TimeUnit.MILLISECONDS.toNanos(cappedMillis));
         } else {
             free(session);
         }
@@ -939,11 +977,13 @@ public final class StageCore {
                         session.sampling(),
                         retention,
                         hasLeavingWorker ? previous : null,
+                        session.profile().withTokens(generation.fixedPositions() + 1),
                         generation.snapshotTokens().tokens());
         scheduler.remove(session);
         if (!table.reroute(session, open)) {
-            throw new IllegalStateException(
-                    "the session's new route needs more KV cache than is free");
+            // The new route has an older worker, and so reserves the session's maximum length.
+            preempt(session);
+            return;
         }
         meter.repairs.incrementAndGet();
         generations.withGeneration(

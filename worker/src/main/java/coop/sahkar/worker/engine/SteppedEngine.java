@@ -50,7 +50,7 @@ public final class SteppedEngine extends EngineInbox {
      * @param draftLanes the KV sequences that its drafts have borrowed, one bit each
      * @param held positions in the KV cache
      * @param end held plus queued positions
-     * @param maxPositions positions reserved for it
+     * @param reservedCells KV cells reserved for it
      * @param logBytes memory used by its boundary log
      */
     public record SessionSnapshot(
@@ -60,7 +60,7 @@ public final class SteppedEngine extends EngineInbox {
             long draftLanes,
             int held,
             int end,
-            int maxPositions,
+            int reservedCells,
             long logBytes) {
         /**
          * True if its KV data is outside the cache, because it is a cached prefix or being
@@ -207,7 +207,7 @@ public final class SteppedEngine extends EngineInbox {
                 session.draftTree().lanes(),
                 session.held(),
                 session.end(),
-                session.ticket().maxPositions(),
+                session.reservedCells(),
                 log == null ? 0 : log.bytes());
     }
 }

@@ -21,8 +21,7 @@ import java.util.Arrays;
  * @param sink receives the generation's events
  * @param turn epoch of the session's first route for this generation; the ticket's epoch, unless
  *     another head started it
- * @param cacheTtlMillis how long stages may cache the session after a successful end; 0 disables
- *     caching
+ * @param cacheTtlMillis how long stages may cache the session after it ends; 0 disables caching
  * @param drafter proposes draft tokens; ownership passes to the engine thread
  */
 @SuppressWarnings("ArrayRecordComponent")

@@ -84,6 +84,12 @@ public final class HeadGeneration {
     private boolean done;
     private boolean failed;
 
+    /** Whether the computed positions are worth keeping although the generation did not finish. */
+    private boolean resumable;
+
+    /** Whether the gateway queues the generation again if a stage has no room for it. */
+    private final boolean preemptible;
+
     /**
      * Creates a generation.
      *
@@ -122,6 +128,7 @@ public final class HeadGeneration {
         this.timeoutFactor = timeoutFactor;
         this.startedNanos = nowNanos;
         this.startEpoch = ticket.epoch();
+        this.preemptible = ticket.kv().grows();
         this.cacheTtlMillis = start.cacheTtlMillis();
         this.lastProgressNanos = nowNanos;
     }
@@ -306,7 +313,7 @@ public final class HeadGeneration {
 
     /** How long stages may cache the session after it ends; 0 disables caching. */
     public int cacheTtlMillis() {
-        return cacheTtlMillis;
+        return failed && !resumable ? 0 : cacheTtlMillis;
     }
 
     /** Starts with this many positions cached from the previous turn or from another head. */
@@ -398,6 +405,7 @@ public final class HeadGeneration {
     public void fail(Problem problem, String workerId) {
         if (!done) {
             cancel();
+            resumable = problem.kind() == Problem.Kind.OVERLOADED;
             flushDeltas();
             sink.onFailed(problem, workerId);
         }
@@ -410,7 +418,7 @@ public final class HeadGeneration {
         boolean fresh = ticket.epoch() == startEpoch && !sawToken && acked == 0;
         boolean overloaded = problem.kind() == Problem.Kind.OVERLOADED;
         // With no progress to lose, the coordinator selects another route or reports the overload.
-        return problem.kind().retryable() && !(fresh && overloaded);
+        return problem.kind().retryable() && !(overloaded && (fresh || preemptible));
     }
 
     /** The epoch in which the generation started on this head. */
@@ -421,6 +429,12 @@ public final class HeadGeneration {
     /** True if the generation failed or was cancelled. */
     public boolean hasFailed() {
         return failed;
+    }
+
+    /** Cancels the generation for its client, whose retry can reuse the computed positions. */
+    public void interrupt() {
+        resumable = !failed;
+        cancel();
     }
 
     /** Ends the generation without notifying the sink. */

@@ -10,6 +10,7 @@ import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.StructLayout;
 import java.lang.invoke.MethodHandle;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Bindings for the C functions on a {@code llama_context} and its graph's tensors. Call them only
@@ -41,6 +42,7 @@ final class ContextBindings {
     private final MethodHandle readTensor;
     private final MethodHandle writeTensor;
     private final long tensorNameOffset;
+    private final @Nullable RecurrentStateBindings recurrentStates;
 
     ContextBindings(Symbols symbols) {
         free = symbols.ofVoid("llama_free", ADDRESS);
@@ -71,6 +73,11 @@ final class ContextBindings {
         writeTensor =
                 symbols.ofVoid("ggml_backend_tensor_set", JAVA_LONG, ADDRESS, JAVA_LONG, JAVA_LONG);
         tensorNameOffset = findNameOffset(symbols.of("ggml_get_name", ADDRESS, ADDRESS));
+        recurrentStates = RecurrentStateBindings.of(symbols);
+    }
+
+    @Nullable RecurrentStateBindings recurrentStates() {
+        return recurrentStates;
     }
 
     /** ggml_get_name returns a pointer into the struct, which reveals the name's offset. */

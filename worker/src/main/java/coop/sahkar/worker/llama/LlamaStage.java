@@ -312,6 +312,60 @@ public final class LlamaStage implements Stage {
         return lengths[sequence];
     }
 
+    @Override
+    public int truncate(int sequence, int position, OffloadedKv checkpoint) {
+        requireOwner();
+        requireSequence(sequence);
+        int length = checkpoint.positions();
+        RecurrentStateBindings states = library.contexts().recurrentStates();
+        if (checkpoints == null
+                || states == null
+                || position >= lengths[sequence]
+                || checkpoints.rollbackLength(sequence, position) >= length) {
+            return truncate(sequence, position);
+        }
+        if (!states.restore(context, own(checkpoint).state(), sequence)) {
+            return truncate(sequence, 0);
+        }
+        // The recurrent state now ends there, so llama.cpp can remove the later KV cells.
+        library.abi().truncate(context, sequence, length);
+        checkpoints.discardAfter(sequence, length);
+        lengths[sequence] = length;
+        return length;
+    }
+
+    @Override
+    public @Nullable OffloadedKv checkpoint(int sequence, long maxBytes) {
+        requireOwner();
+        requireSequence(sequence);
+        RecurrentStateBindings states = library.contexts().recurrentStates();
+        if (checkpoints == null || states == null || !canSerialize()) {
+            return null;
+        }
+        long bytes = states.bytes(context, sequence);
+        if (bytes <= 0 || bytes > maxBytes) {
+            return null;
+        }
+        LlamaOffloadedKv saved = new LlamaOffloadedKv(this, lengths[sequence], bytes);
+        if (!states.save(context, saved.state(), sequence)) {
+            saved.close();
+            return null;
+        }
+        return saved;
+    }
+
+    /** A sliding window is saved in parts, and a recurrent state cannot be split. */
+    private boolean canSerialize() {
+        return checkpoints == null || window.positions() == SlidingWindow.NONE;
+    }
+
+    private LlamaOffloadedKv own(OffloadedKv kv) {
+        if (kv instanceof LlamaOffloadedKv offloaded && offloaded.stage() == this) {
+            return offloaded;
+        }
+        throw new IllegalArgumentException("the KV is not from this stage");
+    }
+
     private void truncateTo(int sequence, int position) {
         lengths[sequence] = position;
         if (checkpoints == null) {
@@ -358,12 +412,12 @@ public final class LlamaStage implements Stage {
         return !library.abi().needsContiguousCells();
     }
 
-    /** {@inheritDoc} Not supported for hybrid models, whose checkpoints would be lost. */
+    /** {@inheritDoc} A hybrid model loses its {@link RecurrentCheckpoints}. */
     @Override
     public @Nullable OffloadedKv offload(int sequence, long maxBytes) {
         requireOwner();
         requireSequence(sequence);
-        if (lengths[sequence] == 0 || checkpoints != null) {
+        if (lengths[sequence] == 0 || !canSerialize()) {
             return null;
         }
         long bytes = serializer.bytes(sequence, lengths[sequence]);
@@ -383,9 +437,7 @@ public final class LlamaStage implements Stage {
     public boolean restore(OffloadedKv kv, int sequence) {
         requireOwner();
         requireSequence(sequence);
-        if (!(kv instanceof LlamaOffloadedKv offloaded) || offloaded.stage() != this) {
-            throw new IllegalArgumentException("the KV is not from this stage");
-        }
+        LlamaOffloadedKv offloaded = own(kv);
         if (lengths[sequence] != 0) {
             throw new IllegalArgumentException("sequence %d is not empty".formatted(sequence));
         }

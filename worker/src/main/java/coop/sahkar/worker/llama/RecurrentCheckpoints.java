@@ -60,15 +60,33 @@ final class RecurrentCheckpoints {
      */
     int rollBack(int sequence, int position) {
         abi.truncate(context, sequence, 0);
+        discardAfter(sequence, position);
+        int length = rollbackLength(sequence, position);
+        if (length > 0) {
+            int kind = checkpointLengths[checkpointId(sequence, ROW)] == length ? ROW : CHUNK;
+            abi.copy(context, checkpointId(sequence, kind), sequence, 0, length);
+        }
+        return length;
+    }
+
+    /** Returns the number of positions that {@link #rollBack} would keep. */
+    int rollbackLength(int sequence, int position) {
         for (int kind = ROW; kind <= CHUNK; kind++) {
-            int checkpoint = checkpointId(sequence, kind);
-            if (checkpointLengths[checkpoint] > 0 && checkpointLengths[checkpoint] <= position) {
-                abi.copy(context, checkpoint, sequence, 0, checkpointLengths[checkpoint]);
-                return checkpointLengths[checkpoint];
+            int length = checkpointLengths[checkpointId(sequence, kind)];
+            if (length > 0 && length <= position) {
+                return length;
             }
-            discard(sequence, kind);
         }
         return 0;
+    }
+
+    /** Discards the checkpoints with more than this many positions. */
+    void discardAfter(int sequence, int position) {
+        for (int kind = ROW; kind <= CHUNK; kind++) {
+            if (checkpointLengths[checkpointId(sequence, kind)] > position) {
+                discard(sequence, kind);
+            }
+        }
     }
 
     private void discard(int sequence, int kind) {

@@ -5,9 +5,10 @@ import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.v1.OpenSession;
 import coop.sahkar.proto.v1.SharedBeginning;
 import coop.sahkar.worker.stage.CachedPrefix;
+import coop.sahkar.worker.stage.GenerationProfile;
 import coop.sahkar.worker.stage.SharedPrefix;
 
-/** Converts the {@link OpenSession} fields that describe positions a stage has already cached. */
+/** Converts the {@link OpenSession} fields that describe what a stage has cached and will hold. */
 final class CachedPrefixAdapter {
     private CachedPrefixAdapter() {}
 
@@ -34,6 +35,25 @@ final class CachedPrefixAdapter {
                 Math.max(0, wire.getPriorTurn()),
                 clampPositions(wire.getPriorKeep(), ticket),
                 wire.hasBeginning() ? sharedPrefix(wire.getBeginning(), ticket) : null);
+    }
+
+    static void write(GenerationProfile profile, OpenSession.Builder wire) {
+        wire.setTokens(profile.tokens())
+                .setCacheMillis(profile.cacheMillis())
+                .setBackground(profile.background())
+                .addAllCheckpoints(profile.checkpoints());
+    }
+
+    /** Reads the fields, clamping them to their limits. */
+    static GenerationProfile readProfile(OpenSession wire, Ticket ticket) {
+        return new GenerationProfile(
+                clampPositions(wire.getTokens(), ticket),
+                Math.max(0, wire.getCacheMillis()),
+                wire.getBackground(),
+                wire.getCheckpointsList().stream()
+                        .limit(GenerationProfile.MAX_CHECKPOINTS)
+                        .sorted()
+                        .toList());
     }
 
     private static SharedPrefix sharedPrefix(SharedBeginning wire, Ticket ticket) {

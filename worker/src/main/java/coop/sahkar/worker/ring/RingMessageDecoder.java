@@ -170,7 +170,8 @@ public final class RingMessageDecoder {
                         SamplingAdapter.fromWire(sampling),
                         CachedPrefixAdapter.read(wire, sealed.ticket()),
                         wire.hasBefore() ? directory.verifyIgnoringExpiry(wire.getBefore()) : null,
-                        encrypted && key == null ? new Encrypted(wire.getTailSecrets()) : key);
+                        encrypted && key == null ? new Encrypted(wire.getTailSecrets()) : key,
+                        CachedPrefixAdapter.readProfile(wire, sealed.ticket()));
         return directory.onMessage(open, SessionStages.ANY, sender);
     }
 

@@ -142,6 +142,7 @@ public final class RingMessageEncoder {
             wire.setBefore(Tickets.toWire(open.previousTicket()));
         }
         CachedPrefixAdapter.write(open.cachedPrefix(), wire);
+        CachedPrefixAdapter.write(open.profile(), wire);
         switch (open.secrets()) {
             case null -> wire.setSampling(SamplingAdapter.toWire(open.sampling()));
             case Encrypted(ByteString bytes) -> wire.setTailSecrets(bytes);

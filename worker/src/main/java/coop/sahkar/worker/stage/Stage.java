@@ -66,6 +66,26 @@ public interface Stage extends AutoCloseable {
     int truncate(int sequence, int position);
 
     /**
+     * Like {@link #truncate(int, int)}, but keeps at least the positions of a checkpoint.
+     *
+     * @param checkpoint from {@link #checkpoint}, for the first positions of this sequence and no
+     *     more than {@code position}
+     */
+    default int truncate(int sequence, int position, OffloadedKv checkpoint) {
+        return truncate(sequence, position);
+    }
+
+    /**
+     * Copies the recurrent state of a sequence to separate memory, so that the sequence, or a copy
+     * of it, can later be truncated to its current length.
+     *
+     * @return null if the stage has no such state, or it exceeds {@code maxBytes}
+     */
+    default @Nullable OffloadedKv checkpoint(int sequence, long maxBytes) {
+        return null;
+    }
+
+    /**
      * Makes {@code to}, which must be empty, share the first {@code end} positions of {@code from}.
      *
      * @return false if a {@link #recurrent} stage cannot do so; {@code to} is then still empty

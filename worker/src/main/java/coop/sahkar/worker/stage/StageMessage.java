@@ -33,6 +33,7 @@ public sealed interface StageMessage {
      * @param previousTicket the previous route, already verified, if a worker that is leaving it
      *     can supply its KV cache; otherwise null
      * @param secrets null if token ids and sampling parameters travel unencrypted
+     * @param profile what stages need to know for reserving, scheduling and caching
      */
     record Open(
             SealedTicket ticket,
@@ -40,7 +41,8 @@ public sealed interface StageMessage {
             Sampling sampling,
             CachedPrefix cachedPrefix,
             @Nullable SealedTicket previousTicket,
-            @Nullable TailSecrets secrets)
+            @Nullable TailSecrets secrets,
+            GenerationProfile profile)
             implements StageMessage {
 
         /**
@@ -52,12 +54,13 @@ public sealed interface StageMessage {
                 Sampling sampling,
                 CachedPrefix cachedPrefix,
                 @Nullable SealedTicket previousTicket,
+                GenerationProfile profile,
                 int[] tokens) {
             TailSecrets secrets =
                     ticket.ticket().tailKey().isEmpty()
                             ? null
                             : TailSecrets.TokenKey.generate(tokens, cachedPrefix.maxPositions());
-            return new Open(ticket, 0, sampling, cachedPrefix, previousTicket, secrets);
+            return new Open(ticket, 0, sampling, cachedPrefix, previousTicket, secrets, profile);
         }
 
         /** Opens a session whose token ids and sampling parameters are not encrypted. */
@@ -67,7 +70,14 @@ public sealed interface StageMessage {
                 Sampling sampling,
                 CachedPrefix cachedPrefix,
                 @Nullable SealedTicket previousTicket) {
-            this(ticket, stage, sampling, cachedPrefix, previousTicket, null);
+            this(
+                    ticket,
+                    stage,
+                    sampling,
+                    cachedPrefix,
+                    previousTicket,
+                    null,
+                    GenerationProfile.NONE);
         }
 
         /** Opens a session without KV migration from a leaving worker. */
@@ -80,9 +90,18 @@ public sealed interface StageMessage {
             this(ticket, stage, sampling, CachedPrefix.NONE);
         }
 
+        /** Returns the most positions that a stage holds once it has computed the known tokens. */
+        public int knownTokens() {
+            SharedPrefix shared = cachedPrefix.sharedPrefix();
+            int kept =
+                    Math.max(cachedPrefix.maxPositions(), shared == null ? 0 : shared.positions());
+            return Math.max(profile.tokens(), kept);
+        }
+
         /** Returns this message addressed to the next stage. */
         public Open forNextStage() {
-            return new Open(ticket, stage + 1, sampling, cachedPrefix, previousTicket, secrets);
+            return new Open(
+                    ticket, stage + 1, sampling, cachedPrefix, previousTicket, secrets, profile);
         }
     }
 

@@ -76,7 +76,8 @@ public class ArithmeticStage implements Stage {
     /**
      * Creates a stage with an empty KV cache.
      *
-     * @param recurrent if true, the stage can roll back only to the start of the last batch
+     * @param recurrent if true, the stage can roll back only to the start of the last batch, or to
+     *     a checkpoint
      */
     public ArithmeticStage(StageShape shape, boolean recurrent) {
         this.shape = shape;
@@ -235,6 +236,27 @@ public class ArithmeticStage implements Stage {
         cells.subList(kept, cells.size()).clear();
         lastBatchStart[sequence] = Math.min(lastBatchStart[sequence], kept);
         return kept;
+    }
+
+    @Override
+    public int truncate(int sequence, int position, OffloadedKv checkpoint) {
+        List<long[]> saved = ((Offloaded) checkpoint).cells;
+        if (!Arrays.equals(saved.getLast(), kv.get(sequence).get(saved.size() - 1))) {
+            throw new IllegalStateException("the checkpoint belongs to other tokens");
+        }
+        if (position < lastBatchStart[sequence] || lastBatchStart[sequence] < saved.size()) {
+            lastBatchStart[sequence] = saved.size();
+        }
+        return truncate(sequence, position);
+    }
+
+    @Override
+    public @Nullable OffloadedKv checkpoint(int sequence, long maxBytes) {
+        if (!recurrent || bytesPerPosition() > maxBytes) {
+            return null;
+        }
+        offloadedCount++;
+        return new Offloaded(List.copyOf(kv.get(sequence)), bytesPerPosition());
     }
 
     @Override

@@ -15,6 +15,7 @@ import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.CachedPrefix;
 import coop.sahkar.worker.stage.EngineLimits;
 import coop.sahkar.worker.stage.FakeStage;
+import coop.sahkar.worker.stage.GenerationProfile;
 import coop.sahkar.worker.stage.Links;
 import coop.sahkar.worker.stage.LoadedStage;
 import coop.sahkar.worker.stage.Sampling;
@@ -247,7 +248,16 @@ public final class RingSimulation {
         }
         worker(ticket.ticket().stages().get(stage).workerId())
                 .core
-                .accept(new Open(ticket, stage, sampling, CachedPrefix.NONE, null, secrets), 1);
+                .accept(
+                        new Open(
+                                ticket,
+                                stage,
+                                sampling,
+                                CachedPrefix.NONE,
+                                null,
+                                secrets,
+                                GenerationProfile.NONE),
+                        1);
     }
 
     /** Drops all messages in flight to and from a worker, and notifies its peers. */

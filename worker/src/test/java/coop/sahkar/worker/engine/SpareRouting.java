@@ -82,7 +82,7 @@ public final class SpareRouting implements RouteProvider {
                         current.maxPositions(),
                         current.account());
         boolean mixed = stages.stream().map(RouteStage::workerId).anyMatch(older);
-        return Optional.of(mixed ? Routes.withoutTailKey(next) : next);
+        return Optional.of(mixed ? Routes.withoutTailKey(next) : Routes.withKv(next, current.kv()));
     }
 
     private List<RouteStage> candidates(RouteStage lostStage, Set<String> lost) {

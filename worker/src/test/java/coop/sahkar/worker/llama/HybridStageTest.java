@@ -11,11 +11,13 @@ import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.gguf.TensorType;
 import coop.sahkar.worker.gguf.synthetic.RandomModel;
 import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.OffloadedKv;
 import coop.sahkar.worker.stage.StageException;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.ValueLayout;
 import java.nio.file.Path;
+import java.util.Objects;
 import java.util.Random;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.io.TempDir;
@@ -64,10 +66,42 @@ class HybridStageTest {
             assertThat(stage.truncate(0, 10)).isZero();
             feed(stage, rows, 0, 0, 10);
             feed(stage, rows, 0, 10, 11);
-            assertThat(stage.offload(0, Long.MAX_VALUE)).isNull();
             assertThat(stage.copyPrefix(0, 1, 10)).isFalse();
             assertThat(stage.copyPrefix(0, 1, 11)).isTrue();
             assertClose(feed(stage, rows, 1, 11, 12), feed(stage, rows, 0, 11, 12));
+        }
+    }
+
+    @ParameterizedTest(allowZeroInvocations = true)
+    @MethodSource("coop.sahkar.worker.llama.TestModels#currentLibraries")
+    void aCheckpointServesTheSequenceItsCopyAndItsOffloadedState(LlamaLibrary library)
+            throws StageException {
+        try (Arena arena = Arena.ofConfined();
+                LlamaModel model = LlamaModel.load(library, file, 0);
+                LlamaStage stage = model.openUnsplit(TestModels.options(128, 3, ROWS))) {
+            BatchInput rows = new BatchInput(arena, ROWS, stage.shape().width());
+            feed(stage, rows, 0, 0, 10);
+            assertThat(stage.checkpoint(0, 1)).isNull();
+            try (OffloadedKv checkpoint =
+                    Objects.requireNonNull(stage.checkpoint(0, Long.MAX_VALUE))) {
+                float[] expected = feed(stage, rows, 0, 10, 20);
+                feed(stage, rows, 0, 20, 30);
+                feed(stage, rows, 0, 30, 31);
+                stage.copyPrefix(0, 1, 31);
+                assertThat(stage.truncate(1, 15, checkpoint)).isEqualTo(10);
+                assertClose(feed(stage, rows, 1, 10, 20), expected);
+
+                assertThat(stage.truncate(0, 25, checkpoint)).isEqualTo(20);
+                float[] later = feed(stage, rows, 0, 20, 30);
+                assertClose(feed(stage, rows, 1, 20, 30), later);
+                try (OffloadedKv offloaded =
+                        Objects.requireNonNull(stage.offload(0, Long.MAX_VALUE))) {
+                    assertThat(stage.restore(offloaded, 2)).isTrue();
+                }
+                assertClose(feed(stage, rows, 2, 30, 31), feed(stage, rows, 1, 30, 31));
+                assertThat(stage.truncate(2, 19, checkpoint)).isEqualTo(10);
+                assertClose(feed(stage, rows, 2, 10, 20), expected);
+            }
         }
     }
 

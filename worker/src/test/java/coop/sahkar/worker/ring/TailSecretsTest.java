@@ -10,6 +10,7 @@ import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Tickets;
 import coop.sahkar.proto.v1.OpenSession;
 import coop.sahkar.worker.stage.CachedPrefix;
+import coop.sahkar.worker.stage.GenerationProfile;
 import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.StageMessage.Failed;
 import coop.sahkar.worker.stage.StageMessage.Open;
@@ -45,6 +46,7 @@ class TailSecretsTest {
                         SAMPLING,
                         new CachedPrefix(1, 3, 0, 0),
                         null,
+                        GenerationProfile.NONE,
                         new int[] {7, 8, 9, 10});
         pool.worker(0).send(pool.worker(1), open.forNextStage());
         pool.worker(1).send(pool.worker(2), received(pool.worker(1)).forNextStage());

@@ -1,6 +1,7 @@
 package coop.sahkar.worker.stage;
 
 import com.google.protobuf.ByteString;
+import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
@@ -55,6 +56,10 @@ public final class Routes {
     public static SealedTicket withoutTailKey(SealedTicket sealed) {
         return new SealedTicket(
                 sealed.ticket().withTailKey(ByteString.EMPTY), new byte[0], new byte[0], "key");
+    }
+
+    public static SealedTicket withKv(SealedTicket sealed, KvTerms terms) {
+        return new SealedTicket(sealed.ticket().withKv(terms), new byte[0], new byte[0], "key");
     }
 
     public static Sampling sampling(long seed) {

@@ -44,6 +44,7 @@ public record WorkerDescriptor(
                 .setOwner(owner)
                 .setSeveralStages(true)
                 .setExtendedSampling(true)
+                .setGrowingReservations(true)
                 .setFlashAttention(flashAttention)
                 .setInstance(INSTANCE)
                 .setDirectLinks(relayMode != RelayMode.ALWAYS)

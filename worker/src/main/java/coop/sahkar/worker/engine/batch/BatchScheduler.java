@@ -8,6 +8,7 @@ import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.Stage;
 import coop.sahkar.worker.stage.StageShape;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.Iterator;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -15,17 +16,32 @@ import java.util.Set;
 
 /**
  * Selects the rows of the next batch: decode rows first, then prefill chunks, then draft trees,
- * each in the order in which sessions became ready. A {@link Stage#recurrent} stage alternates
- * between prefill, one chunk at a time, and either decode rows or one session's drafts.
+ * each in the order in which sessions became ready. Short prompts go before long ones and before
+ * embeddings, and a {@link PrefillPacer} shrinks chunks while sessions are decoding. A {@link
+ * Stage#recurrent} stage alternates between prefill, one chunk at a time, and either decode rows or
+ * one session's drafts.
  */
 public final class BatchScheduler {
+    /** A prompt with at most this many rows left is short. */
+    private static final int SHORT_PROMPT_ROWS = 256;
+
+    /**
+     * Short prompts take at most this many batches in a row from one other prompt, and fewer from
+     * several, so that none stalls.
+     */
+    private static final int MAX_OVERTAKES = 4;
+
     private final StageShape shape;
     private final BatchPolicy policy;
     private final BatchInput rows;
     private final Set<StageSession> ready = new LinkedHashSet<>();
     private final boolean recurrent;
     private final BatchWidthTuner widthTuner = new BatchWidthTuner();
+    private final PrefillPacer pacer = new PrefillPacer();
     private boolean lastWasPrefill;
+
+    /** The number of consecutive prefill batches in which short prompts went first. */
+    private int overtakes;
 
     public BatchScheduler(Stage stage, BatchPolicy policy, BatchInput rows) {
         this.shape = stage.shape();
@@ -75,23 +91,35 @@ public final class BatchScheduler {
         StageSession nextDecode =
                 ready.stream().filter(session -> !isPrefilling(session)).findFirst().orElse(null);
         int stages = maxRouteLength(all);
+        boolean prefillsNow = prefillPending && (nextDecode == null || !lastWasPrefill);
         if (!recurrent) {
-            pickDecodes(slices, all, stages, prefillPending, nowNanos);
-            pickPrefill(
-                    slices, shape.isHead() ? policy.enoughPrefillRows(stages) : shape.maxRows());
-        } else if (nextDecode == null || (prefillPending && !lastWasPrefill)) {
-            pickPrefill(slices, 1);
-        } else if (nextDecode.isDecoding()) {
+            pickDecodes(slices, all, stages, prefillsNow, nowNanos);
+            // Decode rows that have waited for a chunk do not wait for another in their own batch.
+            prefillsNow |= prefillPending && slices.isEmpty();
+            if (prefillsNow) {
+                pickPrefill(
+                        slices,
+                        all,
+                        shape.isHead() ? policy.enoughPrefillRows(stages) : shape.maxRows());
+            }
+        } else if (prefillsNow) {
+            pickPrefill(slices, all, 1);
+        } else if (nextDecode != null && nextDecode.isDecoding()) {
             pickDecodes(slices, all, stages, false, nowNanos);
-        } else {
+        } else if (nextDecode != null) {
             pickDrafts(nextDecode, slices, drafts);
         }
-        lastWasPrefill = nextDecode == null || (prefillPending && !lastWasPrefill);
+        lastWasPrefill = prefillsNow;
         slices.forEach(slice -> ready.add(slice.session()));
         if (!recurrent) {
             List.copyOf(ready).forEach(session -> pickDrafts(session, slices, drafts));
         }
         return new ScheduledBatch(rows, slices, drafts);
+    }
+
+    /** Records how long the last batch took. */
+    public void onComputed(long nanos) {
+        pacer.onBatch(rows.count(), lastWasPrefill, nanos);
     }
 
     private void pickDrafts(
@@ -138,19 +166,39 @@ public final class BatchScheduler {
         }
     }
 
-    private void pickPrefill(List<BatchSlice> slices, int targetRows) {
-        int capacity = policy.prefillRows(shape.maxRows(), rows.count());
+    private void pickPrefill(List<BatchSlice> slices, List<StageSession> all, int targetRows) {
+        List<StageSession> queue = prefillOrder();
+        int decoding = (int) all.stream().filter(StageSession::isPastPrompt).count();
+        int capacity =
+                Math.min(
+                        policy.prefillRows(shape.maxRows(), rows.count()),
+                        pacer.maxRows(decoding, queue.size()));
         int remaining = capacity;
-        Iterator<StageSession> queue = ready.iterator();
-        while (queue.hasNext() && remaining > 0 && capacity - remaining < targetRows) {
-            StageSession session = queue.next();
-            if (isPrefilling(session)) {
-                BatchSlice slice = session.fill(rows, shape.width(), remaining);
-                slices.add(slice);
-                remaining -= slice.count();
-                queue.remove();
+        for (StageSession session : queue) {
+            if (remaining <= 0 || capacity - remaining >= targetRows) {
+                return;
             }
+            BatchSlice slice = session.fill(rows, shape.width(), remaining);
+            slices.add(slice);
+            remaining -= slice.count();
+            ready.remove(session);
         }
+    }
+
+    /** Returns the sessions with prompt rows; short ones first, unless it is the others' turn. */
+    private List<StageSession> prefillOrder() {
+        List<StageSession> queue = ready.stream().filter(BatchScheduler::isPrefilling).toList();
+        long others = queue.stream().filter(session -> !isShort(session)).count();
+        boolean shortFirst = others < queue.size() && overtakes * others < MAX_OVERTAKES;
+        overtakes = shortFirst && others > 0 ? overtakes + 1 : 0;
+        return queue.stream()
+                .sorted(Comparator.comparing(session -> isShort(session) != shortFirst))
+                .toList();
+    }
+
+    private static boolean isShort(StageSession session) {
+        return !session.profile().background()
+                && session.remainingPromptRows() <= SHORT_PROMPT_ROWS;
     }
 
     private static int maxRouteLength(List<StageSession> all) {

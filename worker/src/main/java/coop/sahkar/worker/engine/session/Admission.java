@@ -41,16 +41,18 @@ public final class Admission {
     /**
      * Returns why a new session cannot be admitted at {@code index} of its route; null if it can.
      */
-    public @Nullable Problem checkAdmission(Ticket ticket, int index) {
+    public @Nullable Problem checkAdmission(Ticket ticket, int index, int tokens) {
         return draining
                 ? drainingProblem(ticket.stages().get(index))
-                : table.checkCapacity(ticket, index);
+                : table.checkCapacity(ticket, index, tokens);
     }
 
     /** Returns why a non-head stage cannot open a new session; null if it can. */
     public @Nullable Problem checkOpen(Open open) {
         Problem problem = checkSpan(open);
-        return problem == null ? checkAdmission(open.ticket().ticket(), open.stage()) : problem;
+        return problem == null
+                ? checkAdmission(open.ticket().ticket(), open.stage(), open.knownTokens())
+                : problem;
     }
 
     /**
@@ -59,15 +61,22 @@ public final class Admission {
     public @Nullable Problem reopen(StageSession existing, Open open) {
         Problem problem = checkSpan(open);
         if (problem == null && !table.reroute(existing, open)) {
-            problem = table.checkCapacity(open.ticket().ticket(), open.stage());
+            problem = table.checkCapacity(open.ticket().ticket(), open.stage(), open.knownTokens());
         }
         return problem;
     }
 
     /** Builds the error for a head that lacks capacity for a session's newer route. */
-    public Problem noCapacity(Ticket ticket) {
-        Problem problem = table.checkCapacity(ticket, 0);
+    public Problem noCapacity(Open open) {
+        Ticket ticket = open.ticket().ticket();
+        Problem problem = table.checkCapacity(ticket, 0, open.knownTokens());
         return problem == null ? drainingProblem(ticket.head()) : problem;
+    }
+
+    /** Builds the error with which a session is preempted; its gateway resumes it later. */
+    public Problem preemption(StageSession session) {
+        return table.overloaded(
+                "The KV cache of worker %s is full.".formatted(session.self().workerId()));
     }
 
     private @Nullable Problem checkSpan(Open open) {

@@ -1,15 +1,18 @@
 package coop.sahkar.worker.engine.session;
 
 import coop.sahkar.proto.SessionId;
+import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Map;
+import java.util.SequencedMap;
+import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One stage's prefix cache: finished sessions whose KV data is kept for a chat's next turn, oldest
- * first. Bounded in count, memory, KV cells and time.
+ * One stage's prefix cache: sessions whose KV data is kept for a chat's next turn, a retry or the
+ * end of a preemption. Bounded in count, memory, KV cells and time. The session that is evicted is
+ * the cheapest to lose: short, long unused, or one of many of its account.
  *
  * <p>llama.cpp's cost per token grows with every cell in use, whichever sequence owns it. So a
  * cached session is offloaded from the KV cache, where it would slow the others; only a few that
@@ -17,7 +20,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class PrefixCache {
     /** Maximum cached sessions per stage. */
-    static final int MAX_SESSIONS = 64;
+    static final int MAX_SESSIONS = 256;
 
     /**
      * Memory for offloaded sessions when the worker has none to spare. Like the heap, it is not
@@ -32,9 +35,12 @@ public final class PrefixCache {
     static final int SINGLE_CELLS_DIVISOR = 2;
 
     /** Caps the time to live that a head requests. */
-    public static final int MAX_TTL_MILLIS = 600_000;
+    public static final int MAX_TTL_MILLIS = 24 * 60 * 60 * 1000;
 
-    private final Map<SessionId, StageSession> sessions = new LinkedHashMap<>();
+    /** A session that has been unused for this long is worth half as much as a new one. */
+    private static final long HALF_VALUE_NANOS = TimeUnit.MINUTES.toNanos(1);
+
+    private final SequencedMap<SessionId, StageSession> sessions = new LinkedHashMap<>();
     private long maxBytes = MIN_BYTES;
 
     /** Returns the current memory limit for offloaded sessions. */
@@ -87,34 +93,40 @@ public final class PrefixCache {
         return sessions.values().stream().mapToLong(session -> session.kv().offloadedBytes()).sum();
     }
 
-    /** Returns the session to evict if a limit is exceeded; otherwise null. */
-    @Nullable StageSession nextToEvict(int kvCells) {
+    /**
+     * Returns the session to evict if a limit is exceeded; otherwise null.
+     *
+     * @param runningBytes the part of the memory that running sessions use for checkpoints
+     */
+    @Nullable StageSession nextToEvict(int kvCells, long runningBytes) {
         int divisor = residentCount() > 1 ? CELLS_DIVISOR : SINGLE_CELLS_DIVISOR;
         if (residentCells() > kvCells / divisor) {
-            return oldestResident();
+            return cheapestResident();
         }
-        if (offloadedBytes() > maxBytes) {
-            return offloaded().findFirst().orElse(null);
+        if (offloadedBytes() + runningBytes > maxBytes) {
+            return cheapest(sessions.values().stream().filter(s -> s.kv().offloadedBytes() > 0));
         }
-        return count() > MAX_SESSIONS ? oldest() : null;
+        return count() > MAX_SESSIONS ? cheapest(sessions.values().stream()) : null;
     }
 
-    /** Returns the session cached longest. The cache must not be empty. */
-    StageSession oldest() {
-        return sessions.values().iterator().next();
+    /** Returns the resident session to evict first; null if there is none. */
+    @Nullable StageSession cheapestResident() {
+        return cheapest(resident());
     }
 
-    /** Returns the oldest resident session; null if there is none. */
-    @Nullable StageSession oldestResident() {
-        return resident().findFirst().orElse(null);
+    private @Nullable StageSession cheapest(Stream<StageSession> candidates) {
+        return candidates.min(Comparator.comparingDouble(this::value)).orElse(null);
+    }
+
+    private double value(StageSession session) {
+        long ageNanos =
+                sessions.lastEntry().getValue().lastActiveNanos() - session.lastActiveNanos();
+        double accountSessions = 1.0 + Math.max(0, session.ticket().kv().cachedSessions());
+        return session.held() / accountSessions / (HALF_VALUE_NANOS + Math.max(0, ageNanos));
     }
 
     private Stream<StageSession> resident() {
         return sessions.values().stream().filter(session -> !session.kv().isOffloaded());
-    }
-
-    private Stream<StageSession> offloaded() {
-        return sessions.values().stream().filter(session -> session.kv().isOffloaded());
     }
 
     List<StageSession> expired(long nowNanos) {

@@ -261,7 +261,7 @@ public final class SessionDrafts {
     }
 
     private int unusedReservation() {
-        return session.ticket().maxPositions() - session.end();
+        return session.reservedCells() - session.end();
     }
 
     /** True once after an accepted draft was found missing. */
@@ -300,8 +300,9 @@ public final class SessionDrafts {
             Node<Row> node = waiting.iterator().next();
             waiting.remove(node);
             boolean hasCell =
-                    tree.cells() < unusedReservation()
-                            || pool.spareCells() + unusedReservation() > 0;
+                    node.position() < session.reservedCells()
+                            && (tree.cells() < unusedReservation()
+                                    || pool.spareCells() + unusedReservation() > 0);
             if (!hasCell || !tree.place(node, rows)) {
                 tree.remove(node);
             } else if (session.index() > 0) {

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.engine.session;
 
+import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Ticket;
@@ -22,9 +23,10 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A stage's sessions and their KV cache reservations. On admission a session reserves one sequence
- * and a KV cell for each position its ticket allows, so it cannot run out of capacity later. Cached
- * sessions reserve nothing and are evicted on demand.
+ * A stage's sessions and their KV cache reservations. On admission a session reserves one sequence,
+ * and KV cells for its tokens and an allowance; the reservation then {@linkplain #grow grows}. A
+ * route with an older worker reserves every position that its ticket allows. Cached sessions
+ * reserve nothing and are evicted on demand.
  */
 public final class SessionTable {
     private final Stage stage;
@@ -71,8 +73,8 @@ public final class SessionTable {
         return prefixCache.all();
     }
 
-    /** Returns why a session cannot be admitted; null if it can. */
-    @Nullable Problem checkCapacity(Ticket ticket, int index) {
+    /** Returns why a session with this many tokens cannot be admitted; null if it can. */
+    @Nullable Problem checkCapacity(Ticket ticket, int index, int tokens) {
         String worker = ticket.stages().get(index).workerId();
         int free = shape.kvCells() - reserved;
         if (ticket.maxPositions() > shape.kvCells()) {
@@ -81,10 +83,10 @@ public final class SessionTable {
                     "The session needs %d tokens of KV cache; worker %s has %d in total."
                             .formatted(ticket.maxPositions(), worker, shape.kvCells()));
         }
-        if (ticket.maxPositions() > free) {
+        if (ticket.reservation(tokens) > free) {
             return overloaded(
                     "Worker %s has %d tokens of KV cache free and the session needs %d."
-                            .formatted(worker, free, ticket.maxPositions()));
+                            .formatted(worker, free, ticket.reservation(tokens)));
         }
         if (sessions.size() >= shape.maxSequences()) {
             return overloaded(
@@ -97,14 +99,81 @@ public final class SessionTable {
     public StageSession open(StageMessage.Open open, long nowNanos) {
         Ticket ticket = open.ticket().ticket();
         freeSequence();
-        reclaimCells(ticket.maxPositions());
+        int cells = ticket.reservation(open.knownTokens());
+        reclaimCells(cells);
         BoundaryLog log =
                 open.stage() + 1 < ticket.stages().size() ? new BoundaryLog(logBudget) : null;
         StageSession session = new StageSession(stage, sequences, log, open, nowNanos);
-        copySharedPrefix(session);
         sessions.put(ticket.session(), session);
-        reserve(ticket.maxPositions());
+        copySharedPrefix(session);
+        reserve(session, cells, false);
         return session;
+    }
+
+    /**
+     * Extends a session's reservation if its queued rows come near the end of it.
+     *
+     * @return null on success; otherwise the session to preempt first, which may be this one
+     */
+    public @Nullable StageSession grow(StageSession session) {
+        Ticket ticket = session.ticket();
+        int margin = KvTerms.allowance(ticket.maxPositions()) / 2;
+        int needed = Math.min(ticket.maxPositions(), session.end() + margin);
+        if (needed <= session.reservedCells()) {
+            return null;
+        }
+        int available = shape.kvCells() - reserved + session.reservedCells();
+        if (needed > available) {
+            return preemptionVictim(session);
+        }
+        reserve(session, Math.min(available, ticket.reservation(needed)), true);
+        return null;
+    }
+
+    /**
+     * Returns the session whose account uses the most cells. A session is safe until it has used
+     * the allowance that it was admitted with, so every admission makes progress.
+     */
+    private StageSession preemptionVictim(StageSession grower) {
+        StageSession victim = grower;
+        for (StageSession other : sessions.values()) {
+            boolean eligible =
+                    other.hasGrown() && other.ticket().kv().grows() && other.state().isActive();
+            if (eligible && accountCells(other) > accountCells(victim)) {
+                victim = other;
+            }
+        }
+        return victim;
+    }
+
+    private static long accountCells(StageSession session) {
+        return (long) session.reservedCells()
+                * Math.max(1, session.ticket().kv().runningSessions());
+    }
+
+    /** Saves a hybrid model's state if the head asked for a checkpoint at the current length. */
+    public void checkpointIfDue(StageSession session) {
+        if (session.profile().checkpoints().contains(session.held())) {
+            checkpoint(session);
+        }
+    }
+
+    /** Checkpoints share the prefix cache's memory, and those of running sessions come first. */
+    private void checkpoint(StageSession session) {
+        long others = runningBytes() - session.kv().offloadedBytes();
+        session.kv().checkpoint(prefixCache.maxBytes() - others);
+        trimCache();
+    }
+
+    private long runningBytes() {
+        return sessions.values().stream()
+                .filter(session -> !session.kv().isOffloaded())
+                .mapToLong(session -> session.kv().offloadedBytes())
+                .sum();
+    }
+
+    private void trimCache() {
+        while (evict(prefixCache.nextToEvict(shape.kvCells(), runningBytes()))) {}
     }
 
     /**
@@ -121,9 +190,10 @@ public final class SessionTable {
             int common =
                     past == null
                             ? 0
-                            : Math.min(
-                                    maxShared,
-                                    Math.min(other.committedEnd(), past.commonPrefixLength(start)));
+                            : other.kv()
+                                    .separablePrefix(
+                                            Math.min(maxShared, past.commonPrefixLength(start)),
+                                            other.committedEnd());
             if (common >= (best == null ? SharedPrefix.MIN_POSITIONS : best.positions())) {
                 best = new SharedPrefix(other.id(), other.epoch(), common);
             }
@@ -148,10 +218,11 @@ public final class SessionTable {
                 || !mayShare(other.ticket(), session.ticket())) {
             return;
         }
-        int shared = Math.min(prefix.positions(), other.committedEnd());
-        if (shared > 0 && session.kv().copyPrefix(other.kv(), shared)) {
+        int shared = other.kv().separablePrefix(prefix.positions(), other.committedEnd());
+        if (shared > 0 && session.kv().copyPrefix(other.kv(), other.held(), shared)) {
             session.adoptPositions(shared, other.tokens(shared));
             meter.rowsReused.addAndGet(shared);
+            checkpoint(session);
         }
     }
 
@@ -163,7 +234,7 @@ public final class SessionTable {
     /** Frees a sequence for one more session, at the cost of a cached session or of drafts. */
     private void freeSequence() {
         while (sessions.size() + prefixCache.residentCount() >= shape.maxSequences()) {
-            if (!evict(prefixCache.oldestResident())) {
+            if (!evict(prefixCache.cheapestResident())) {
                 throw new IllegalStateException("more sessions than sequences");
             }
         }
@@ -212,9 +283,18 @@ public final class SessionTable {
      */
     public boolean reroute(StageSession session, StageMessage.Open open) {
         boolean wasCached = session.isCached();
-        int reservedBefore = wasCached ? 0 : session.ticket().maxPositions();
-        int delta = open.ticket().ticket().maxPositions() - reservedBefore;
-        if (delta > shape.kvCells() - reserved
+        Ticket ticket = open.ticket().ticket();
+        // A repair keeps what the session has, so that it cannot fail for lack of an allowance.
+        boolean keepsCells =
+                !wasCached
+                        && ticket.kv().grows()
+                        && open.knownTokens() <= session.reservedCells()
+                        && open.cachedPrefix().turn() == session.turn();
+        int cells =
+                keepsCells
+                        ? Math.min(session.reservedCells(), ticket.maxPositions())
+                        : ticket.reservation(open.knownTokens());
+        if (cells - session.reservedCells() > shape.kvCells() - reserved
                 || (wasCached && sessions.size() >= shape.maxSequences())) {
             return false;
         }
@@ -232,26 +312,25 @@ public final class SessionTable {
         } else {
             meter.reopened.incrementAndGet();
         }
-        reserve(delta);
+        reserve(session, cells, keepsCells && session.hasGrown());
         return true;
     }
 
-    /**
-     * Moves a finished session to the prefix cache, where it stays until it expires or is evicted.
-     */
-    public void moveToCache(StageSession session, long expiresAtNanos) {
+    /** Moves a session to the prefix cache, where it stays until it expires or is evicted. */
+    public void moveToCache(StageSession session, long nowNanos, long expiresAtNanos) {
         sessions.remove(session.id());
+        session.touch(nowNanos);
         session.markCached(expiresAtNanos);
-        offload(session, prefixCache.maxBytes());
+        offload(session, prefixCache.maxBytes() - runningBytes());
         prefixCache.add(session);
-        reserve(-session.ticket().maxPositions());
-        while (evict(prefixCache.nextToEvict(shape.kvCells()))) {}
+        reserve(session, 0, false);
+        trimCache();
     }
 
     /** Sets the unused lent memory that the prefix cache may use. */
     public void setSpareBytes(long bytes) {
         prefixCache.setSpareBytes(bytes);
-        while (evict(prefixCache.nextToEvict(shape.kvCells()))) {}
+        trimCache();
     }
 
     /** Offloads a session's KV data, unless that needs more than {@code maxBytes}. */
@@ -278,9 +357,7 @@ public final class SessionTable {
 
     /** Evicts all cached sessions. */
     public void clearCache() {
-        while (prefixCache.count() > 0) {
-            remove(prefixCache.oldest());
-        }
+        prefixCache.all().forEach(this::remove);
     }
 
     /** Returns the time until a cached session expires; {@code Long.MAX_VALUE} if there is none. */
@@ -301,13 +378,14 @@ public final class SessionTable {
         if (sequence != SessionKv.NO_SEQUENCE) {
             sequences.release(sequence);
         }
-        reserve(wasCached ? 0 : -session.ticket().maxPositions());
+        reserve(session, 0, false);
     }
 
-    private void reserve(int delta) {
-        reserved += delta;
+    private void reserve(StageSession subject, int cells, boolean grown) {
+        reserved += cells - subject.reservedCells();
+        subject.setReservation(cells, grown);
         while (reserved + prefixCache.residentCells() > shape.kvCells()
-                && evict(prefixCache.oldestResident())) {}
+                && evict(prefixCache.cheapestResident())) {}
         reclaimCells(0);
         sequences.share(
                 sessions.size() + prefixCache.residentCount(), sessions.size(), unreservedCells());
@@ -321,7 +399,7 @@ public final class SessionTable {
         meter.sessions.set(sessions.size());
     }
 
-    private Problem overloaded(String message) {
+    Problem overloaded(String message) {
         return new Problem(
                 Problem.Kind.OVERLOADED,
                 message + " Try again in a moment.",

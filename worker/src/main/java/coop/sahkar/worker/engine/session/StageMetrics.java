@@ -36,6 +36,7 @@ public final class StageMetrics {
     public final AtomicLong resendRequests = new AtomicLong();
     public final AtomicLong resentFrames = new AtomicLong();
     public final AtomicLong repairs = new AtomicLong();
+    public final AtomicLong preemptions = new AtomicLong();
     final AtomicLong reopened = new AtomicLong();
     public final AtomicLong rowsRecomputed = new AtomicLong();
     final AtomicLong rowsReused = new AtomicLong();
@@ -229,7 +230,8 @@ public final class StageMetrics {
                 rowsTransferred.get(),
                 kvTransferFailures.get(),
                 drafts.get(),
-                draftsAccepted.get());
+                draftsAccepted.get(),
+                preemptions.get());
     }
 
     private void recordDecode(long nowNanos, long nanos) {

@@ -15,6 +15,7 @@ import coop.sahkar.worker.head.PastTurn;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.CachedPrefix;
 import coop.sahkar.worker.stage.FrameSlicer;
+import coop.sahkar.worker.stage.GenerationProfile;
 import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.SequencePool;
 import coop.sahkar.worker.stage.Stage;
@@ -38,17 +39,17 @@ import org.jspecify.annotations.Nullable;
  * is tracked by position, and no state stands for waiting on a particular frame or token.
  *
  * <p>A session starts in {@code Running}. These are its {@linkplain SessionState states} and
- * transitions; all four transition throws {@link IllegalStateException}.
+ * transitions; any other transition throws {@link IllegalStateException}.
  *
  * <pre>
  * Running    → Running     a newer route is opened
  *            → AwaitingKv  this stage replaces a leaving worker and requests its KV cache
  *            → Migrating   a newer route replaces this stage, whose worker is leaving
- *            → Cached      the generation has finished and the head wants its prefix kept
+ *            → Cached      the generation has finished, or was cancelled or preempted
  * AwaitingKv → Running     the transfer completes or fails, or a newer route is opened
  *            → Migrating, Cached   as from Running; the transfer is dropped
  * Migrating  → Running     a newer route returns here before the KV cache is offloaded
- * Cached     → Running     the chat's next turn is opened
+ * Cached     → Running     the chat's next turn is opened, or the generation resumes
  * all four   → Closed      the session ends, fails, expires or is evicted; this state is final
  * </pre>
  */
@@ -69,6 +70,17 @@ public final class StageSession {
     private boolean encryptedRoute;
 
     private CachedPrefix retention;
+    private GenerationProfile profile;
+
+    /** The KV cells reserved for the session; 0 while it is cached. */
+    private int reservedCells;
+
+    /** Whether the reservation has grown since the session was admitted. */
+    private boolean hasGrown;
+
+    /** Whether the last rows that it computed on this route asked for a token. */
+    private boolean pastPrompt;
+
     private @Nullable HeadGeneration generation;
     private @Nullable PastTurn pastTurn;
     private final TokenHistory tokens;
@@ -109,6 +121,7 @@ public final class StageSession {
         this.cipher = cipherFor(open, vocabularySize);
         this.encryptedRoute = open.secrets() != null;
         this.retention = open.cachedPrefix();
+        this.profile = open.profile();
         this.highWaterMark = retention.maxPositions();
         this.lastActiveNanos = nowNanos;
         this.downstreamState = new DownstreamState(isRenewedRoute());
@@ -167,6 +180,35 @@ public final class StageSession {
         return retention;
     }
 
+    public GenerationProfile profile() {
+        return profile;
+    }
+
+    public int reservedCells() {
+        return reservedCells;
+    }
+
+    void setReservation(int cells, boolean grown) {
+        reservedCells = cells;
+        hasGrown = grown;
+    }
+
+    boolean hasGrown() {
+        return hasGrown;
+    }
+
+    /** True if the session is generating tokens, even if none of its rows is here now. */
+    public boolean isPastPrompt() {
+        return pastPrompt;
+    }
+
+    /**
+     * Returns how many prompt rows are left; {@code Integer.MAX_VALUE} if the head has not said.
+     */
+    public int remainingPromptRows() {
+        return profile.tokens() == 0 ? Integer.MAX_VALUE : Math.max(profile.tokens(), end) - held;
+    }
+
     /** Ends the generation and keeps the KV data as a cached prefix until {@code untilNanos}. */
     void markCached(long untilNanos) {
         transitionTo(new Cached(untilNanos));
@@ -222,6 +264,8 @@ public final class StageSession {
         cipher = cipherFor(open, vocabularySize);
         encryptedRoute = open.secrets() != null;
         retention = open.cachedPrefix();
+        profile = open.profile();
+        pastPrompt = false;
         if (log != null) {
             log.setIdle(false);
         }
@@ -524,13 +568,14 @@ public final class StageSession {
     public BatchSlice fill(BatchInput rows, int width, int maxRows) {
         int row = rows.count();
         long arrived = waiting.firstArrivedNanos();
+        int limit = Math.min(maxRows, profile.rowsToCheckpoint(held));
         Frame frame = waiting.first();
-        if (frame.drafts() > 0 && frame.endPosition() - held > maxRows) {
+        if (frame.drafts() > 0 && frame.endPosition() - held > limit) {
             dropWaiting(frame.confirmedEnd()); // draft tokens are not worth a separate batch
             frame = waiting.first();
         }
         int from = held - frame.firstPosition();
-        int count = Math.min(frame.tokens().length - from, maxRows);
+        int count = Math.min(frame.tokens().length - from, limit);
         boolean last = from + count == frame.tokens().length;
         boolean wantToken = last && frame.wantToken() && held < frame.confirmedEnd();
         int draftCount = wantToken ? frame.drafts() : 0;
@@ -567,6 +612,7 @@ public final class StageSession {
                 slice.endPosition()
                         - slice.drafts()); // replacing a rejected draft token is not recomputation
         held = slice.endPosition();
+        pastPrompt = slice.wantToken();
         drafts = UnverifiedDrafts.ofLast(slice.drafts(), slice.tokens(), held);
         if (downstream() == null) {
             tokens.put(slice.firstPosition(), slice.tokens(), ticket().maxPositions());

@@ -34,6 +34,7 @@ package coop.sahkar.worker.engine.session;
  * @param kvTransferFailures sessions whose KV cache transfer failed and that were recomputed
  * @param drafts draft tokens sent by this head
  * @param draftsAccepted draft tokens accepted; each saved one round trip
+ * @param preemptions sessions that were paused because the KV cache was full
  */
 public record StageStats(
         int kvCells,
@@ -64,4 +65,5 @@ public record StageStats(
         long rowsTransferred,
         long kvTransferFailures,
         long drafts,
-        long draftsAccepted) {}
+        long draftsAccepted,
+        long preemptions) {}

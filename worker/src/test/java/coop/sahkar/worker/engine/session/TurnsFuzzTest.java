@@ -2,7 +2,9 @@ package coop.sahkar.worker.engine.session;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.RouteStage;
+import coop.sahkar.proto.SessionId;
 import coop.sahkar.testing.StricterInCampaign;
 import coop.sahkar.worker.engine.RecordingSink;
 import coop.sahkar.worker.engine.RingSimulation;
@@ -33,6 +35,7 @@ class TurnsFuzzTest {
     private static final int SEEDS = Boolean.getBoolean("sahkar.campaign") ? 4_000 : 100;
     private static final int MAX_TOKENS = 20;
     private static final int TURNS = 12;
+    private static final int END_OF_MESSAGE = 0;
     private static final int CACHE_TTL_MILLIS = 300_000;
     private static final long TOO_LARGE_TO_OFFLOAD = PrefixCache.MIN_BYTES + 1;
 
@@ -42,6 +45,7 @@ class TurnsFuzzTest {
         int[] tokens = new int[0];
         String account = "one";
         int epoch;
+        int cachedSessions;
 
         Chat(long session) {
             this.session = session;
@@ -178,6 +182,97 @@ class TurnsFuzzTest {
         assertThat(computed(ring)).isEqualTo(before.stream().map(n -> n + all).toList());
         assertThat(Objects.requireNonNull(sink.end).reusedTokens()).isZero();
         assertThat(ring.worker("w1").stats().rowsReused()).isZero();
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void aRetryContinuesWhereACancelledPrefillStopped(boolean recurrent) {
+        RingSimulation ring = ring(1, 100_000);
+        ring.recurrent = recurrent;
+        ring.with(Routes.even(3), 1000, 4);
+        Chat chat = new Chat(6);
+        int[] prompt = Routes.prompt(400, 5);
+        RecordingSink cancelled = startTurn(ring, chat, Routes.even(3), prompt);
+        while (cancelled.prefilled.isEmpty() || cancelled.prefilled.getLast() < 200) {
+            assertThat(ring.step()).isTrue();
+        }
+        ring.worker("w0").core.cancel(new SessionId(0, chat.session), chat.epoch);
+        ring.settle();
+
+        RecordingSink retry = runTurn(ring, chat, Routes.even(3), prompt);
+
+        assertThat(Objects.requireNonNull(retry.end).reusedTokens()).isGreaterThanOrEqualTo(200);
+        assertThat(computed(ring)).containsOnly(prompt.length + retry.tokens.size() - 1);
+    }
+
+    @Test
+    void aHybridModelResumesAtAMessageBoundary() {
+        RingSimulation ring = ring(1, 100_000);
+        ring.recurrent = true;
+        ring.with(Routes.even(3), 1000, 4);
+        int[] system = message(200, 5);
+        int[] history = concat(system, message(50, 6));
+        Chat chat = new Chat(2);
+        runTurn(ring, chat, Routes.even(3), concat(history, Routes.prompt(3, 7)));
+
+        // The template drops the reasoning, so the response is not part of the next prompt.
+        history = concat(history, message(10, 8));
+        assertReuses(ring, chat, concat(history, Routes.prompt(30, 9)), 250);
+        assertReuses(ring, chat, concat(history, Routes.prompt(30, 10)), 260);
+        Chat second = new Chat(4);
+        second.epoch = 1;
+        assertReuses(
+                ring, second, concat(system, concat(Routes.prompt(5, 6), message(9, 11))), 200);
+
+        ring.advance(CACHE_TTL_MILLIS + 1_000);
+        GenerationRingTest.assertAllFree(ring);
+    }
+
+    private static int[] message(int length, int salt) {
+        return concat(Routes.prompt(length - 1, salt), new int[] {END_OF_MESSAGE});
+    }
+
+    private static void assertReuses(RingSimulation ring, Chat chat, int[] prompt, int reused) {
+        List<Integer> before = computed(ring);
+        RecordingSink sink = runTurn(ring, chat, Routes.even(3), prompt);
+        int rows = prompt.length - reused + sink.tokens.size() - 1;
+        assertThat(Objects.requireNonNull(sink.end).reusedTokens()).isEqualTo(reused);
+        assertThat(computed(ring)).isEqualTo(before.stream().map(n -> n + rows).toList());
+    }
+
+    @Test
+    void anyNumberOfTinySessionsLeavesALongChatCached() {
+        RingSimulation ring = ring(1, 100_000).with(Routes.even(1), 1000, 4);
+        Chat chat = new Chat(6);
+        runTurn(ring, chat, Routes.even(1), Routes.prompt(400, 5));
+        for (int i = 0; i < 2 * PrefixCache.MAX_SESSIONS; i++) {
+            startTurn(ring, new Chat(100 + i), Routes.even(1), Routes.prompt(5, i));
+            ring.settle();
+        }
+        assertThat(ring.worker("w0").stats().cachedSessions()).isEqualTo(PrefixCache.MAX_SESSIONS);
+
+        int[] next = concat(chat.tokens, Routes.prompt(7, 6));
+        RecordingSink sink = runTurn(ring, chat, Routes.even(1), next);
+        assertThat(Objects.requireNonNull(sink.end).reusedTokens()).isEqualTo(next.length - 8);
+    }
+
+    @Test
+    void anAccountWithManyCachedChatsLosesItsOwnFirst() {
+        RingSimulation ring =
+                ring(3, 100_000)
+                        .withOffloadBytes(PrefixCache.MIN_BYTES / 250)
+                        .with(Routes.even(1), 1000, 4);
+        Chat modest = new Chat(2);
+        runTurn(ring, modest, Routes.even(1), Routes.prompt(100, 2));
+        for (int i = 0; i < 4; i++) {
+            Chat busy = new Chat(10 + i);
+            busy.cachedSessions = 1 + i;
+            runTurn(ring, busy, Routes.even(1), Routes.prompt(100, 10 + i));
+        }
+
+        int[] next = concat(modest.tokens, Routes.prompt(7, 6));
+        RecordingSink sink = runTurn(ring, modest, Routes.even(1), next);
+        assertThat(Objects.requireNonNull(sink.end).reusedTokens()).isEqualTo(next.length - 8);
     }
 
     @Test
@@ -322,6 +417,9 @@ class TurnsFuzzTest {
             boolean edited = random.nextInt(4) == 0;
             int kept = edited ? random.nextInt(chat.tokens.length + 1) : chat.tokens.length;
             int[] message = Routes.prompt(1 + random.nextInt(8), random.nextInt(50));
+            if (message.length > 2) {
+                message[message.length - 2] = END_OF_MESSAGE;
+            }
             int[] prompt = concat(Arrays.copyOf(chat.tokens, kept), message);
             RecordingSink sink =
                     startTurn(ring, chat, routeWithSomeSpares(route, spares, random), prompt);
@@ -373,7 +471,14 @@ class TurnsFuzzTest {
         int maxPositions = prompt.length + MAX_TOKENS;
         GenerationStart start =
                 Routes.start(
-                        Routes.ticket(chat.session, chat.epoch, route, maxPositions, chat.account),
+                        Routes.withKv(
+                                Routes.ticket(
+                                        chat.session,
+                                        chat.epoch,
+                                        route,
+                                        maxPositions,
+                                        chat.account),
+                                new KvTerms(0, 1, chat.cachedSessions)),
                         chat.session,
                         prompt,
                         MAX_TOKENS,

@@ -181,7 +181,7 @@ final class Invariants {
         int reserved = 0;
         List<SessionSnapshot> sessions = stage.engine().sessions();
         for (SessionSnapshot session : sessions) {
-            reserved += session.maxPositions();
+            reserved += session.reservedCells();
             if (session.isOffloaded()) {
                 continue; // migrating to another worker
             }
@@ -214,7 +214,7 @@ final class Invariants {
         boolean exclusive = sequences.add(session.sequence());
         int cells = stage.model().cells(session.sequence());
         require(
-                exclusive && cells == session.held() && session.end() <= session.maxPositions(),
+                exclusive && cells == session.held() && session.end() <= session.reservedCells(),
                 "on %s session %s reports %d positions held and %d queued; the KV cache has %d",
                 workerId,
                 session.session(),

@@ -1,0 +1,40 @@
+package coop.sahkar.worker.stage;
+
+import java.util.List;
+
+/**
+ * What a head tells the other stages about a generation, so that they can reserve, schedule and
+ * cache it.
+ *
+ * @param tokens the number of prompt tokens and committed tokens; 0 from older heads
+ * @param cacheMillis how long a stage may cache the session if it preempts it
+ * @param background whether its rows wait for those of interactive sessions
+ * @param checkpoints the lengths at which a hybrid model saves its recurrent state, ascending
+ */
+public record GenerationProfile(
+        int tokens, int cacheMillis, boolean background, List<Integer> checkpoints) {
+    /** What an older head sends. */
+    public static final GenerationProfile NONE = new GenerationProfile(0, 0, false, List.of());
+
+    /** The most checkpoints that a head names, and that a session keeps. */
+    public static final int MAX_CHECKPOINTS = 8;
+
+    public GenerationProfile {
+        checkpoints = List.copyOf(checkpoints);
+    }
+
+    /** Returns a copy for a later point in the same generation. */
+    public GenerationProfile withTokens(int count) {
+        return new GenerationProfile(count, cacheMillis, background, checkpoints);
+    }
+
+    /** Returns how many rows may be computed after {@code held} before a checkpoint is due. */
+    public int rowsToCheckpoint(int held) {
+        for (int length : checkpoints) {
+            if (length > held) {
+                return length - held;
+            }
+        }
+        return Integer.MAX_VALUE;
+    }
+}
