@@ -16,6 +16,7 @@ import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.governance.ledger.LedgerPolicy;
+import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
@@ -451,7 +452,16 @@ class CoordinatorTest {
         awaitReady();
         RouteQuery query =
                 new RouteQuery(
-                        model, 64, Set.of(), List.of(), null, 0, "", List.of("top_a"), List.of());
+                        model,
+                        64,
+                        Set.of(),
+                        List.of(),
+                        null,
+                        0,
+                        "",
+                        List.of("top_a"),
+                        List.of(),
+                        KvTerms.FIXED);
         assertThat(coordinator.routes().select(query))
                 .isInstanceOfSatisfying(
                         RouteResult.NoRoute.class,

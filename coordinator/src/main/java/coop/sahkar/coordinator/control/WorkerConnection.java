@@ -59,6 +59,7 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
     private RelayWish relayMode = RelayWish.RELAY_WISH_UNSPECIFIED;
     private boolean supportsMultipleStages;
     private boolean extendedSampling;
+    private boolean growingReservations;
     private ByteString tailKey = ByteString.EMPTY;
     private boolean flashAttention;
     private boolean directLinks;
@@ -144,6 +145,7 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
             relayMode = hello.getRelay();
             supportsMultipleStages = hello.getSeveralStages();
             extendedSampling = hello.getExtendedSampling();
+            growingReservations = hello.getGrowingReservations();
             tailKey = hello.getTailKey();
             flashAttention = hello.getFlashAttention();
             instance = hello.getInstance();
@@ -192,7 +194,7 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
         lease = leases().attached(id, supportsMultipleStages, admittedAtMillis);
         leases().setExtendedSampling(id, lease, extendedSampling);
         leases().setTailKey(id, lease, tailKey);
-        leases().setTraits(id, lease, new WorkerTraits(flashAttention, false));
+        leases().setTraits(id, lease, new WorkerTraits(flashAttention, false, growingReservations));
         clockSentAtMillis = admittedAtMillis;
         sentCoordinators = List.copyOf(welcome.getCoordinatorsList());
         send(CoordinatorMessage.newBuilder().setWelcome(welcome).build());
@@ -279,7 +281,8 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
                         lease,
                         new WorkerTraits(
                                 flashAttention,
-                                stopsIn > 0 && stopsIn <= WorkerTraits.NOTICE_SECONDS));
+                                stopsIn > 0 && stopsIn <= WorkerTraits.NOTICE_SECONDS,
+                                growingReservations));
         boolean changed =
                 leases().onReport(
                                 workerId,

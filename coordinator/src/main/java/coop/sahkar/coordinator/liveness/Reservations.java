@@ -38,7 +38,7 @@ final class Reservations {
                             .filter(stage -> stage.workerId().equals(workerId))
                             .map(stage -> new ShardKey(ticket.modelId(), stage.span()))
                             .toList();
-            this.positions = ticket.maxPositions();
+            this.positions = ticket.reservation(ticket.kv().expectedTokens());
             this.routedAtMillis = routedAtMillis;
         }
     }

@@ -180,8 +180,22 @@ public final class PoolRouteRepairer implements RouteRepairer {
                         .withMultiStage(multiStageWorkers(current, surviving));
         long now = liveness.clockMillis();
         LinkCosts linkCosts = losses.withPenalties(new MeasuredLinkCosts(latencies, now), now);
-        return RepairRouter.route(
-                current.blockCount(), surviving, offers, keepHead, terms, linkCosts);
+        return growth(current)
+                .route(
+                        offers,
+                        usable ->
+                                RepairRouter.route(
+                                        current.blockCount(),
+                                        surviving,
+                                        usable,
+                                        keepHead,
+                                        terms,
+                                        linkCosts));
+    }
+
+    private GrowingOffers growth(Ticket current) {
+        return new GrowingOffers(
+                liveness.holders(current.modelId()), current.kv(), current.maxPositions());
     }
 
     /**
@@ -258,7 +272,8 @@ public final class PoolRouteRepairer implements RouteRepairer {
                                 unixMillis.getAsLong() + state.policy().ticketLifetimeMillis(),
                                 state.placement().generation(),
                                 current.extendedSampling())
-                        .withServedBy(current.servedBy());
+                        .withServedBy(current.servedBy())
+                        .withKv(growth(current).termsFor(route));
         liveness.leases().onRerouted(current, next, liveness.clockMillis());
         return new SignedRoute(sealer.seal(next.withTailKey(liveness.leases().tailKey(stages))));
     }

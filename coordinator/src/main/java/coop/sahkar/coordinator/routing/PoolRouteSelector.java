@@ -101,9 +101,12 @@ public final class PoolRouteSelector implements RouteSelector {
         long now = liveness.clockMillis();
         LinkCosts linkCosts = losses.withPenalties(new MeasuredLinkCosts(latencies, now), now);
         int blocks = model.manifest().blockCount();
+        GrowingOffers growth = new GrowingOffers(holders, request.kv(), positions);
+        Function<List<StageOffer>, Optional<Router.Route>> search =
+                usable -> Router.route(blocks, usable, terms, linkCosts);
         Optional<Router.Route> route =
-                Router.route(blocks, StageOffers.withoutLeaving(offers, holders), terms, linkCosts)
-                        .or(() -> Router.route(blocks, offers, terms, linkCosts));
+                growth.route(StageOffers.withoutLeaving(offers, holders), search)
+                        .or(() -> growth.route(offers, search));
         if (route.isEmpty()) {
             boolean needsUpgrade =
                     !hasRoute(model, offers, multiStage, 0) && hasRoute(model, all, multiStage, 0);
@@ -113,7 +116,7 @@ public final class PoolRouteSelector implements RouteSelector {
                             : explainNoRoute(state, model, request, offers, multiStage, positions));
         }
         List<StageOffer> stages = route.get().stages();
-        return new RouteResult.Found(sign(state, model, stages, id, request, positions));
+        return new RouteResult.Found(sign(state, model, stages, id, request, growth));
     }
 
     private List<StageOffer> offers(
@@ -154,7 +157,7 @@ public final class PoolRouteSelector implements RouteSelector {
             List<StageOffer> route,
             SessionId session,
             RouteQuery request,
-            int positions) {
+            GrowingOffers growth) {
         List<RouteStage> stages =
                 route.stream()
                         .map(o -> new RouteStage(o.workerId(), o.endpoint(), o.span()))
@@ -167,11 +170,12 @@ public final class PoolRouteSelector implements RouteSelector {
                                 model.manifest().blockCount(),
                                 stages,
                                 request.cacheScope(),
-                                positions,
+                                growth.maxPositions(),
                                 clock.latestUnixMillis() + state.policy().ticketLifetimeMillis(),
                                 state.placement().generation(),
                                 !request.extendedSampling().isEmpty())
-                        .withServedBy(request.servedBy());
+                        .withServedBy(request.servedBy())
+                        .withKv(growth.termsFor(route));
         liveness.leases().onRouted(ticket, liveness.clockMillis());
         return new SignedRoute(sealer.seal(ticket.withTailKey(liveness.leases().tailKey(stages))));
     }

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.routing;
 
+import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.SessionId;
 import java.util.List;
 import java.util.Set;
@@ -21,6 +22,7 @@ import org.jspecify.annotations.Nullable;
  *     prefixes among sessions with the same value
  * @param extendedSampling the request's parameters that need workers with extended sampling
  * @param servedBy the names of the accounts whose workers may be used; empty for any
+ * @param kv how the session competes for KV cache
  */
 public record RouteQuery(
         String model,
@@ -31,7 +33,8 @@ public record RouteQuery(
         int epoch,
         String cacheScope,
         List<String> extendedSampling,
-        List<String> servedBy) {
+        List<String> servedBy,
+        KvTerms kv) {
 
     /**
      * The bonus for keeping a stage that holds the session, in microseconds per token: 200 ms of
@@ -55,7 +58,17 @@ public record RouteQuery(
             @Nullable SessionId session,
             int epoch,
             String cacheScope) {
-        this(model, positions, avoid, prefer, session, epoch, cacheScope, List.of(), List.of());
+        this(
+                model,
+                positions,
+                avoid,
+                prefer,
+                session,
+                epoch,
+                cacheScope,
+                List.of(),
+                List.of(),
+                KvTerms.FIXED);
     }
 
     /** Returns a request for the first route of a new session. */
@@ -75,7 +88,8 @@ public record RouteQuery(
                 lastEpoch,
                 cacheScope,
                 extendedSampling,
-                servedBy);
+                servedBy,
+                kv);
     }
 
     /**
@@ -92,12 +106,36 @@ public record RouteQuery(
                 epoch + 1,
                 cacheScope,
                 extendedSampling,
-                servedBy);
+                servedBy,
+                kv);
     }
 
     public RouteQuery withCacheScope(String scope) {
         return new RouteQuery(
-                model, positions, avoid, prefer, session, epoch, scope, extendedSampling, servedBy);
+                model,
+                positions,
+                avoid,
+                prefer,
+                session,
+                epoch,
+                scope,
+                extendedSampling,
+                servedBy,
+                kv);
+    }
+
+    public RouteQuery withKv(KvTerms terms) {
+        return new RouteQuery(
+                model,
+                positions,
+                avoid,
+                prefer,
+                session,
+                epoch,
+                cacheScope,
+                extendedSampling,
+                servedBy,
+                terms);
     }
 
     public RouteQuery withPositions(int newPositions) {
@@ -110,7 +148,8 @@ public record RouteQuery(
                 epoch,
                 cacheScope,
                 extendedSampling,
-                servedBy);
+                servedBy,
+                kv);
     }
 
     public RouteQuery withServedBy(List<String> accounts) {
@@ -123,6 +162,7 @@ public record RouteQuery(
                 epoch,
                 cacheScope,
                 extendedSampling,
-                accounts);
+                accounts,
+                kv);
     }
 }

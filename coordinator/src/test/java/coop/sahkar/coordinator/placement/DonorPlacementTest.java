@@ -26,8 +26,8 @@ class DonorPlacementTest {
     private static final long MB = 1_000_000;
     private static final int LAYERS = 30;
     private static final int SESSION_POSITIONS = 8192;
-    private static final WorkerTraits CURRENT = new WorkerTraits(true, false);
-    private static final WorkerTraits STOPPING = new WorkerTraits(true, true);
+    private static final WorkerTraits CURRENT = new WorkerTraits(true, false, true);
+    private static final WorkerTraits STOPPING = new WorkerTraits(true, true, true);
 
     /** SmolLM2-135M in Q8_0. */
     private static final ModelFootprint FOOTPRINT =

@@ -10,6 +10,7 @@ import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.ShardStatus.Phase;
 import coop.sahkar.coordinator.liveness.ShardStatus.TokenTimings;
 import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
+import coop.sahkar.coordinator.liveness.WorkerTraits;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.ModelRecord;
@@ -17,6 +18,7 @@ import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.governance.Policy;
+import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
@@ -39,6 +41,7 @@ class PoolRouteRepairerTest {
     private final LeaseTable leases = new LeaseTable(0);
     private final long tailAttachment;
     private boolean extendedSampling;
+    private KvTerms kv = KvTerms.FIXED;
     private Placement placement = new Placement(1, 0, new TreeMap<>());
 
     PoolRouteRepairerTest() {
@@ -56,6 +59,15 @@ class PoolRouteRepairerTest {
     }
 
     private long addWorker(String id, Span span, int kvCells) {
+        return addWorker(id, span, kvCells, 0);
+    }
+
+    private void addCurrentWorker(String id, Span span, int kvCells, int reserved) {
+        leases.setTraits(
+                id, addWorker(id, span, kvCells, reserved), new WorkerTraits(true, false, true));
+    }
+
+    private long addWorker(String id, Span span, int kvCells, int reserved) {
         workers.put(id, Fixtures.worker(id, 1L << 30, 1_000_000_000));
         long attachment = leases.attached(id, NOW);
         leases.setProbedReach(id, attachment, Reach.DIRECT);
@@ -68,7 +80,7 @@ class PoolRouteRepairerTest {
                         0,
                         "",
                         kvCells,
-                        0,
+                        reserved,
                         0,
                         0,
                         0,
@@ -95,19 +107,46 @@ class PoolRouteRepairerTest {
                         () -> NOW);
         Ticket current =
                 new Ticket(
-                        new SessionId(1, 2),
-                        1,
-                        model.id(),
-                        6,
-                        List.of(
-                                new RouteStage("a", "a.test:4000", new Span(0, 3)),
-                                new RouteStage("b", "b.test:4000", new Span(3, 6))),
-                        "",
-                        100,
-                        NOW + 60_000,
-                        1,
-                        extendedSampling);
+                                new SessionId(1, 2),
+                                1,
+                                model.id(),
+                                6,
+                                List.of(
+                                        new RouteStage("a", "a.test:4000", new Span(0, 3)),
+                                        new RouteStage("b", "b.test:4000", new Span(3, 6))),
+                                "",
+                                100,
+                                NOW + 60_000,
+                                1,
+                                extendedSampling)
+                        .withKv(kv);
         return repairs.repair(new RepairQuery(current, lost, 17, head));
+    }
+
+    @Test
+    void aGrowingSessionNeedsRoomForItsMaximumOnlyWithAnOlderWorker() {
+        kv = new KvTerms(10, 1, 0); // reserves 42 of its 100 positions
+        addCurrentWorker("a", new Span(0, 3), 512, 0);
+        addWorker("old-and-busy", new Span(3, 6), 512, 470);
+        addCurrentWorker("too-small", new Span(3, 6), 99, 0);
+        addCurrentWorker("too-busy", new Span(3, 6), 512, 471);
+        assertThat(repair(Set.of("b"), RepairQuery.HeadPolicy.KEEP))
+                .isInstanceOf(RouteResult.NoRoute.class);
+
+        addCurrentWorker("busy", new Span(3, 6), 512, 470);
+        assertThat(repairedTicket())
+                .extracting(t -> t.tail().workerId(), Ticket::kv)
+                .containsExactly("busy", kv);
+
+        addWorker("old", new Span(3, 6), 512, 412);
+        assertThat(repairedTicket())
+                .extracting(t -> t.tail().workerId(), t -> t.kv().grows())
+                .containsExactly("old", false);
+    }
+
+    private Ticket repairedTicket() {
+        RouteResult result = repair(Set.of("b"), RepairQuery.HeadPolicy.KEEP);
+        return ((RouteResult.Found) result).route().ticket().ticket();
     }
 
     @Test

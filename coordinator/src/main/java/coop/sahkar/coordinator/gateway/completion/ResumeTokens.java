@@ -156,7 +156,8 @@ public final class ResumeTokens {
                         ticket.expiresAtMillis(),
                         ticket.generation(),
                         ticket.extendedSampling())
-                .withServedBy(ticket.servedBy());
+                .withServedBy(ticket.servedBy())
+                .withKv(ticket.kv());
     }
 
     /** Hashes the caller, the request and every field of the token except its proof. */

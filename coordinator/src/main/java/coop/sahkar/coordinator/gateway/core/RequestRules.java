@@ -254,7 +254,7 @@ public final class RequestRules {
     }
 
     /**
-     * Returns the positions to reserve for a request, which suffice unless its chat template is
+     * Returns the most positions that a request may use, which suffice unless its chat template is
      * unusually long. A token is at least one byte.
      *
      * @param request a request that went through {@link #withDefaultMaxTokens}
@@ -316,8 +316,8 @@ public final class RequestRules {
     }
 
     /**
-     * Sets {@code max_tokens} if the request has none, as most do. Each stage reserves capacity for
-     * the longest possible completion, so a few unlimited requests would fill every worker.
+     * Sets {@code max_tokens} if the request has none, as most do. A model that does not stop would
+     * otherwise fill its whole context, and older workers reserve capacity for all of that.
      *
      * @param defaultMaxTokens the limit for a request that sets none
      */

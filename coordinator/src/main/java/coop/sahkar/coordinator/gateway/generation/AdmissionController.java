@@ -31,6 +31,9 @@ public final class AdmissionController {
     /** The interval between capacity checks while requests are waiting. */
     public static final int POLL_MILLIS = 200;
 
+    /** The start of a wait that never times out. */
+    private static final long NO_TIMEOUT = Long.MAX_VALUE / 2;
+
     private final GatewayPool pool;
     private final ScheduledExecutorService timer;
     private final LongSupplier clockMillis;
@@ -71,7 +74,7 @@ public final class AdmissionController {
     }
 
     /** Selects a route. If the estimated size exceeds the context, retries without a size. */
-    static RouteResult selectRoute(RouteSelector routes, RouteQuery request) {
+    public static RouteResult selectRoute(RouteSelector routes, RouteQuery request) {
         RouteResult result = routes.select(request);
         boolean tooLong =
                 result instanceof RouteResult.NoRoute(var problem, var _)
@@ -126,6 +129,26 @@ public final class AdmissionController {
         queue.addFirst(entry.waiter());
         schedulePoll();
         return true;
+    }
+
+    /** Queues a preempted generation ahead of the others of its account. It never times out. */
+    void awaitCapacity(Applicant applicant, RouteQuery request) {
+        synchronized (this) {
+            Entry previous = admitted.get(applicant);
+            if (previous != null && !closed) {
+                queue.addFirst(
+                        new Entry(applicant, previous.account(), request, NO_TIMEOUT).waiter());
+                schedulePoll();
+                return;
+            }
+        }
+        applicant.onRouted(new RouteResult.NoRoute(Problems.coordinatorStopping()));
+    }
+
+    /** The number of an account's admitted generations. */
+    synchronized int runningCount(String account) {
+        return (int)
+                admitted.values().stream().filter(entry -> entry.account().equals(account)).count();
     }
 
     /** Admits, without queuing, a generation that another coordinator had admitted. */

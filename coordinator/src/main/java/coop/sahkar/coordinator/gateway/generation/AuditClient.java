@@ -9,6 +9,7 @@ import coop.sahkar.coordinator.gateway.http.RequestIds;
 import coop.sahkar.coordinator.routing.PreferredStage;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
+import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
@@ -102,13 +103,16 @@ public final class AuditClient implements ProbeRunner {
 
         RouteQuery routeRequest =
                 new RouteQuery(
-                        request.getModel(),
-                        RequestRules.positionsToReserve(request),
-                        Set.copyOf(avoid),
-                        prefer.stream().map(worker -> new PreferredStage(worker, null)).toList(),
-                        null,
-                        0,
-                        "");
+                                request.getModel(),
+                                RequestRules.positionsToReserve(request),
+                                Set.copyOf(avoid),
+                                prefer.stream()
+                                        .map(worker -> new PreferredStage(worker, null))
+                                        .toList(),
+                                null,
+                                0,
+                                "")
+                        .withKv(new KvTerms(RequestRules.estimatePromptTokens(request), 1, 0));
         return switch (AdmissionController.selectRoute(runner.pool().routes(), routeRequest)) {
             case RouteResult.Found(var route) -> ask(route.ticket(), request, logprobs);
             case RouteResult.NoRoute(var problem, var _)

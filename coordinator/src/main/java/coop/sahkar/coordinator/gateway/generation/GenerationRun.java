@@ -9,11 +9,13 @@ import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.ClientA
 import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.Event;
 import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.HeadAction;
 import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.Report;
+import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.ResumePlan;
 import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.RoutingAction;
 import coop.sahkar.coordinator.gateway.prefix.PrefixReuse;
 import coop.sahkar.coordinator.routing.RepairQuery;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
+import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
@@ -189,6 +191,7 @@ public final class GenerationRun implements AdmissionController.Applicant {
                     handle(ifRefused);
                 }
             }
+            case RoutingAction.AwaitCapacity(var query) -> admission.awaitCapacity(this, query);
             case RoutingAction.Select(var query) ->
                     handle(
                             new Event.Routed(
@@ -219,7 +222,12 @@ public final class GenerationRun implements AdmissionController.Applicant {
     }
 
     private RouteQuery withPrefix(RouteQuery query) {
-        return prefixReuse == null ? query : prefixReuse.applyTo(query);
+        KvTerms terms =
+                new KvTerms(
+                        query.kv().expectedTokens(),
+                        runner.admission().runningCount(caller.account()) + 1,
+                        prefixReuse == null ? 0 : prefixReuse.cachedSessions());
+        return (prefixReuse == null ? query : prefixReuse.applyTo(query)).withKv(terms);
     }
 
     private void repair(RepairQuery query, String reason) {
@@ -388,6 +396,9 @@ public final class GenerationRun implements AdmissionController.Applicant {
                     pool.repairLog().onSessionEnded(session, !failed);
                 }
                 meter.settle();
+                if (prefixReuse != null) {
+                    prefixReuse.onEnded(machine.ticket(), ResumePlan.UNSEEN_REPAIRS, now());
+                }
             }
         }
     }

@@ -145,11 +145,12 @@ public final class GenerationRunner implements AutoCloseable {
     /** Returns the prefix cache lookup for a request; null if it cannot use the cache. */
     @Nullable PrefixReuse prefixReuse(Caller caller, GenerateRequest request) {
         int sessionCacheMillis = pool.sessionCacheMillis();
-        if (sessionCacheMillis == 0) {
+        if (sessionCacheMillis == 0 || request.getSampling().getEmbedding()) {
             return null;
         }
         return PrefixReuse.of(
                 conversations,
+                caller.cacheOwner(),
                 PrefixHasher.of(chatKey, caller.cacheOwner(), request),
                 SharedPrefix.of(chatKey, caller, request),
                 sessionCacheMillis,

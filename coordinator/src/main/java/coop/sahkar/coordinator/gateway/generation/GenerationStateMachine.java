@@ -2,12 +2,16 @@ package coop.sahkar.coordinator.gateway.generation;
 
 import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
 import coop.sahkar.coordinator.gateway.core.Problems;
+import coop.sahkar.coordinator.gateway.core.RequestRules;
+import coop.sahkar.coordinator.routing.PreferredStage;
 import coop.sahkar.coordinator.routing.RepairQuery;
 import coop.sahkar.coordinator.routing.RouteOutlook;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
 import coop.sahkar.proto.ComputeFaults;
 import coop.sahkar.proto.ExtendedSampling;
+import coop.sahkar.proto.KvTerms;
+import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
@@ -47,12 +51,14 @@ import org.jspecify.annotations.Nullable;
  * NEW           QUEUED        a new request starts
  *               ROUTING       a request resumes a generation that another coordinator admitted
  * QUEUED        STREAMING     the request is admitted with a route
+ *               BACKOFF       a worker was lost while the generation was preempted
  * ROUTING       STREAMING     a route is found
  *               BACKOFF       there is no route, but one may appear in time
- *               QUEUED        all workers are full and no token exists yet
+ *               QUEUED        all workers are full
  * STREAMING     HEAD_LEAVING  the head announces that it is leaving
  *               BACKOFF       a worker fails, times out or violates the protocol
- *               QUEUED        workers keep reporting that they are full and no token exists yet
+ *               QUEUED        workers keep reporting that they are full and no token exists yet,
+ *                             or a stage preempts the generation
  *               MEASURING     the head's first event shows that the session is too small
  * HEAD_LEAVING  STREAMING     a successor is found
  *               (others)      as from STREAMING
@@ -102,7 +108,7 @@ public final class GenerationStateMachine {
                 case ROUTING -> this == NEW || this == BACKOFF || this == MEASURING;
                 case STREAMING -> this == QUEUED || this == ROUTING || this == HEAD_LEAVING;
                 case HEAD_LEAVING, MEASURING -> hasHead;
-                case BACKOFF -> this == ROUTING || hasHead;
+                case BACKOFF -> this == QUEUED || this == ROUTING || hasHead;
                 case DONE -> this != DONE;
             };
         }
@@ -193,6 +199,12 @@ public final class GenerationStateMachine {
 
         /** Rejoin the admission queue; the result is {@link Event.Routed} or {@code ifRefused}. */
         record Requeue(RouteQuery query, Event.Fail ifRefused) implements RoutingAction {}
+
+        /**
+         * Rejoin the admission queue after a preemption, without a timeout; the result is {@link
+         * Event.Routed}.
+         */
+        record AwaitCapacity(RouteQuery query) implements RoutingAction {}
 
         /** Select the first route of a session; the result is {@link Event.Routed}. */
         record Select(RouteQuery query) implements RoutingAction {}
@@ -450,25 +462,50 @@ public final class GenerationStateMachine {
     }
 
     private RouteQuery routeQuery(Set<String> avoid) {
-        return new RouteQuery(
-                request.getModel(),
-                positions,
-                avoid,
-                List.of(),
-                plan.session(),
-                plan.epoch(),
-                "",
-                ExtendedSampling.used(request.getSampling()),
-                request.getServedByList());
+        RouteQuery query =
+                new RouteQuery(
+                        request.getModel(),
+                        positions,
+                        avoid,
+                        List.of(),
+                        null,
+                        0,
+                        "",
+                        ExtendedSampling.used(request.getSampling()),
+                        request.getServedByList(),
+                        KvTerms.FIXED);
+        int tokens = plan.sessionTokens(RequestRules.estimatePromptTokens(request));
+        Ticket last = plan.ticket();
+        return last == null
+                ? query.withKv(KvTerms.FIXED.withExpectedTokens(tokens))
+                : query.withKv(last.kv().withExpectedTokens(tokens))
+                        .withCacheScope(last.account())
+                        .resuming(last.session(), plan.nextEpoch(), PreferredStage.fromRoute(last));
     }
 
     private void onNoRoute(RouteResult.NoRoute noRoute) {
-        if (state == State.QUEUED) {
-            fail(noRoute.problem(), "");
-        } else {
+        Problem problem = noRoute.problem();
+        if (state != State.QUEUED) {
             boolean recovering = noRoute.outlook() == RouteOutlook.HEALING;
-            retryOrGiveUp(plan.onNoRoute(noRoute.problem(), recovering, nowMillis), "");
+            ResumePlan.Decision decision = plan.onNoRoute(problem, recovering, nowMillis);
+            if (decision instanceof ResumePlan.Decision.GiveUp && plan.waitsForCapacity(problem)) {
+                awaitCapacity();
+            } else {
+                retryOrGiveUp(decision, "");
+            }
+        } else if (plan.hasTokens() && problem.kind() == Problem.Kind.MODEL_INCOMPLETE) {
+            retryOrGiveUp(plan.onLostWhilePreempted(problem, nowMillis), "");
+        } else {
+            fail(problem, "");
         }
+    }
+
+    /** Pauses a generation for which its stages have no room; they may keep it cached. */
+    private void awaitCapacity() {
+        transitionTo(State.QUEUED);
+        releaseRoute();
+        RouteQuery query = routeQuery(plan.workersToAvoid(nowMillis));
+        emit(new RoutingAction.AwaitCapacity(query.withPositions(currentTicket().maxPositions())));
     }
 
     private void openCall(SealedTicket sealed) {
@@ -706,7 +743,9 @@ public final class GenerationStateMachine {
     private void onHeadFailed(Call call, GenerationFailed failed) {
         String workerId = failed.getWorkerId().isEmpty() ? call.workerId() : failed.getWorkerId();
         Problem problem = Problems.fromHead(Wire.fromWire(failed.getProblem()), workerId);
-        if (failed.getNoSpare()) {
+        if (plan.waitsForCapacity(problem)) {
+            awaitCapacity();
+        } else if (failed.getNoSpare()) {
             retryOrGiveUp(plan.onHeadFoundNoRoute(problem, workerId, nowMillis), workerId);
         } else {
             onWorkerFailed(workerId, problem, false);
@@ -847,6 +886,12 @@ public final class GenerationStateMachine {
         private boolean startForwarded;
         private boolean receivedTokens;
 
+        /** The prompt's length as the last head reported it; 0 before that. */
+        private int lastPromptTokens;
+
+        /** Whether a route was admitted without reserving the session's maximum length. */
+        private boolean preemptible;
+
         /** Creates the plan of a generation that has no route yet. */
         ResumePlan(GatewayTimeouts timeouts) {
             this.timeouts = timeouts;
@@ -864,6 +909,7 @@ public final class GenerationStateMachine {
                 GatewayTimeouts timeouts, Resume resume, Ticket previous, long nowMillis) {
             ResumePlan plan = new ResumePlan(timeouts);
             plan.ticket = previous;
+            plan.preemptible = previous.kv().grows();
             plan.firstEpoch = Math.clamp(resume.getPoint().getTurn(), 1, previous.epoch());
             plan.committed.addAll(resume.getCommittedList());
             plan.deliveredBytes = Math.max(0, resume.getDeliveredBytes());
@@ -927,6 +973,27 @@ public final class GenerationStateMachine {
             return !committed.isEmpty();
         }
 
+        /** The session's length, with an estimate for the prompt until a head has counted it. */
+        int sessionTokens(int estimatedPromptTokens) {
+            long prompt = lastPromptTokens > 0 ? lastPromptTokens : estimatedPromptTokens;
+            return Math.clamp(prompt + committed.size(), 1, Limits.MAX_POSITIONS);
+        }
+
+        /** True if this problem only pauses the response, because KV cache is lacking. */
+        boolean waitsForCapacity(Problem problem) {
+            return preemptible && hasTokens() && problem.kind() == Problem.Kind.OVERLOADED;
+        }
+
+        /** Handles a gap in the model's coverage, found while the generation was preempted. */
+        Decision onLostWhilePreempted(Problem problem, long nowMillis) {
+            if (failures++ == 0) {
+                firstFailureMillis = nowMillis;
+            }
+            lastFailure = problem;
+            lastFailureMillis = nowMillis;
+            return failures > MAX_ATTEMPTS ? new Decision.GiveUp(problem) : new Decision.Retry(0);
+        }
+
         /** True while the current head is processing the prompt and so has a longer timeout. */
         boolean isPrefilling() {
             return !receivedTokens;
@@ -936,6 +1003,7 @@ public final class GenerationStateMachine {
         void onRoute(Ticket route) {
             firstEpoch = ticket == null ? route.epoch() : firstEpoch;
             ticket = route;
+            preemptible |= route.kv().grows();
             unseenRepairs = UNSEEN_REPAIRS;
             headFoundNoRoute = false;
             promptTokens = -1;
@@ -960,6 +1028,7 @@ public final class GenerationStateMachine {
                 return new EventAction.Violation("started one generation twice");
             }
             promptTokens = event.getStarted().getPromptTokens();
+            lastPromptTokens = promptTokens;
             if (startForwarded) {
                 return new EventAction.Drop();
             }

@@ -11,9 +11,9 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Tracks where the sessions of finished chats are cached, so that a chat's next turn can continue
- * its session and other requests of the account can reuse its prefix. This is soft state: losing it
- * only costs recomputing a prefix.
+ * Tracks where the sessions of finished or interrupted chats are cached, so that a chat's next turn
+ * can continue its session and other requests of the account can reuse its prefix. This is soft
+ * state: losing it only costs recomputing a prefix.
  *
  * <p>It stores keyed hashes (see {@link PrefixHasher}) and never text. A chat is removed when its
  * next turn starts, so that two requests never run in one session. A false match is harmless,
@@ -34,7 +34,7 @@ public final class PrefixCacheIndex {
     record CachedSession(
             SessionId session, int epoch, List<PreferredStage> holders, String cacheScope) {}
 
-    private record Entry(CachedSession cached, long expiresAtMillis) {
+    private record Entry(CachedSession cached, String owner, long expiresAtMillis) {
         boolean isLive(long nowMillis) {
             return nowMillis - expiresAtMillis < 0;
         }
@@ -63,13 +63,16 @@ public final class PrefixCacheIndex {
         return null;
     }
 
-    /** Records that a finished chat's session is cached along {@code route}. */
-    synchronized void put(PrefixHasher hasher, Ticket route, long nowMillis, int ttlMillis) {
+    /** Records that a request with this prefix hash can continue a cached session. */
+    synchronized void put(
+            ByteBuffer hash, CachedSession cached, String owner, long nowMillis, int ttlMillis) {
         evictExpired(nowMillis);
-        ByteBuffer hash = hasher.finish();
-        if (hash != null) {
-            put(entries, hash, new Entry(toCachedSession(route), nowMillis + ttlMillis));
-        }
+        put(entries, hash, new Entry(cached, owner, nowMillis + ttlMillis));
+    }
+
+    /** Returns the number of an account's cached chats. */
+    synchronized int count(String owner) {
+        return (int) entries.values().stream().filter(entry -> entry.owner().equals(owner)).count();
     }
 
     /** Records that a session with this prefix runs, and may be cached, along {@code route}. */
@@ -77,7 +80,10 @@ public final class PrefixCacheIndex {
             SharedPrefix prefix, Ticket route, long nowMillis, int ttlMillis) {
         evictExpired(nowMillis);
         for (ByteBuffer hash : prefix.hashes()) {
-            put(sharedPrefixes, hash, new Entry(toCachedSession(route), nowMillis + ttlMillis));
+            put(
+                    sharedPrefixes,
+                    hash,
+                    new Entry(toCachedSession(route, 0), "", nowMillis + ttlMillis));
         }
     }
 
@@ -98,9 +104,12 @@ public final class PrefixCacheIndex {
         return null;
     }
 
-    private static CachedSession toCachedSession(Ticket route) {
+    static CachedSession toCachedSession(Ticket route, int skippedEpochs) {
         return new CachedSession(
-                route.session(), route.epoch(), PreferredStage.fromRoute(route), route.account());
+                route.session(),
+                route.epoch() + skippedEpochs,
+                PreferredStage.fromRoute(route),
+                route.account());
     }
 
     private void put(Map<ByteBuffer, Entry> map, ByteBuffer hash, Entry entry) {

@@ -5,6 +5,7 @@ import coop.sahkar.coordinator.routing.PreferredStage;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.v1.GenerationEvent;
+import java.nio.ByteBuffer;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -14,20 +15,29 @@ import org.jspecify.annotations.Nullable;
  */
 public final class PrefixReuse {
     private final PrefixCacheIndex index;
+    private final String owner;
     private final PrefixHasher hasher;
     private final SharedPrefix sharedPrefix;
     private final int cacheMillis;
     private final @Nullable CachedSession previousTurn;
     private final @Nullable List<PreferredStage> holders;
 
+    /** The hash of the request alone, which a retry has too; null if it is too short. */
+    private final @Nullable ByteBuffer requestHash;
+
+    private boolean finished;
+
     private PrefixReuse(
             PrefixCacheIndex index,
+            String owner,
             PrefixHasher hasher,
             SharedPrefix sharedPrefix,
             int cacheMillis,
             long nowMillis) {
         this.index = index;
+        this.owner = owner;
         this.hasher = hasher;
+        this.requestHash = hasher.prefixHashes().stream().findFirst().orElse(null);
         this.sharedPrefix = sharedPrefix;
         this.cacheMillis = cacheMillis;
         this.previousTurn = index.take(hasher, nowMillis);
@@ -37,11 +47,12 @@ public final class PrefixReuse {
     /** Looks up the request and claims the cached session that it can continue, if any. */
     public static PrefixReuse of(
             PrefixCacheIndex index,
+            String owner,
             PrefixHasher hasher,
             SharedPrefix sharedPrefix,
             int cacheMillis,
             long nowMillis) {
-        return new PrefixReuse(index, hasher, sharedPrefix, cacheMillis, nowMillis);
+        return new PrefixReuse(index, owner, hasher, sharedPrefix, cacheMillis, nowMillis);
     }
 
     /**
@@ -81,7 +92,36 @@ public final class PrefixReuse {
 
     /** Registers the finished session as cached along this route. */
     public void onFinished(Ticket route, long nowMillis) {
-        index.put(hasher, route, nowMillis, cacheMillis);
+        finished = true;
+        put(hasher.finish(), PrefixCacheIndex.toCachedSession(route, 0), nowMillis);
         onRoute(route, nowMillis);
+    }
+
+    /**
+     * Registers what an interrupted request leaves cached, for its retry or the chat's next turn.
+     *
+     * @param route its last route; null if it had none, and so left the previous turn untouched
+     * @param unseenEpochs how many epochs the head may have used without reporting them
+     */
+    public void onEnded(@Nullable Ticket route, int unseenEpochs, long nowMillis) {
+        if (!finished) {
+            put(
+                    requestHash,
+                    route == null
+                            ? previousTurn
+                            : PrefixCacheIndex.toCachedSession(route, unseenEpochs),
+                    nowMillis);
+        }
+    }
+
+    private void put(@Nullable ByteBuffer hash, @Nullable CachedSession cached, long nowMillis) {
+        if (hash != null && cached != null) {
+            index.put(hash, cached, owner, nowMillis, cacheMillis);
+        }
+    }
+
+    /** The number of other chats that the account has cached. */
+    public int cachedSessions() {
+        return index.count(owner);
     }
 }

@@ -14,8 +14,10 @@ import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.HeadAct
 import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.Report;
 import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.RoutingAction;
 import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.State;
+import coop.sahkar.coordinator.routing.PreferredStage;
 import coop.sahkar.coordinator.routing.RouteResult;
 import coop.sahkar.coordinator.routing.SignedRoute;
+import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
@@ -45,6 +47,8 @@ class GenerationStateMachineTest {
             GenerationEvent.newBuilder()
                     .setStarted(Started.newBuilder().setPromptTokens(PROMPT_TOKENS))
                     .build();
+    private static final GenerationEvent FULL =
+            Problems.failedEvent(Problem.of(Problem.Kind.OVERLOADED, "The KV cache is full."), "a");
     private static final GenerationEvent LEAVING =
             GenerationEvent.newBuilder().setLeaving(HeadLeaving.getDefaultInstance()).build();
 
@@ -141,6 +145,55 @@ class GenerationStateMachineTest {
     }
 
     @Test
+    void aPreemptedGenerationWaitsWithItsRealLengthAndResumesOnTheSameWorkers() {
+        streamFirstToken(growing(ROUTE_A));
+
+        assertThat(receive(CALL_A, FULL))
+                .noneMatch(Report.WorkerFailed.class::isInstance)
+                .last()
+                .isInstanceOfSatisfying(
+                        RoutingAction.AwaitCapacity.class,
+                        wait -> {
+                            assertThat(wait.query().kv().expectedTokens())
+                                    .isEqualTo(PROMPT_TOKENS + 1);
+                            assertThat(wait.query().session()).isEqualTo(SESSION);
+                            assertThat(wait.query().prefer())
+                                    .extracting(PreferredStage::workerId)
+                                    .containsExactly("a");
+                        });
+        nowMillis += 10L * TIMEOUTS.recoveryMillis();
+        assertThat(handle(TICK)).singleElement().isInstanceOf(ClientAction.NotifyWaiting.class);
+        assertThat(handle(routed(ROUTE_B)))
+                .contains(new HeadAction.Open(CALL_B, ROUTE_B, new Checkpoint(List.of(100), 1, 1)));
+    }
+
+    @Test
+    void aWorkerLostDuringAPreemptionIsRepairedLikeAnyOther() {
+        streamFirstToken(growing(ROUTE_A));
+        receive(CALL_A, FULL);
+
+        Problem gap = Problem.of(Problem.Kind.MODEL_INCOMPLETE, "A worker has left.");
+        assertThat(handle(new Event.Routed(new RouteResult.NoRoute(gap))))
+                .containsExactly(new RoutingAction.ScheduleRetry(0));
+        assertThat(handle(new Event.RetryDue()))
+                .singleElement()
+                .isInstanceOf(RoutingAction.Repair.class);
+    }
+
+    @Test
+    void aRepairThatFindsOnlyFullWorkersWaitsInsteadOfFailing() {
+        streamFirstToken(growing(ROUTE_A));
+        handle(new Event.CallClosed(CALL_A, Problems.workerLost("lost"), true));
+        handle(new Event.RetryDue());
+        nowMillis += TIMEOUTS.rerouteMillis();
+
+        Problem full = Problem.of(Problem.Kind.OVERLOADED, "The others are full.");
+        assertThat(handle(new Event.Routed(new RouteResult.NoRoute(full))))
+                .last()
+                .isInstanceOf(RoutingAction.AwaitCapacity.class);
+    }
+
+    @Test
     void anIllegalTransitionThrows() {
         streamFirstToken();
         assertThatIllegalStateException()
@@ -148,9 +201,18 @@ class GenerationStateMachineTest {
                 .withMessage("illegal transition from STREAMING to STREAMING");
     }
 
+    private static SealedTicket growing(SealedTicket sealed) {
+        return new SealedTicket(
+                sealed.ticket().withKv(new KvTerms(1, 1, 0)), new byte[1], new byte[1], "key");
+    }
+
     private void streamFirstToken() {
+        streamFirstToken(ROUTE_A);
+    }
+
+    private void streamFirstToken(SealedTicket route) {
         handle(new Event.Start());
-        handle(routed(ROUTE_A));
+        handle(routed(route));
         receive(CALL_A, STARTED);
         assertThat(receive(CALL_A, token(0))).contains(new ClientAction.Deliver(token(0)));
     }

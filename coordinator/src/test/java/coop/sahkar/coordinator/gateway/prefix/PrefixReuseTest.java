@@ -7,6 +7,7 @@ import coop.sahkar.coordinator.gateway.GatewayFixture;
 import coop.sahkar.coordinator.gateway.ScriptedHead;
 import coop.sahkar.coordinator.gateway.ScriptedPool;
 import coop.sahkar.coordinator.routing.PreferredStage;
+import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;
@@ -15,6 +16,7 @@ import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.ChatMessage;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.RunRequest;
+import java.nio.ByteBuffer;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
@@ -69,7 +71,52 @@ class PrefixReuseTest {
         for (String piece : pieces) {
             hasher.appendOutput(piece);
         }
-        index.put(hasher, ticket(session), 0, TTL_MILLIS);
+        ByteBuffer hash = hasher.finish();
+        if (hash != null) {
+            index.put(
+                    hash,
+                    PrefixCacheIndex.toCachedSession(ticket(session), 0),
+                    "anna",
+                    0,
+                    TTL_MILLIS);
+        }
+    }
+
+    private PrefixReuse reuse(String account, GenerateRequest request) {
+        SharedPrefix none = new SharedPrefix("", List.of());
+        return PrefixReuse.of(index, account, hasher(account, request), none, TTL_MILLIS, 0);
+    }
+
+    private RouteQuery query(GenerateRequest request) {
+        return reuse("anna", request).applyTo(RouteQuery.newSession("m", 100));
+    }
+
+    @Test
+    void anInterruptedRequestIsContinuedByItsRetryOrByTheNextTurn() {
+        for (GenerateRequest next : List.of(chat("Hi"), chat("Hi", "Hel", "No, stop"))) {
+            reuse("anna", chat("Hi")).onEnded(ticket(7), 16, 0);
+
+            RouteQuery query = query(next);
+
+            assertThat(query.session()).isEqualTo(ticket(7).session());
+            assertThat(query.epoch()).isEqualTo(3 + 16);
+        }
+    }
+
+    @Test
+    void aRequestThatGetsNoRouteLeavesThePreviousTurnCached() {
+        cacheCompletion(7, chat("Hi"), "Hello");
+        reuse("anna", chat("Hi", "Hello", "More")).onEnded(null, 16, 0);
+
+        assertThat(query(chat("Hi", "Hello", "More")).session()).isEqualTo(ticket(7).session());
+    }
+
+    @Test
+    void onlyAnAccountsOwnChatsCountAgainstItsShare() {
+        cacheCompletion(7, chat("Hi"), "Hello");
+
+        assertThat(reuse("anna", chat("Other")).cachedSessions()).isOne();
+        assertThat(reuse("ben", chat("Other")).cachedSessions()).isZero();
     }
 
     @Test

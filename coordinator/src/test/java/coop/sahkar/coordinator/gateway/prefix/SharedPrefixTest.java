@@ -48,6 +48,7 @@ class SharedPrefixTest {
         GenerateRequest request = chat(system, question);
         return PrefixReuse.of(
                 conversations,
+                caller.account(),
                 PrefixHasher.of(KEY, caller.account(), request),
                 SharedPrefix.of(KEY, caller, request),
                 1000,

@@ -10,6 +10,7 @@ import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.AdoptPlacement;
+import coop.sahkar.governance.Policy;
 import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.testing.StricterInCampaign;
 import coop.sahkar.testing.TestDefaults;
@@ -40,6 +41,7 @@ class SimulationTest {
 
     private static final int SEEDS = CAMPAIGN ? 200 : 3;
     private static final int ROUGH_SEEDS = CAMPAIGN ? 400 : 8;
+    private static final int CROWDED_SEEDS = CAMPAIGN ? 30 : 2;
     private static final int NO_PUBLISHER_SEEDS = CAMPAIGN ? 200 : 12;
 
     private static final long SEED = 98;
@@ -84,6 +86,49 @@ class SimulationTest {
     @MethodSource("keptSeeds")
     void aModelStoredOnWorkersIsServedWithoutItsPublisher(long seed) {
         assertInvariantsHold(Scenario.withoutPublishers(seed));
+    }
+
+    /** Four workers whose KV caches are too small for the responses that run at once. */
+    private static Scenario crowded(long seed, double faultsPerMinute) {
+        Scenario usual = Scenario.sized(seed, 4, 1, 0);
+        return new Scenario(
+                seed,
+                usual.workers(),
+                usual.models(),
+                1,
+                60_000,
+                usual.healMillis(),
+                0,
+                faultsPerMinute,
+                30,
+                0.8,
+                usual.logBytes(),
+                0,
+                usual.planIntervalMillis(),
+                false,
+                Policy.DEFAULT.withKvPositions(512),
+                false);
+    }
+
+    @Test
+    void responsesThatOutgrowTheKvCachesAllFinish() {
+        List<SimulationReport> runs =
+                LongStream.rangeClosed(1, CROWDED_SEEDS)
+                        .mapToObj(seed -> Simulation.run(crowded(seed, 0), _ -> {}))
+                        .toList();
+
+        assertThat(runs).allSatisfy(run -> assertThat(run.failed()).as(run.text()).isEmpty());
+        assertThat(runs).anyMatch(run -> run.preemptions() > 0);
+    }
+
+    @Test
+    void preemptedResponsesLoseNoTokenUnderFaults() {
+        List<SimulationReport> runs =
+                LongStream.rangeClosed(1, CROWDED_SEEDS)
+                        .mapToObj(seed -> Simulation.run(crowded(seed, 20), _ -> {}))
+                        .toList();
+
+        assertThat(runs).anyMatch(run -> run.preemptions() > 0 && run.repaired() > 0);
     }
 
     @Test

@@ -26,6 +26,7 @@ import java.util.TreeMap;
  * @param requested generations requested
  * @param finished generations completed
  * @param repaired completed generations that changed their route
+ * @param preemptions how often a stage paused a generation for lack of KV cache
  * @param rejected requests rejected immediately, by kind
  * @param failed generations that failed after starting, by kind
  * @param pauseMillis the stalls that clients saw, from the last token before a repair to the first
@@ -59,6 +60,7 @@ public record SimulationReport(
         int requested,
         int finished,
         int repaired,
+        long preemptions,
         SortedMap<Problem.Kind, Integer> rejected,
         SortedMap<Problem.Kind, Integer> failed,
         List<Long> pauseMillis,
@@ -126,6 +128,7 @@ public record SimulationReport(
                 stats.requested,
                 stats.finished,
                 stats.finishedAfterRepair,
+                stats.preemptions,
                 new TreeMap<>(stats.rejections),
                 new TreeMap<>(stats.failures),
                 List.copyOf(stats.pauseMillis),
@@ -205,6 +208,7 @@ public record SimulationReport(
                 "newcomers",
                 firstAssignmentMillis.size()
                         + formatPercentiles(firstAssignmentMillis, 1000, "s until first shard"));
+        table.row("preemptions", preemptions);
         table.row("workers rejected", workersRejected);
         addReuse(table);
         restricted.addTo(table);

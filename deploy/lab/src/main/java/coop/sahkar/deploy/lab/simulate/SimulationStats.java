@@ -31,6 +31,7 @@ final class SimulationStats {
     int incompleteDrains;
     int turns;
     long rowsReused;
+    long preemptions;
     long migrated;
     long rowsMigrated;
     long failedMigrations;
@@ -77,6 +78,7 @@ final class SimulationStats {
     /** Adds a stage's counters when it closes or the run ends. */
     void addStageStats(StageStats stats) {
         rowsReused += stats.rowsReused();
+        preemptions += stats.preemptions();
         migrated += stats.kvTransfers();
         rowsMigrated += stats.rowsTransferred();
         failedMigrations += stats.kvTransferFailures();

@@ -6,6 +6,7 @@ import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.LeaseTable;
 import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.ShardStatus;
+import coop.sahkar.coordinator.liveness.WorkerTraits;
 import coop.sahkar.coordinator.placement.PlacementSnapshot;
 import coop.sahkar.coordinator.routing.PoolRouteRepairer;
 import coop.sahkar.coordinator.routing.PoolRouteSelector;
@@ -215,8 +216,11 @@ final class VirtualCoordinator {
         path.admittedStream = stream;
         path.lastAssignment = null;
         path.draining = false;
-        path.lease =
-                leases.attached(worker.id(), path.worker.supportsMultipleStages, world.nowMillis());
+        path.lease = leases.attached(worker.id(), path.worker.isCurrentRelease, world.nowMillis());
+        leases.setTraits(
+                worker.id(),
+                path.lease,
+                new WorkerTraits(false, false, path.worker.isCurrentRelease));
         attached.put(worker.id(), path);
         path.sendDown(() -> path.worker.control().onWelcome(path, stream));
         assign(path);

@@ -2,6 +2,7 @@ package coop.sahkar.deploy.lab.simulate;
 
 import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
 import coop.sahkar.coordinator.gateway.core.Problems;
+import coop.sahkar.coordinator.gateway.generation.AdmissionController;
 import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine;
 import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.Action;
 import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.Call;
@@ -11,6 +12,7 @@ import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.Event;
 import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.HeadAction;
 import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.Report;
 import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.RoutingAction;
+import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
 import coop.sahkar.coordinator.routing.SignedRoute;
 import coop.sahkar.coordinator.usage.UsageEvent;
@@ -170,6 +172,10 @@ final class VirtualGeneration {
             case RoutingAction.Enqueue _ ->
                     handle(new Event.Routed(new RouteResult.Found(firstRoute)));
             case RoutingAction.Requeue(var _, var ifRefused) -> handle(ifRefused);
+            case RoutingAction.AwaitCapacity(var query) -> {
+                trace("waits for KV cache");
+                pollCapacity(query);
+            }
             case RoutingAction.Repair(var query, var _) ->
                     handle(new Event.Routed(gateway.repairs().repair(query)));
             case RoutingAction.FindSuccessor(var leaving, var query) -> {
@@ -186,6 +192,26 @@ final class VirtualGeneration {
                             "session %s is a new request of known size, but asks for %s"
                                     .formatted(id, action.getClass().getSimpleName()));
         }
+    }
+
+    /** Asks for a route at the admission queue's interval, until one has room. */
+    private void pollCapacity(RouteQuery query) {
+        world.scheduler()
+                .after(
+                        AdmissionController.POLL_MILLIS,
+                        () -> {
+                            if (machine.state() != GenerationStateMachine.State.QUEUED) {
+                                return;
+                            }
+                            RouteResult result =
+                                    AdmissionController.selectRoute(gateway.routeService(), query);
+                            if (result instanceof RouteResult.NoRoute(var problem, var _)
+                                    && problem.kind() == Problem.Kind.OVERLOADED) {
+                                pollCapacity(query);
+                            } else {
+                                handle(new Event.Routed(result));
+                            }
+                        });
     }
 
     private void performOnHead(HeadAction action) {

@@ -43,8 +43,8 @@ final class VirtualWorker {
     final String id;
     final Hardware hardware;
 
-    /** Whether it can be several stages of one route. */
-    final boolean supportsMultipleStages;
+    /** Whether it can be several stages of one route, and grows its KV reservations. */
+    final boolean isCurrentRelease;
 
     private final World world;
     private final SeededRandom random;
@@ -71,12 +71,12 @@ final class VirtualWorker {
     VirtualWorker(
             String id,
             Hardware hardware,
-            boolean supportsMultipleStages,
+            boolean isCurrentRelease,
             World world,
             SeededRandom random) {
         this.id = id;
         this.hardware = hardware;
-        this.supportsMultipleStages = supportsMultipleStages;
+        this.isCurrentRelease = isCurrentRelease;
         this.world = world;
         this.random = random;
         this.directory = new VirtualSessionDirectory(this, world.ring());

@@ -4,6 +4,7 @@ import coop.sahkar.coordinator.routing.PreferredStage;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
 import coop.sahkar.coordinator.routing.SignedRoute;
+import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
@@ -95,7 +96,8 @@ final class VirtualWorkload {
             onRejected(request, Problem.of(Problem.Kind.NOT_LEADER, "No coordinator is up."));
             return;
         }
-        switch (gateway.routeService().select(routeRequest)) {
+        switch (gateway.routeService()
+                .select(routeRequest.withKv(new KvTerms(request.prompt().length, 1, 0)))) {
             case RouteResult.NoRoute(Problem problem, var _) -> onRejected(request, problem);
             case RouteResult.Found(var route) -> {
                 world.owners()

@@ -1,0 +1,99 @@
+package coop.sahkar.deploy.e2e;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import coop.sahkar.client.GenerationOptions;
+import coop.sahkar.client.InferenceRequest;
+import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.proto.v1.ShardReport;
+import coop.sahkar.testing.SystemStage;
+import coop.sahkar.testing.TestDefaults;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Responses that together outgrow the KV caches of worker processes. */
+@SystemStage
+class PreemptionIT {
+    private static final int STAGES = 2;
+    private static final int KV_CELLS = 512;
+    private static final int RESPONSES = 8;
+    private static final int AGENTS = 4;
+
+    @Test
+    void responsesShareASmallKvCacheAndSurviveAKill(@TempDir Path scratch) throws Exception {
+        String baseline = Questions.steadyText(scratch);
+        try (TestPool pool = TestPool.start(scratch).withProxies().withTightWorkers();
+                ExecutorService threads = Executors.newVirtualThreadPerTaskExecutor()) {
+            pool.run(
+                    "policy",
+                    "set",
+                    "pool.min_kv_positions=" + KV_CELLS,
+                    "pool.kv_positions=" + KV_CELLS);
+            TestPool.serving(pool, Distribution.bundledModel(), STAGES, STAGES);
+            assertThat(pool.shards()).extracting(ShardReport::getKvCells).containsOnly(KV_CELLS);
+            assertAgentsAndAChatRunAtOnce(pool, threads);
+
+            long reusedBefore = reusedRows(pool);
+            List<InferenceRequest> requests =
+                    Collections.nCopies(RESPONSES, Questions.steady(pool.model()));
+            assertThat(Questions.completeAll(pool.client(), requests, RESPONSES))
+                    .containsOnly(baseline);
+            // Callers without a key share no prefixes, so these rows are those of paused responses.
+            await("the workers to report").until(() -> reusedRows(pool) > reusedBefore);
+
+            pool.slowLinks();
+            Future<List<String>> texts =
+                    threads.submit(() -> Questions.completeAll(pool.client(), requests, RESPONSES));
+            await("the responses to start").until(() -> sessions(pool) > 1);
+            String tail = pool.chain().getLast();
+            pool.node(tail).kill();
+            pool.restoreLinks();
+            pool.startWorker(tail);
+            assertThat(texts.get()).containsOnly(baseline);
+            assertThat(pool.status().getRepairs().getLastList())
+                    .anyMatch(repair -> repair.getLostWorkersList().contains(tail));
+        }
+    }
+
+    /** Each agent allows a response that would fill the whole cache. */
+    private static void assertAgentsAndAChatRunAtOnce(TestPool pool, ExecutorService threads)
+            throws Exception {
+        GenerationOptions unlimited =
+                GenerationOptions.builder()
+                        .temperature(0)
+                        .maxTokens(32_000)
+                        .timeout(TestDefaults.HANG)
+                        .build();
+        List<InferenceRequest> requests =
+                new ArrayList<>(
+                        Collections.nCopies(
+                                AGENTS,
+                                InferenceRequest.ask(pool.model(), Questions.STEADY)
+                                        .with(unlimited)));
+        requests.add(Questions.steady(pool.model()));
+        pool.slowLinks();
+        Future<List<String>> texts =
+                threads.submit(
+                        () -> Questions.completeAll(pool.client(), requests, requests.size()));
+        await("all to run at once").until(() -> sessions(pool) == requests.size());
+        pool.restoreLinks();
+        assertThat(texts.get()).allMatch(text -> text.startsWith(texts.resultNow().getLast()));
+        await().until(pool::idle);
+    }
+
+    private static int sessions(Pool pool) {
+        return pool.shards().stream().mapToInt(ShardReport::getSessions).min().orElse(0);
+    }
+
+    private static long reusedRows(Pool pool) {
+        return pool.shards().stream().mapToLong(ShardReport::getRowsReused).sum();
+    }
+}
