@@ -1,8 +1,5 @@
 package coop.sahkar.deploy.demo;
 
-import coop.sahkar.coordinator.accounts.HostKey;
-import coop.sahkar.proto.tls.PeerRule;
-import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.SetDraftModelRequest;
 import coop.sahkar.proto.v1.ShardReport;
 import coop.sahkar.worker.gguf.ProgressListener;
@@ -10,7 +7,6 @@ import coop.sahkar.worker.store.piece.StoreException;
 import coop.sahkar.worker.store.publish.Publication;
 import coop.sahkar.worker.store.publish.PublishOptions;
 import coop.sahkar.worker.store.publish.Publisher;
-import io.grpc.ManagedChannel;
 import io.grpc.StatusRuntimeException;
 import java.nio.file.Path;
 import java.util.List;
@@ -56,19 +52,12 @@ public final class DemoDraftModel implements AutoCloseable {
     }
 
     private static void setDraftModel(DemoPool pool, String draftId) {
-        ManagedChannel channel = Transport.OPEN.to(pool.address(), PeerRule.COORDINATOR).build();
-        try {
-            String secret = HostKey.read(pool.folder().resolve("coordinator")).orElse("");
-            var _ =
-                    OperatorStubs.accounts(channel, secret)
-                            .setDraftModel(
-                                    SetDraftModelRequest.newBuilder()
-                                            .setModel(pool.modelId())
-                                            .setDraftModel(draftId)
-                                            .build());
-        } finally {
-            channel.shutdownNow();
-        }
+        SetDraftModelRequest request =
+                SetDraftModelRequest.newBuilder()
+                        .setModel(pool.modelId())
+                        .setDraftModel(draftId)
+                        .build();
+        var _ = pool.asOperator(accounts -> accounts.setDraftModel(request));
     }
 
     private static void awaitLoaded(DemoPool pool) throws InterruptedException {

@@ -4,6 +4,7 @@ import coop.sahkar.client.InferenceClient;
 import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.CoordinatorOptions;
 import coop.sahkar.coordinator.FreePort;
+import coop.sahkar.coordinator.accounts.HostKey;
 import coop.sahkar.coordinator.common.CoordinatorException;
 import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.core.GatewayException;
@@ -17,6 +18,10 @@ import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.tls.PeerRule;
+import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.proto.v1.AccountsGrpc.AccountsBlockingStub;
+import coop.sahkar.proto.v1.CreateKeyRequest;
 import coop.sahkar.proto.v1.RepairStatus;
 import coop.sahkar.proto.v1.ShardReport;
 import coop.sahkar.proto.v1.WorkerStatus;
@@ -28,6 +33,7 @@ import coop.sahkar.worker.store.publish.ModelOrigin;
 import coop.sahkar.worker.store.publish.Publication;
 import coop.sahkar.worker.store.publish.PublishOptions;
 import coop.sahkar.worker.store.publish.Publisher;
+import io.grpc.ManagedChannel;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
@@ -36,6 +42,7 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.function.Consumer;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -76,6 +83,7 @@ public final class DemoPool implements AutoCloseable {
     private @Nullable Publication publication;
     private String modelId = "";
     private boolean remoteCodecs;
+    private long minWorkerBytes;
 
     /**
      * The configuration of a demo's workers.
@@ -241,7 +249,9 @@ public final class DemoPool implements AutoCloseable {
             monitor.setModelBytes(bytes);
             step.accept("starting %d workers".formatted(config.workers()));
             for (int i = 1; i <= config.workers(); i++) {
-                start(prepareWorker(launcher, "worker-" + i, config, memory));
+                start(
+                        prepareWorker(
+                                launcher, "worker-" + i, config, Math.max(memory, minWorkerBytes)));
             }
             monitor.await(
                     "the workers to register",
@@ -284,6 +294,28 @@ public final class DemoPool implements AutoCloseable {
     /** Makes workers started later encode hidden states as they would between machines. */
     public void useRemoteCodecs() {
         remoteCodecs = true;
+    }
+
+    /** Makes workers started later lend this much memory, or more if the model needs it. */
+    public void lendAtLeast(long bytes) {
+        minWorkerBytes = bytes;
+    }
+
+    /** Creates an account, and returns an API key for it. */
+    public String createKey(String account) {
+        CreateKeyRequest request = CreateKeyRequest.newBuilder().setAccount(account).build();
+        return asOperator(accounts -> accounts.createKey(request)).getSecret();
+    }
+
+    /** Calls the accounts service with the operator's key. */
+    <T> T asOperator(Function<AccountsBlockingStub, T> call) {
+        ManagedChannel channel = Transport.OPEN.to(address(), PeerRule.COORDINATOR).build();
+        try {
+            String secret = HostKey.read(folder().resolve("coordinator")).orElse("");
+            return call.apply(OperatorStubs.accounts(channel, secret));
+        } finally {
+            channel.shutdownNow();
+        }
     }
 
     /** The memory that a worker lends for KV caches and buffers. */
@@ -434,6 +466,11 @@ public final class DemoPool implements AutoCloseable {
      */
     public void awaitReplicas() throws InterruptedException {
         monitor.await("a replica of every shard", () -> isHealthy() && monitor.isReplicated());
+    }
+
+    /** Waits until the planner has added its standby replicas, and the workers serve them. */
+    public void awaitStablePlacement() throws InterruptedException {
+        monitor.awaitStable("the placement to settle", this::isHealthy);
     }
 
     /** Waits until every connected worker has sent a fresh report without sessions. */

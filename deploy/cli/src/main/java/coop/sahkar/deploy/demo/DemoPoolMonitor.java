@@ -1,6 +1,7 @@
 package coop.sahkar.deploy.demo;
 
 import coop.sahkar.coordinator.Coordinator;
+import coop.sahkar.coordinator.placement.PlacementController;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.ReachState;
@@ -13,6 +14,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Function;
@@ -31,6 +33,8 @@ final class DemoPoolMonitor {
     /** The throughput of a slow disk that all workers use at once. */
     private static final long SLOWEST_BYTES_PER_SECOND = 8L << 20;
 
+    private static final long STABLE_NANOS =
+            TimeUnit.MILLISECONDS.toNanos(2L * PlacementController.MAX_DEBOUNCE_MILLIS);
     private static final long PROGRESS_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(5);
 
     /** A worker that has been silent for longer is considered suspended. */
@@ -92,6 +96,19 @@ final class DemoPoolMonitor {
             }
             TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
         }
+    }
+
+    /** Waits until a condition has held for longer than the planner takes to react to a report. */
+    void awaitStable(String description, BooleanSupplier condition) throws InterruptedException {
+        AtomicLong sinceNanos = new AtomicLong(System.nanoTime());
+        await(
+                description,
+                () -> {
+                    if (!condition.getAsBoolean()) {
+                        sinceNanos.set(System.nanoTime());
+                    }
+                    return System.nanoTime() - sinceNanos.get() > STABLE_NANOS;
+                });
     }
 
     private String progress() {

@@ -24,6 +24,7 @@ import coop.sahkar.deploy.lab.speed.DraftBench;
 import coop.sahkar.deploy.lab.speed.HttpServerBench;
 import coop.sahkar.deploy.lab.speed.MechanismBench;
 import coop.sahkar.deploy.lab.speed.RoundingBench;
+import coop.sahkar.deploy.lab.speed.SharedLoadBench;
 import coop.sahkar.deploy.lab.speed.SharedPrefixBench;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.worker.gguf.GgufFile;
@@ -74,6 +75,7 @@ import picocli.CommandLine.Option;
             "  sahkar bench --multi-turn --prompt 400",
             "  sahkar bench --shared-prefix --prompt 3000 --model other.gguf --llama-server /opt/llama.cpp/bin/llama-server",
             "  sahkar bench --model other.gguf --llama-server /opt/llama.cpp/bin/llama-server",
+            "  sahkar bench --shared-load --model other.gguf --llama-server /opt/llama.cpp/bin/llama-server",
             "  sahkar bench --rounding --model other.gguf",
             "  sahkar bench --gateway",
             "  sahkar bench --log",
@@ -210,6 +212,8 @@ final class BenchCommand extends Subcommand {
 
     @Mixin private SharedPrefixBenchOptions shared = new SharedPrefixBenchOptions();
 
+    @Mixin private SharedLoadBenchOptions sharedLoad = new SharedLoadBenchOptions();
+
     @Mixin private ServerComparisonOptions served = new ServerComparisonOptions();
 
     @Override
@@ -244,6 +248,9 @@ final class BenchCommand extends Subcommand {
         }
         if (shared.enabled()) {
             return benchSharedPrefix();
+        }
+        if (sharedLoad.enabled()) {
+            return benchSharedLoad();
         }
         if (served.enabled()) {
             return benchServers();
@@ -343,6 +350,23 @@ final class BenchCommand extends Subcommand {
         writeJson(figures);
         if (!"-".equals(json)) {
             out().print(SharedPrefixBenchOptions.table(figures));
+            out().flush();
+        }
+        return ExitCode.OK;
+    }
+
+    private int benchSharedLoad() throws IOException, InterruptedException {
+        Map<String, SharedLoadBench.Result> figures =
+                sharedLoad.measure(
+                        trainedModel(),
+                        file == null,
+                        workerConfig(),
+                        promptTokens,
+                        served,
+                        this::reportStep);
+        writeJson(figures);
+        if (!"-".equals(json)) {
+            out().print(SharedLoadBenchOptions.table(figures));
             out().flush();
         }
         return ExitCode.OK;

@@ -53,7 +53,7 @@ final class ServerComparisonOptions {
             names = "--llama-server",
             paramLabel = "FILE",
             description =
-                    "Compare with this llama-server instead of a single process, alternating and all over HTTP: one completion, a long prompt, and up to --sessions concurrent completions; with --shared-prefix, that benchmark's chats.")
+                    "Compare with this llama-server instead of a single process, alternating and all over HTTP: one completion, a long prompt, and up to --sessions concurrent completions; with --shared-prefix or --shared-load, that benchmark's chats.")
     private @Nullable Path llamaServer;
 
     @Option(
@@ -136,7 +136,7 @@ final class ServerComparisonOptions {
     }
 
     /**
-     * Starts llama-server with as many threads as all workers together, up to the number of cores.
+     * Starts llama-server with a KV cache for each chat.
      *
      * @param chats the number of parallel slots
      * @param chatTokens the context per slot, excluding the template and the user message
@@ -152,21 +152,31 @@ final class ServerComparisonOptions {
             List<String> extraArguments,
             Consumer<String> steps)
             throws InterruptedException {
+        int kvCells = chats * (chatTokens + EXTRA_CONTEXT_TOKENS);
+        LlamaServer server =
+                lifetime.add(launch(model, workers, chats, kvCells, extraArguments, steps));
+        return client(lifetime, server.url(), "", ANY_MODEL);
+    }
+
+    /**
+     * Starts llama-server with as many threads as all workers together, up to the number of cores.
+     */
+    LlamaServer launch(
+            Path model,
+            DemoPool.WorkerConfig workers,
+            int slots,
+            int kvCells,
+            List<String> extraArguments,
+            Consumer<String> steps)
+            throws InterruptedException {
         if (llamaServer == null) {
             throw new IllegalStateException("no llama-server was named");
         }
         steps.accept("starting " + llamaServer.getFileName());
         int cores = Runtime.getRuntime().availableProcessors();
         int threads = Math.min(cores, workers.workers() * workers.threads());
-        LlamaServer.Setup setup =
-                new LlamaServer.Setup(
-                        llamaServer,
-                        threads,
-                        chats,
-                        chatTokens + EXTRA_CONTEXT_TOKENS,
-                        extraArguments);
-        LlamaServer server = lifetime.add(LlamaServer.start(setup, model));
-        return client(lifetime, server.url(), "", ANY_MODEL);
+        return LlamaServer.start(
+                new LlamaServer.Setup(llamaServer, threads, slots, kvCells, extraArguments), model);
     }
 
     /**

@@ -26,11 +26,11 @@ public final class LlamaServer implements AutoCloseable {
      * @param program the llama-server executable
      * @param threads the number of compute threads
      * @param slots the number of concurrent requests
-     * @param tokensPerSlot the context length of each request
+     * @param kvCells the size of the KV cache of all slots together
      * @param extraArguments additional arguments
      */
     public record Setup(
-            Path program, int threads, int slots, int tokensPerSlot, List<String> extraArguments) {
+            Path program, int threads, int slots, int kvCells, List<String> extraArguments) {
         public Setup {
             extraArguments = List.copyOf(extraArguments);
         }
@@ -46,7 +46,7 @@ public final class LlamaServer implements AutoCloseable {
                                     "--parallel",
                                     String.valueOf(slots),
                                     "--ctx-size",
-                                    String.valueOf(slots * tokensPerSlot)));
+                                    String.valueOf(kvCells)));
             all.addAll(extraArguments);
             return all;
         }
