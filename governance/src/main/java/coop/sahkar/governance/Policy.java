@@ -20,7 +20,7 @@ import coop.sahkar.governance.ledger.LedgerPolicy;
  * @param relayBytesPerSecond the bandwidth limit of one coordinator's relay to and from one worker
  * @param maxWaitingGenerations the requests that one coordinator queues for capacity; 0 disables
  *     queueing
- * @param maxWaitMillis how long a request may be queued before it is rejected
+ * @param maxWaitMillis how long requests wait for capacity while their queue does not move
  * @param prefixCacheMillis how long workers may keep a finished chat's KV cache for its next turn
  *     ({@code resting_session_millis}); 0 frees it on completion
  * @param withdrawalNoticeSeconds the minimum notice that users get before a model is withdrawn

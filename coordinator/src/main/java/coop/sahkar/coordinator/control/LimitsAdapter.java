@@ -5,6 +5,7 @@ import coop.sahkar.coordinator.limits.Limit;
 import coop.sahkar.coordinator.limits.LimitDecision;
 import coop.sahkar.coordinator.limits.QuotaRequest;
 import coop.sahkar.coordinator.limits.Settlement;
+import coop.sahkar.coordinator.limits.Workload;
 import coop.sahkar.proto.v1.BudgetMessage;
 import coop.sahkar.proto.v1.CoordinatorPass;
 import coop.sahkar.proto.v1.SettleRequest;
@@ -25,6 +26,13 @@ final class LimitsAdapter {
                 .setAccount(request.account())
                 .setSessions(request.sessions())
                 .setTokens(request.tokens())
+                .setWorkload(
+                        switch (request.workload()) {
+                            case BATCH -> 0;
+                            case INTERACTIVE -> 1;
+                            case EMBEDDING -> 2;
+                        })
+                .setSlot(request.slot())
                 .build();
     }
 
@@ -33,7 +41,13 @@ final class LimitsAdapter {
                 checkId(r.getId()),
                 checkId(r.getAccount()),
                 Math.max(0, r.getSessions()),
-                Math.max(0, r.getTokens()));
+                Math.max(0, r.getTokens()),
+                switch (r.getWorkload()) {
+                    case 1 -> Workload.INTERACTIVE;
+                    case 2 -> Workload.EMBEDDING;
+                    default -> Workload.BATCH;
+                },
+                r.getSlot());
     }
 
     static SettleRequest toWire(Settlement settlement, CoordinatorPass pass) {
@@ -67,6 +81,7 @@ final class LimitsAdapter {
                         case TOKENS_PER_MINUTE -> 2;
                         case TOKENS_PER_DAY -> 3;
                         case CONCURRENT_SESSIONS -> 4;
+                        case EMBEDDING_REQUESTS_PER_MINUTE -> 5;
                     };
             reply.setRefusedBy(limit).setRetryAfterMillis(refused.retryAfterMillis());
         }
@@ -81,6 +96,7 @@ final class LimitsAdapter {
             case 2 -> refused(Limit.TOKENS_PER_MINUTE, r, requests, tokens);
             case 3 -> refused(Limit.TOKENS_PER_DAY, r, requests, tokens);
             case 4 -> refused(Limit.CONCURRENT_SESSIONS, r, requests, tokens);
+            case 5 -> refused(Limit.EMBEDDING_REQUESTS_PER_MINUTE, r, requests, tokens);
             default -> refused(Limit.REQUESTS_PER_MINUTE, r, requests, tokens);
         };
     }

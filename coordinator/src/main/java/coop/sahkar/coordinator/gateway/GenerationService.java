@@ -17,6 +17,7 @@ import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.gateway.http.ServedByReader;
 import coop.sahkar.coordinator.gateway.request.GrpcResponseFormat;
 import coop.sahkar.coordinator.gateway.request.ToolCallHistory;
+import coop.sahkar.coordinator.limits.Workload;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.CountTokensReply;
@@ -149,6 +150,7 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
                                         runner.start(
                                                 request,
                                                 caller,
+                                                Workload.INTERACTIVE,
                                                 deadline,
                                                 metrics.measured(
                                                         request, permit.metered(listener)));

@@ -4,7 +4,8 @@ import java.util.concurrent.CompletableFuture;
 
 /**
  * Enforces per-account rate limits consistently across coordinators. A request reserves its
- * worst-case usage before it starts and settles its actual usage when it ends.
+ * estimated usage on arrival and settles its actual usage when it ends. Concurrency slots are
+ * acquired and settled in the same way.
  */
 public interface AccountLimiter {
     /**

@@ -12,9 +12,21 @@ final class AccountWindow {
     /** The retry delay for a request that exceeds the account's concurrency limit. */
     private static final long SESSION_RETRY_MILLIS = 1_000;
 
-    private record Reservation(QuotaRequest request, long tokens, long atMillis) {}
+    /**
+     * Embedding requests have their own window, this many times as large as the tier's, because
+     * clients send one request per chunk of a document.
+     */
+    private static final int EMBEDDING_REQUEST_FACTOR = 10;
+
+    private record Reservation(QuotaRequest request, long tokens, long atMillis) {
+        boolean isExpired(long nowMillis) {
+            return nowMillis - atMillis
+                    >= (request.slot() ? QuotaRequest.SLOT_LEASE_MILLIS : RESERVATION_TTL_MILLIS);
+        }
+    }
 
     private final SlidingWindow requests = new SlidingWindow();
+    private final SlidingWindow embeddingRequests = new SlidingWindow();
     private final SlidingWindow tokens = new SlidingWindow();
     private final Map<String, Reservation> reservations = new LinkedHashMap<>();
     private long day;
@@ -36,11 +48,17 @@ final class AccountWindow {
     /** Reserves the request's quota against all limits, or nothing if any limit is exceeded. */
     LimitDecision acquire(QuotaRequest request, Tier tier, ClockReading now) {
         expire(now);
-        if (reservations.containsKey(request.id())) { // A retry, for example after a lost reply.
-            return new LimitDecision.Granted(requestBudget(tier, now), tokens(tier, now));
+        if (request.slot()) {
+            return acquireSlot(request, tier, now);
         }
-        Limit limit = Limit.REQUESTS_PER_MINUTE;
-        long wait = waitMillis(requests, 1, tier.requestsPerMinute(), now);
+        if (reservations.containsKey(request.id())) { // A retry, for example after a lost reply.
+            return new LimitDecision.Granted(requestBudget(request, tier, now), tokens(tier, now));
+        }
+        Limit limit =
+                request.workload() == Workload.EMBEDDING
+                        ? Limit.EMBEDDING_REQUESTS_PER_MINUTE
+                        : Limit.REQUESTS_PER_MINUTE;
+        long wait = waitMillis(requestWindow(request), 1, requestLimit(request, tier), now);
         long tokenWait = waitMillis(tokens, request.tokens(), tier.tokensPerMinute(), now);
         if (tokenWait > wait) {
             limit = Limit.TOKENS_PER_MINUTE;
@@ -56,16 +74,45 @@ final class AccountWindow {
         }
         if (wait > 0) {
             return new LimitDecision.Refused(
-                    limit, wait, requestBudget(tier, now), tokens(tier, now));
+                    limit, wait, requestBudget(request, tier, now), tokens(tier, now));
         }
         recordGrant(request, now);
-        return new LimitDecision.Granted(requestBudget(tier, now), tokens(tier, now));
+        return new LimitDecision.Granted(requestBudget(request, tier, now), tokens(tier, now));
+    }
+
+    /**
+     * Grants or renews a slot. The daily limit is checked again, because earlier requests may have
+     * used more than their estimates while this one waited.
+     */
+    private LimitDecision acquireSlot(QuotaRequest request, Tier tier, ClockReading now) {
+        if (!reservations.containsKey(request.id())) {
+            if (tier.tokensPerDay() > 0 && tokensToday(now) >= tier.tokensPerDay()) {
+                return new LimitDecision.Refused(
+                        Limit.TOKENS_PER_DAY, now.millisToMidnight(), Budget.NONE, Budget.NONE);
+            }
+            if (exceedsConcurrency(request, tier) && !isOnlyInteractiveSlot(request)) {
+                return new LimitDecision.Refused(
+                        Limit.CONCURRENT_SESSIONS, SESSION_RETRY_MILLIS, Budget.NONE, Budget.NONE);
+            }
+        }
+        recordGrant(request, now);
+        return new LimitDecision.Granted(Budget.NONE, Budget.NONE);
+    }
+
+    /** While a batch holds all of an account's slots, one chat may run beyond the limit. */
+    private boolean isOnlyInteractiveSlot(QuotaRequest request) {
+        return request.workload() == Workload.INTERACTIVE
+                && reservations.values().stream()
+                        .map(Reservation::request)
+                        .noneMatch(held -> held.slot() && held.workload() == Workload.INTERACTIVE);
     }
 
     /** Counts a granted request without checking limits, such as one that the leader granted. */
     void recordGrant(QuotaRequest request, ClockReading now) {
         expire(now);
-        requests.add(1, now.millis());
+        if (!request.slot()) {
+            requestWindow(request).add(1, now.millis());
+        }
         tokens.add(request.tokens(), now.millis());
         dayTokens += request.tokens();
         reservations.put(request.id(), new Reservation(request, request.tokens(), now.millis()));
@@ -75,6 +122,9 @@ final class AccountWindow {
     void settle(Settlement settlement, ClockReading now) {
         expire(now);
         Reservation reservation = reservations.remove(settlement.id());
+        if (reservation != null && reservation.request().slot()) {
+            return;
+        }
         long reserved = reservation == null ? 0 : reservation.tokens();
         long delta = settlement.tokens() - reserved;
         dayTokens = Math.max(0, dayTokens + delta);
@@ -84,7 +134,7 @@ final class AccountWindow {
             tokens.refund(-delta, reservation.atMillis(), now.millis());
         }
         if (reservation != null && !settlement.countsAsRequest()) {
-            requests.refund(1, reservation.atMillis(), now.millis());
+            requestWindow(reservation.request()).refund(1, reservation.atMillis(), now.millis());
         } else if (reservation == null
                 && settlement
                         .countsAsRequest()) { // Another coordinator admitted the request locally.
@@ -99,7 +149,7 @@ final class AccountWindow {
     }
 
     long requestsThisMinute(ClockReading now) {
-        return requests.used(now.millis());
+        return requests.used(now.millis()) + embeddingRequests.used(now.millis());
     }
 
     long tokensThisMinute(ClockReading now) {
@@ -117,7 +167,7 @@ final class AccountWindow {
         expire(now);
         return reservations.isEmpty()
                 && dayTokens == 0
-                && requests.used(now.millis()) == 0
+                && requestsThisMinute(now) == 0
                 && tokens.used(now.millis()) == 0;
     }
 
@@ -145,8 +195,17 @@ final class AccountWindow {
                 && running > limit - Math.min(request.sessions(), limit);
     }
 
-    private Budget requestBudget(Tier tier, ClockReading now) {
-        return budget(requests, tier.requestsPerMinute(), now);
+    private SlidingWindow requestWindow(QuotaRequest request) {
+        return request.workload() == Workload.EMBEDDING ? embeddingRequests : requests;
+    }
+
+    private static long requestLimit(QuotaRequest request, Tier tier) {
+        long factor = request.workload() == Workload.EMBEDDING ? EMBEDDING_REQUEST_FACTOR : 1;
+        return factor * tier.requestsPerMinute();
+    }
+
+    private Budget requestBudget(QuotaRequest request, Tier tier, ClockReading now) {
+        return budget(requestWindow(request), requestLimit(request, tier), now);
     }
 
     private Budget tokens(Tier tier, ClockReading now) {
@@ -177,6 +236,6 @@ final class AccountWindow {
             day = now.day();
             dayTokens = reservedTokens();
         }
-        reservations.values().removeIf(r -> now.millis() - r.atMillis() >= RESERVATION_TTL_MILLIS);
+        reservations.values().removeIf(r -> r.isExpired(now.millis()));
     }
 }

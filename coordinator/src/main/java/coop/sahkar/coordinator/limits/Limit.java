@@ -4,6 +4,8 @@ package coop.sahkar.coordinator.limits;
 public enum Limit {
     /** Requests in a sliding one-minute window. */
     REQUESTS_PER_MINUTE("requests per minute"),
+    /** Embedding and rerank requests in a sliding one-minute window. */
+    EMBEDDING_REQUESTS_PER_MINUTE("embedding and rerank requests per minute"),
     /** Tokens in a sliding one-minute window. */
     TOKENS_PER_MINUTE("tokens per minute"),
     /** Tokens from midnight to midnight (UTC). */

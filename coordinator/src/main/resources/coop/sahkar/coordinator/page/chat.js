@@ -368,6 +368,7 @@ export function ChatPage({ about, hidden }) {
             idle: !activeRequest,
             last,
             status: last && activeRequest ? activeRequest.status : null,
+            prefill: last ? activeRequest?.prefill : undefined,
             actions: actions.current,
             language: getLanguage(),
           });

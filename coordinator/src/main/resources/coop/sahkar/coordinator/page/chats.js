@@ -53,8 +53,9 @@ function newestFirst(a, b) {
 }
 
 /**
- * Requests in flight, by chat id. `status` is the status text shown to the user.
- * @type {Map<string, { controller: AbortController, status: string }>}
+ * Requests in flight, by chat id. `status` is the status text shown to the user, and `prefill` is
+ * the processed fraction of the prompt during prefill.
+ * @type {Map<string, { controller: AbortController, status: string, prefill?: number }>}
  */
 export const activeRequests = new Map();
 

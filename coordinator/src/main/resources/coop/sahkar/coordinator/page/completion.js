@@ -93,9 +93,11 @@ class ResponseStream {
   /** @param {any} event */
   onProgress(event) {
     if (event.state === "waiting") {
-      this.setStatus(t("queued", { position: event.place }));
+      const values = { position: event.place };
+      this.setStatus(t(event.queue === "account" ? "queuedInAccount" : "queued", values));
     } else if (event.state === "reading") {
-      this.setStatus(t("prefill", { percent: formatPercent(event.done, event.total) }));
+      const percent = formatPercent(event.done, event.total);
+      this.setStatus(t("prefill", { percent }), event.done / Math.max(1, event.total));
     } else if (event.state === "mending") {
       this.setStatus(t("recovering"));
     } else if (event.route) {
@@ -107,11 +109,16 @@ class ResponseStream {
     }
   }
 
-  /** Sets the status text shown below the response. @param {string} status */
-  setStatus(status) {
+  /**
+   * Sets the status text shown below the response.
+   * @param {string} status
+   * @param {number} [prefill] the fraction of the prompt that is processed, for a progress bar
+   */
+  setStatus(status, prefill) {
     const entry = activeRequests.get(this.id);
     if (entry && entry.status !== status) {
       entry.status = status;
+      entry.prefill = prefill;
       this.flush(true);
     }
   }

@@ -140,9 +140,9 @@ function renderFinishReason(message) {
 
 /**
  * @param {{ message: Message, index: number, idle: boolean, last: boolean, status: string | null,
- *     actions: Actions }} props
+ *     prefill?: number, actions: Actions }} props
  */
-function AssistantMessage({ message, index, idle, last, status, actions }) {
+function AssistantMessage({ message, index, idle, last, status, prefill, actions }) {
   const streaming = status !== null;
   return h(
     "div",
@@ -156,6 +156,7 @@ function AssistantMessage({ message, index, idle, last, status, actions }) {
       ),
     h(ResponseBody, { text: message.text, streaming }),
     status && h("p", { class: "progress-text", role: "status" }, status),
+    prefill !== undefined && h("progress", { value: prefill, "aria-label": status }),
     !streaming && renderFinishReason(message),
     h(Ring, { message, streaming }),
     !streaming &&
@@ -194,7 +195,7 @@ function AssistantMessage({ message, index, idle, last, status, actions }) {
  * means that no request is running, and `status` is the status text while the
  * message is streaming, or null.
  * @param {{ message: Message, index: number, idle: boolean, last: boolean, status: string | null,
- *     actions: Actions, language: string }} props
+ *     prefill?: number, actions: Actions, language: string }} props
  */
 export function ChatMessage(props) {
   const { message, index, idle, last, status, language } = props;

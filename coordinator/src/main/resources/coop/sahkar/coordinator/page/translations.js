@@ -151,6 +151,10 @@ export const TEXTS = {
 
   sending: ["Sending …", "भेजा जा रहा है …"],
   queued: ["Number {position} in the queue", "कतार में स्थान: {position}"],
+  queuedInAccount: [
+    "Waiting for your other requests: number {position} in your queue",
+    "आपके दूसरे अनुरोधों की प्रतीक्षा है। आपकी कतार में स्थान: {position}",
+  ],
   prefill: ["Reading your text, {percent}", "आपका पाठ पढ़ा जा रहा है, {percent}"],
   awaitingFirstToken: ["Waiting for the first word …", "पहले शब्द की प्रतीक्षा है …"],
   recovering: ["A machine is gone; looking for another …", "एक मशीन चली गई; दूसरी ढूँढी जा रही है …"],

@@ -10,6 +10,7 @@ import coop.sahkar.coordinator.gateway.generation.GenerationListener;
 import coop.sahkar.coordinator.gateway.generation.GenerationRun;
 import coop.sahkar.coordinator.gateway.generation.GenerationRunner;
 import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.HeadMonitor;
+import coop.sahkar.coordinator.limits.Workload;
 import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.GenerationEvent;
@@ -66,7 +67,7 @@ class GenerationTimeoutsTest {
                                         InetAddress.getLoopbackAddress());
         GenerateRequest request =
                 GenerateRequest.newBuilder().setModel(ScriptedPool.NAME).setPrompt("x").build();
-        runner.start(RequestRules.withSamplingDefaults(request, 1), entry.caller(), null, client);
+        runner.start(RequestRules.withSamplingDefaults(request, 1), entry.caller(), Workload.INTERACTIVE, null, client);
         assertThat(client.next().hasStarted()).isTrue();
     }
 

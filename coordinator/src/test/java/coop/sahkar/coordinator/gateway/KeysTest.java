@@ -159,7 +159,7 @@ class KeysTest {
     }
 
     @Test
-    void concurrentSessionsAreLimited() throws InterruptedException {
+    void withQueueingDisabledRequestsAboveTheConcurrencyAreRefused() throws InterruptedException {
         String key = key("asha", "");
         set("tiers.member.concurrent_sessions", "1");
         CountDownLatch running = new CountDownLatch(1);

@@ -101,7 +101,7 @@ public final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepa
      */
     public volatile boolean exactTickets;
 
-    volatile int maxConcurrent;
+    public volatile int maxConcurrent;
     public volatile int maxWaiting;
     public volatile int waitMillis;
     public volatile int sessionCacheMillis;

@@ -10,7 +10,11 @@ import coop.sahkar.coordinator.accounts.AccountService;
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.accounts.HostKey;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
+import coop.sahkar.coordinator.limits.AccountLimiter;
+import coop.sahkar.coordinator.limits.LimitDecision;
 import coop.sahkar.coordinator.limits.QuotaRequest;
+import coop.sahkar.coordinator.limits.Settlement;
+import coop.sahkar.coordinator.limits.Workload;
 import coop.sahkar.coordinator.state.command.Command.Setting;
 import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.proto.v1.CoordinatorPass;
@@ -100,6 +104,46 @@ class SharedLimitsTest {
                 .as("coordinators that track usage")
                 .hasSize(1);
         assertForgedPassIsDenied();
+    }
+
+    @Test
+    void aRequestWaitsForASlotThatAnotherCoordinatorHolds() {
+        Coordinator first = coordinators.getFirst();
+        String host = HostKey.read(folder.resolve("c0")).orElseThrow();
+        var operator = ((ApiKeyAuthenticator.Result.Accepted) identify(first, host)).caller();
+        AccountService accountService = first.accessControl().accounts();
+        accountService.changePolicy(
+                operator, List.of(new Setting("tiers.member.concurrent_sessions", "1")), List.of());
+        awaitLeaderConnections();
+        String key = accountService.createKey(operator, "asha", "", "", "").secret();
+        awaitAccountReplication();
+        time.pause();
+        String asha = ((ApiKeyAuthenticator.Result.Accepted) identify(first, key)).caller().account();
+        AccountLimiter holder = coordinators.get(1).accessControl().allowances();
+        QuotaRequest batch = QuotaRequest.forSlot("batch", asha, Workload.BATCH);
+        QuotaRequest chat = QuotaRequest.forSlot("chat", asha, Workload.INTERACTIVE);
+        assertThat(List.of(batch, chat))
+                .map(slot -> Caller.result(holder.acquire(slot)))
+                .hasOnlyElementsOfType(LimitDecision.Granted.class);
+
+        Caller caller = callers.get(2);
+        String body = GatewayFixture.chat(",\"stream\":true");
+        Caller.Streaming stream =
+                caller.stream(
+                        HttpRequest.newBuilder(
+                                        caller.postRequest("/v1/chat/completions", body),
+                                        (_, _) -> true)
+                                .header("authorization", "Bearer " + key)
+                                .header("x-sahkar-progress", "true")
+                                .build());
+        await().until(() -> {
+            Caller.result(holder.acquire(chat)); // renews the lease
+            time.advance(GatewayFixture.TICK);
+            return stream.count("\"queue\":\"account\"") > 0;
+        });
+        holder.settle(new Settlement(chat.id(), asha, false, 0));
+        time.resume();
+        assertThat(stream.allLines()).anyMatch(line -> line.contains("model_not_found"));
     }
 
     /** How many of 36 requests are admitted. */

@@ -102,6 +102,36 @@ class AccountWindowTest {
     }
 
     @Test
+    void aSlotIsALeaseAndDoesNotCountAsARequest() {
+        Tier tier = new Tier("t", 1, 0, 0, 1, 0);
+        AccountWindow window = window();
+        QuotaRequest held = QuotaRequest.forSlot("held", "a", Workload.BATCH);
+        QuotaRequest next = QuotaRequest.forSlot("next", "a", Workload.BATCH);
+        window.acquire(held, tier, now());
+        millis += QuotaRequest.SLOT_LEASE_MILLIS - 1;
+        window.acquire(held, tier, now());
+        millis += QuotaRequest.SLOT_LEASE_MILLIS - 1;
+        assertThat(refused(window.acquire(next, tier, now())).limit())
+                .isEqualTo(Limit.CONCURRENT_SESSIONS);
+        millis += 1;
+        assertThat(window.acquire(next, tier, now())).isInstanceOf(LimitDecision.Granted.class);
+        assertThat(window.requestsThisMinute(now())).isZero();
+    }
+
+    @Test
+    void embeddingRequestsHaveTheirOwnLargerWindow() {
+        Tier tier = new Tier("t", 2, 0, 0, 0, 0);
+        AccountWindow window = window();
+        for (int i = 0; i <= 20; i++) {
+            QuotaRequest chunk = new QuotaRequest("e" + i, "a", 0, 1, Workload.EMBEDDING, false);
+            assertThat(window.acquire(chunk, tier, now()))
+                    .isInstanceOf(
+                            i < 20 ? LimitDecision.Granted.class : LimitDecision.Refused.class);
+        }
+        assertThat(acquire(window, tier, 1).requests().remaining()).isEqualTo(1);
+    }
+
+    @Test
     void aServerSideFailureDoesNotCountAsARequest() {
         Tier tier = new Tier("t", 1, 0, 0, 0, 0);
         AccountWindow window = window();

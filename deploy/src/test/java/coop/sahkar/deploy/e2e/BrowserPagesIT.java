@@ -5,9 +5,15 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.microsoft.playwright.Locator;
 import com.microsoft.playwright.Page;
 import com.microsoft.playwright.options.ColorScheme;
+import coop.sahkar.coordinator.accounts.AccessControl;
+import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.accounts.HostKey;
+import coop.sahkar.coordinator.limits.QuotaRequest;
+import coop.sahkar.coordinator.limits.Settlement;
+import coop.sahkar.coordinator.limits.Workload;
 import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.deploy.demo.Distribution;
+import java.net.InetAddress;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
@@ -16,6 +22,9 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -108,6 +117,39 @@ class BrowserPagesIT extends InBrowser {
             assertThat(page.locator("li.assistant").count()).isEqualTo(answers);
             assertThat(page.locator("li.user").first().textContent()).contains(QUESTION);
             elsewhere.assertNoProblems();
+        }
+    }
+
+    @Test
+    void theChatShowsItsPlaceInTheAccountsQueue() throws Exception {
+        pool().run("policy", "set", "tiers.single.concurrent_sessions=1");
+        String key = pool().run("keys", "create", "--account", "farid", "--tier", "single").strip();
+        AccessControl access = pool().coordinators().getFirst().accessControl();
+        var farid =
+                (ApiKeyAuthenticator.Result.Accepted)
+                        access.authenticator()
+                                .authenticate(
+                                        "Bearer " + key, null, InetAddress.getLoopbackAddress());
+        QuotaRequest otherChat =
+                QuotaRequest.forSlot("other", farid.caller().account(), Workload.INTERACTIVE);
+        try (Visitor visitor = visitor(1000, 640, ColorScheme.LIGHT);
+                ScheduledExecutorService renewals = Executors.newSingleThreadScheduledExecutor()) {
+            access.allowances().acquire(otherChat).join();
+            var renewal =
+                    renewals.scheduleWithFixedDelay(
+                            () -> access.allowances().acquire(otherChat).join(),
+                            1,
+                            1,
+                            TimeUnit.SECONDS);
+            visitor.setApiKey(key);
+            visitor.open("/");
+            visitor.ask(QUESTION);
+            visitor.page().getByText("number 1 in your queue").waitFor();
+            visitor.screenshot("queued");
+            renewal.cancel(false);
+            access.allowances().settle(new Settlement("other", otherChat.account(), false, 0));
+            assertThat(visitor.awaitReply().locator(".markdown").textContent()).isNotBlank();
+            visitor.assertNoProblems();
         }
     }
 

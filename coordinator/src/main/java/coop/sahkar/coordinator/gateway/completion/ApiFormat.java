@@ -4,7 +4,7 @@ import com.linecorp.armeria.common.HttpData;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.MediaType;
 import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
-import coop.sahkar.coordinator.gateway.generation.AdmissionController;
+import coop.sahkar.coordinator.gateway.generation.GenerationRun;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.v1.Delta;
 import coop.sahkar.proto.v1.Finished;
@@ -41,7 +41,7 @@ public interface ApiFormat {
     }
 
     /** Called when one of the request's generation runs begins. */
-    default void onRunBegin(AdmissionController.Applicant run) {}
+    default void onRunBegin(GenerationRun run) {}
 
     /** Returns the timeouts for this response; a format may ping its client more often. */
     default GatewayTimeouts timeouts(GatewayTimeouts defaults) {

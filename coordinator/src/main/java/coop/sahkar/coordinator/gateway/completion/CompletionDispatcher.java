@@ -13,6 +13,7 @@ import coop.sahkar.coordinator.gateway.request.ContextTruncator;
 import coop.sahkar.coordinator.gateway.request.FillInMiddle;
 import coop.sahkar.coordinator.gateway.request.InfillPrompter;
 import coop.sahkar.coordinator.gateway.request.OpenAiRequest;
+import coop.sahkar.coordinator.limits.Workload;
 import coop.sahkar.coordinator.page.PageVisibility;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.v1.GenerateRequest;
@@ -161,6 +162,8 @@ public final class CompletionDispatcher {
             Permit permit,
             RunGroup runs,
             IntFunction<GenerationListener> choices) {
+        Workload workload =
+                request.stream() && request.choices() == 1 ? Workload.INTERACTIVE : Workload.BATCH;
         for (int i = 0; i < request.choices(); i++) {
             int choice = i;
             GenerateRequest choiceRequest = request.generate(i);
@@ -170,11 +173,13 @@ public final class CompletionDispatcher {
                             runner.start(
                                     choiceRequest,
                                     caller,
+                                    workload,
                                     null,
                                     request.wrapListener(
                                             choice, metrics.measured(choiceRequest, listener))));
         }
-        runs.start();
+        int tierLimit = caller.tier().concurrentSessions();
+        runs.start(tierLimit == 0 ? request.choices() : tierLimit);
     }
 
     /**
@@ -219,6 +224,6 @@ public final class CompletionDispatcher {
     }
 
     private void startInput(GenerateRequest text, Caller caller, GenerationListener listener) {
-        runner.start(text, caller, null, metrics.measured(text, listener));
+        runner.start(text, caller, Workload.EMBEDDING, null, metrics.measured(text, listener));
     }
 }

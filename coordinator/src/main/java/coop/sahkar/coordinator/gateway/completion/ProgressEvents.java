@@ -3,7 +3,7 @@ package coop.sahkar.coordinator.gateway.completion;
 import com.linecorp.armeria.common.HttpData;
 import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
 import coop.sahkar.coordinator.gateway.core.Json;
-import coop.sahkar.coordinator.gateway.generation.AdmissionController;
+import coop.sahkar.coordinator.gateway.generation.GenerationRun;
 import coop.sahkar.coordinator.gateway.http.ServerSentEvents;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.RouteStageMessage;
@@ -25,9 +25,8 @@ public final class ProgressEvents {
     private static final int PING_MILLIS = 1_000;
     private static final int HEADERS_MILLIS = 300;
 
-    private final AdmissionController admission;
     private final @Nullable UnaryOperator<String> workerNames;
-    private AdmissionController.@Nullable Applicant run;
+    private @Nullable GenerationRun run;
     private int promptTokens;
 
     /**
@@ -36,9 +35,7 @@ public final class ProgressEvents {
      * @param workerNames maps a worker id to the name shown to the client; null if routes are
      *     hidden
      */
-    public ProgressEvents(
-            AdmissionController admission, @Nullable UnaryOperator<String> workerNames) {
-        this.admission = admission;
+    public ProgressEvents(@Nullable UnaryOperator<String> workerNames) {
         this.workerNames = workerNames;
     }
 
@@ -47,7 +44,7 @@ public final class ProgressEvents {
         return defaults.withPings(PING_MILLIS, HEADERS_MILLIS);
     }
 
-    public void onRunBegin(AdmissionController.Applicant newRun) {
+    public void onRunBegin(GenerationRun newRun) {
         run = newRun;
     }
 
@@ -56,17 +53,18 @@ public final class ProgressEvents {
         return switch (event.getEventCase()) {
             case STARTED -> {
                 promptTokens = event.getStarted().getPromptTokens();
-                yield routeEvents(event.getStarted().getRouteList());
+                List<HttpData> route = routeEvents(event.getStarted().getRouteList());
+                yield route.isEmpty() ? prefillEvents(0) : route; // either one ends the waiting
             }
             case REROUTED -> routeEvents(event.getRerouted().getRouteList());
-            case PREFILLED -> {
-                ObjectNode json = progress("reading");
-                json.put("done", event.getPrefilled().getPositions());
-                json.put("total", promptTokens);
-                yield List.of(ServerSentEvents.event(Json.bytes(json)));
-            }
+            case PREFILLED -> prefillEvents(event.getPrefilled().getPositions());
             case DELTA, FINISHED, FAILED, LEAVING, EVENT_NOT_SET -> List.of();
         };
+    }
+
+    private List<HttpData> prefillEvents(int done) {
+        ObjectNode json = progress("reading").put("done", done).put("total", promptTokens);
+        return List.of(ServerSentEvents.event(Json.bytes(json)));
     }
 
     private List<HttpData> routeEvents(List<RouteStageMessage> stages) {
@@ -93,10 +91,12 @@ public final class ProgressEvents {
      * @param reason the reason why there is no route; otherwise empty
      */
     public HttpData waitingEvent(String reason) {
-        int queuePosition = run == null ? 0 : admission.queuePosition(run);
-        if (queuePosition > 0) {
+        int inAccount = run == null ? 0 : run.accountQueuePosition();
+        int inPool = run == null ? 0 : run.poolQueuePosition();
+        if (inAccount > 0 || inPool > 0) {
+            ObjectNode json = progress("waiting").put("place", inPool > 0 ? inPool : inAccount);
             return ServerSentEvents.event(
-                    Json.bytes(progress("waiting").put("place", queuePosition)));
+                    Json.bytes(json.put("queue", inPool > 0 ? "pool" : "account")));
         }
         return reason.isEmpty()
                 ? ApiFormat.pingComment(reason)

@@ -6,10 +6,13 @@ import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.GatewayPool;
 import coop.sahkar.coordinator.gateway.core.Problems;
 import coop.sahkar.coordinator.gateway.core.RequestRules;
+import coop.sahkar.coordinator.gateway.generation.ConcurrencyLimiter;
 import coop.sahkar.coordinator.gateway.request.OpenAiRequest;
 import coop.sahkar.coordinator.limits.LimitDecision;
 import coop.sahkar.coordinator.limits.QuotaRequest;
 import coop.sahkar.coordinator.limits.Settlement;
+import coop.sahkar.coordinator.limits.Workload;
+import coop.sahkar.governance.Tier;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.v1.GenerateRequest;
 import java.security.SecureRandom;
@@ -19,6 +22,7 @@ import java.util.concurrent.CompletableFuture;
 
 /**
  * Reserves a request's estimated usage against its account's rate limits before any work starts.
+ * The tier's concurrency limit applies later, to each generation ({@link ConcurrencyLimiter}).
  */
 public final class RateLimiter {
     private static final int ID_BYTES = 16;
@@ -74,23 +78,33 @@ public final class RateLimiter {
             int choices,
             long otherPromptTokens,
             boolean multiplePrompts) {
-        long maxTokens =
-                RequestRules.withDefaultMaxTokens(request, pool.defaultMaxTokens()).getMaxTokens();
-        int tierLimit = caller.tier().contextTokens();
-        long tokensPerChoice = tierLimit == 0 ? maxTokens : Math.min(maxTokens, tierLimit);
         long promptTokens = RequestRules.estimatePromptTokens(request) + otherPromptTokens;
-        return acquire(caller, choices, promptTokens + tokensPerChoice * choices, multiplePrompts);
+        long tokens = promptTokens + estimateCompletionTokens(caller.tier(), request) * choices;
+        return acquire(caller, Workload.BATCH, choices, tokens, multiplePrompts);
+    }
+
+    /**
+     * Coding agents send a {@code max_tokens} far above what they use, so at most the pool's
+     * default is reserved. A tier without a concurrency limit reserves all of it, because nothing
+     * else bounds how far its requests can together exceed a token limit.
+     */
+    private long estimateCompletionTokens(Tier tier, GenerateRequest request) {
+        int defaultTokens = pool.defaultMaxTokens();
+        int maxTokens = RequestRules.withDefaultMaxTokens(request, defaultTokens).getMaxTokens();
+        int tokens =
+                tier.concurrentSessions() == 0 ? maxTokens : Math.min(maxTokens, defaultTokens);
+        return tier.contextTokens() == 0 ? tokens : Math.min(tokens, tier.contextTokens());
     }
 
     /** Acquires a permit for inputs that are processed a few at a time and generate no tokens. */
     CompletableFuture<Decision> acquireForInputs(Caller caller, List<GenerateRequest> texts) {
         long tokens = texts.stream().mapToLong(RequestRules::estimatePromptTokens).sum();
-        return acquire(caller, texts.size(), tokens, false);
+        return acquire(caller, Workload.EMBEDDING, texts.size(), tokens, false);
     }
 
     /** Counts a request that needs no session, such as tokenization, and settles it immediately. */
     public CompletableFuture<Decision> acquireWithoutSession(Caller caller) {
-        return acquire(caller, 0, 0, false)
+        return acquire(caller, Workload.BATCH, 0, 0, false)
                 .thenApply(decision -> {
                     if (decision instanceof Decision.Granted(Permit permit, var _)) {
                         permit.settle(new Settlement(permit.id(), caller.account(), true, 0));
@@ -100,14 +114,18 @@ public final class RateLimiter {
     }
 
     private CompletableFuture<Decision> acquire(
-            Caller caller, int choices, long tokens, boolean multiplePrompts) {
-        int sessions = Math.min(choices, GatewayLimits.MAX_CONCURRENT_RUNS);
+            Caller caller, Workload workload, int choices, long tokens, boolean multiplePrompts) {
+        // A tier with a concurrency limit counts its sessions by their slots.
+        int sessions =
+                caller.tier().concurrentSessions() == 0
+                        ? Math.min(choices, GatewayLimits.MAX_CONCURRENT_RUNS)
+                        : 0;
         byte[] bytes = new byte[ID_BYTES];
         random.nextBytes(bytes);
         String id = HexFormat.of().formatHex(bytes);
         return accessControl
                 .allowances()
-                .acquire(new QuotaRequest(id, caller.account(), sessions, tokens))
+                .acquire(new QuotaRequest(id, caller.account(), sessions, tokens, workload, false))
                 .thenApply(verdict -> toDecision(id, caller, choices, multiplePrompts, verdict));
     }
 

@@ -28,9 +28,14 @@ final class RunGroup {
         pending.add(new PendingRun(listener, start));
     }
 
-    /** Starts the first runs, up to the concurrency limit. */
+    /** Starts the first runs, up to the gateway's limit for one request. */
     void start() {
-        for (int i = 0; i < GatewayLimits.MAX_CONCURRENT_RUNS; i++) {
+        start(GatewayLimits.MAX_CONCURRENT_RUNS);
+    }
+
+    /** Starts the first runs, up to this limit and the gateway's. */
+    void start(int limit) {
+        for (int i = 0; i < Math.min(limit, GatewayLimits.MAX_CONCURRENT_RUNS); i++) {
             startNext();
         }
     }

@@ -47,6 +47,15 @@ public final class GatewayLimits {
     /** Choices or inputs of one request that are computed concurrently. */
     public static final int MAX_CONCURRENT_RUNS = 8;
 
+    /** Embedding and rerank runs of one account in progress, whatever its tier. */
+    public static final int MAX_RUNNING_EMBEDDINGS = 16;
+
+    /** Embedding and rerank runs that may wait in one account's queue. */
+    public static final int MAX_WAITING_EMBEDDINGS = 1024;
+
+    /** Runs that may wait in the queues of all accounts together. */
+    public static final int MAX_WAITING_IN_ACCOUNT_QUEUES = 8192;
+
     /** Tool calls in one response when a tool call is required. */
     public static final int MAX_TOOL_CALLS = 8;
 

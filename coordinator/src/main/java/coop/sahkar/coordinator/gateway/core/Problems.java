@@ -109,6 +109,7 @@ public final class Problems {
         long allowed =
                 switch (refused.limit()) {
                     case REQUESTS_PER_MINUTE -> tier.requestsPerMinute();
+                    case EMBEDDING_REQUESTS_PER_MINUTE -> refused.requests().limit();
                     case TOKENS_PER_MINUTE -> tier.tokensPerMinute();
                     case TOKENS_PER_DAY -> tier.tokensPerDay();
                     case CONCURRENT_SESSIONS -> tier.concurrentSessions();
@@ -122,6 +123,20 @@ public final class Problems {
                                 refused.limit().label(),
                                 tier.name(),
                                 SpokenTime.of(retryMillis)),
+                "",
+                retryMillis);
+    }
+
+    /**
+     * The account runs as many requests as it may, and no more can wait.
+     *
+     * @param limit describes the concurrency limit
+     */
+    public static Problem accountQueueFull(String limit, int retryMillis) {
+        return new Problem(
+                Problem.Kind.RATE_LIMITED,
+                "The limit of %s is reached, and your account's queue is full; try again in %s."
+                        .formatted(limit, SpokenTime.of(retryMillis)),
                 "",
                 retryMillis);
     }

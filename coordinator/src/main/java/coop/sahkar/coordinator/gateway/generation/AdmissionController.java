@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.gateway.generation;
 
 import coop.sahkar.coordinator.gateway.core.GatewayPool;
 import coop.sahkar.coordinator.gateway.core.Problems;
+import coop.sahkar.coordinator.gateway.generation.AdmissionQueue.Flow;
 import coop.sahkar.coordinator.gateway.generation.AdmissionQueue.Waiter;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
@@ -22,7 +23,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Admits a generation when a route has capacity for it. Other requests wait in a fair queue of
- * limited length, for a limited time.
+ * limited length. They time out only while the queue does not move.
  *
  * <p>Capacity is checked when a generation ends, and also periodically, because workers and other
  * coordinators free capacity too. Thread-safe; callbacks never run under the lock.
@@ -39,6 +40,10 @@ public final class AdmissionController {
     private final LongSupplier clockMillis;
     private final AdmissionQueue<Entry> queue;
     private final Map<Applicant, Entry> admitted = new LinkedHashMap<>();
+
+    /** When each lane last admitted a request while others waited. */
+    private final Map<String, Long> movedMillis = new LinkedHashMap<>();
+
     private boolean pollScheduled;
     private boolean closed;
 
@@ -48,10 +53,9 @@ public final class AdmissionController {
         void onRouted(RouteResult result);
     }
 
-    private record Entry(
-            Applicant applicant, String account, RouteQuery request, long sinceMillis) {
+    private record Entry(Applicant applicant, Flow flow, RouteQuery request, long sinceMillis) {
         Waiter<Entry> waiter() {
-            return new Waiter<>(this, account, lane(), sinceMillis);
+            return new Waiter<>(this, flow, lane(), sinceMillis);
         }
 
         /**
@@ -89,18 +93,16 @@ public final class AdmissionController {
     /**
      * Asks for admission; the applicant is notified immediately or later. It must call {@link
      * #release} when done.
-     *
-     * @param account the account used for fair queuing
      */
-    void enqueue(Applicant applicant, String account, RouteQuery request) {
+    void enqueue(Applicant applicant, Flow flow, RouteQuery request) {
         List<Reply> replies = new ArrayList<>();
         synchronized (this) {
-            Entry entry = new Entry(applicant, account, request, clockMillis.getAsLong());
+            Entry entry = new Entry(applicant, flow, request, clockMillis.getAsLong());
             boolean othersWaiting = queue.hasWaiters(entry.lane());
             queue.add(entry.waiter());
             Map<String, Problem> full = othersWaiting ? Map.of() : admitWaiting(replies);
             if (!admitted.containsKey(applicant)
-                    && (closed || queue.isOverLimit(account, pool.maxWaitingGenerations()))) {
+                    && (closed || queue.isOverLimit(flow, pool.maxWaitingGenerations()))) {
                 queue.removeIf(waiter -> waiter.item().equals(entry));
                 replies.add(new Reply(applicant, reject(full.get(entry.lane()))));
             }
@@ -124,7 +126,7 @@ public final class AdmissionController {
                 || hasTimedOut(previous, now)) {
             return false;
         }
-        Entry entry = new Entry(applicant, previous.account(), request, previous.sinceMillis());
+        Entry entry = new Entry(applicant, previous.flow(), request, previous.sinceMillis());
         admitted.put(applicant, entry);
         queue.addFirst(entry.waiter());
         schedulePoll();
@@ -137,7 +139,7 @@ public final class AdmissionController {
             Entry previous = admitted.get(applicant);
             if (previous != null && !closed) {
                 queue.addFirst(
-                        new Entry(applicant, previous.account(), request, NO_TIMEOUT).waiter());
+                        new Entry(applicant, previous.flow(), request, NO_TIMEOUT).waiter());
                 schedulePoll();
                 return;
             }
@@ -148,12 +150,12 @@ public final class AdmissionController {
     /** The number of an account's admitted generations. */
     synchronized int runningCount(String account) {
         return (int)
-                admitted.values().stream().filter(entry -> entry.account().equals(account)).count();
+                admitted.values().stream().filter(entry -> entry.flow().account().equals(account)).count();
     }
 
     /** Admits, without queuing, a generation that another coordinator had admitted. */
-    synchronized void admitResumed(Applicant applicant, String account, RouteQuery request) {
-        admitted.put(applicant, new Entry(applicant, account, request, clockMillis.getAsLong()));
+    synchronized void admitResumed(Applicant applicant, Flow flow, RouteQuery request) {
+        admitted.put(applicant, new Entry(applicant, flow, request, clockMillis.getAsLong()));
     }
 
     /** Removes an applicant that has finished or given up, and admits waiting ones. */
@@ -231,8 +233,17 @@ public final class AdmissionController {
                 && shouldWait(entry, problem)) {
             return problem;
         }
-        queue.markServed(waiter, clockMillis.getAsLong());
-        admitted.put(entry.applicant(), entry);
+        long now = clockMillis.getAsLong();
+        queue.markServed(waiter, now);
+        // A requeued request is no progress: its workers may turn out to be full again.
+        if (!admitted.containsKey(entry.applicant())) {
+            admitted.put(
+                    entry.applicant(),
+                    new Entry(entry.applicant(), entry.flow(), entry.request(), now));
+            if (queue.hasWaiters(entry.lane())) {
+                movedMillis.put(entry.lane(), now);
+            }
+        }
         replies.add(new Reply(entry.applicant(), result));
         return null;
     }
@@ -260,7 +271,8 @@ public final class AdmissionController {
     }
 
     private boolean hasTimedOut(Entry entry, long nowMillis) {
-        return nowMillis - entry.sinceMillis() >= pool.maxWaitMillis();
+        long moved = movedMillis.getOrDefault(entry.lane(), Long.MIN_VALUE);
+        return nowMillis - Math.max(entry.sinceMillis(), moved) >= pool.maxWaitMillis();
     }
 
     private void schedulePoll() {
@@ -280,6 +292,7 @@ public final class AdmissionController {
             pollScheduled = false;
             admitWaiting(replies);
             long now = clockMillis.getAsLong();
+            movedMillis.values().removeIf(moved -> now - moved >= pool.maxWaitMillis());
             for (Waiter<Entry> waiter : queue.removeIf(w -> hasTimedOut(w.item(), now))) {
                 replies.add(
                         new Reply(

@@ -1,5 +1,8 @@
 package coop.sahkar.coordinator.gateway.generation;
 
+import coop.sahkar.coordinator.accounts.Caller;
+import coop.sahkar.coordinator.limits.Workload;
+import coop.sahkar.governance.ApiKey;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -13,6 +16,7 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.Predicate;
 import java.util.function.ToIntFunction;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -21,7 +25,11 @@ import org.jspecify.annotations.Nullable;
  * <p>Accounts are served by stride scheduling. An account that arrives or has just been served gets
  * a pass one stride after the pass served last, however many requests it has; the stride is
  * inversely proportional to its weight. Ties go to the account that has waited longer. No account
- * starves, because passes only grow. Within an account, the oldest request goes first.
+ * starves, because passes only grow.
+ *
+ * <p>An account's {@linkplain Flow flows} share its turns by self-clocked fair queuing: a request's
+ * finish tag is one cost above that of its flow's previous request, or of the request served last,
+ * and the lowest tag goes first. So a chat overtakes the account's batch, but cannot starve it.
  *
  * <p>If a lane has no capacity for the next request, later requests for that lane wait too, so that
  * small requests cannot starve a large one. Other lanes are unaffected.
@@ -53,26 +61,84 @@ final class AdmissionQueue<T> {
     private int size;
 
     /**
+     * The requests of one account that are served in arrival order.
+     *
+     * @param keyId the id of their API key; empty without one
+     */
+    record Flow(String account, String keyId, Workload workload) {
+        static Flow of(Caller caller, Workload workload) {
+            return new Flow(caller.account(), caller.key().map(ApiKey::id).orElse(""), workload);
+        }
+
+        /** The inverse of the flow's share of its account's turns. */
+        int cost() {
+            return switch (workload) {
+                case INTERACTIVE -> 1;
+                case BATCH -> 2;
+                case EMBEDDING -> 4;
+            };
+        }
+    }
+
+    /**
      * A queued request.
      *
-     * @param account the account used for fair queuing
      * @param lane identifies the workers that can serve it: its model and its {@code served_by}
      *     list
      * @param sinceMillis when it started waiting
      */
-    record Waiter<T>(T item, String account, String lane, long sinceMillis) {}
+    record Waiter<T>(T item, Flow flow, String lane, long sinceMillis) {}
+
+    private record Tagged<T>(Waiter<T> waiter, long finishTag) {}
 
     /** One account's requests and its pass, which orders the accounts. */
     private static final class AccountQueue<T> {
         private final String account;
-        private final Deque<Waiter<T>> waiters = new ArrayDeque<>();
-        private final long pass;
-        private final long arrival;
 
-        AccountQueue(String account, long pass, long arrival) {
+        /** In the order of their tags. */
+        private final List<Tagged<T>> requests = new ArrayList<>();
+
+        private long servedTag;
+        private long pass;
+        private long arrival;
+
+        AccountQueue(String account) {
             this.account = account;
-            this.pass = pass;
-            this.arrival = arrival;
+        }
+
+        void add(Waiter<T> waiter) {
+            long start = servedTag;
+            for (Tagged<T> queued : requests) {
+                if (queued.waiter().flow().equals(waiter.flow())) {
+                    start = Math.max(start, queued.finishTag());
+                }
+            }
+            long tag = start + waiter.flow().cost();
+            int index = requests.size();
+            while (index > 0 && requests.get(index - 1).finishTag() > tag) {
+                index--;
+            }
+            requests.add(index, new Tagged<>(waiter, tag));
+        }
+
+        void addFirst(Waiter<T> waiter) {
+            long tag = requests.isEmpty() ? servedTag : requests.getFirst().finishTag();
+            requests.addFirst(new Tagged<>(waiter, Math.min(tag, servedTag)));
+        }
+
+        /** Returns false if the request is not queued. */
+        boolean markServed(Waiter<T> waiter) {
+            for (int i = 0; i < requests.size(); i++) {
+                if (requests.get(i).waiter().equals(waiter)) {
+                    servedTag = Math.max(servedTag, requests.remove(i).finishTag());
+                    return true;
+                }
+            }
+            return false;
+        }
+
+        Stream<Waiter<T>> waiters() {
+            return requests.stream().map(Tagged::waiter);
         }
     }
 
@@ -85,9 +151,9 @@ final class AdmissionQueue<T> {
         this.weights = weights;
     }
 
-    /** Queues a request after the others of its account. */
+    /** Queues a request after the others of its flow. */
     void add(Waiter<T> waiter) {
-        queueFor(waiter.account()).waiters.addLast(waiter);
+        queueFor(waiter.flow().account()).add(waiter);
         size++;
     }
 
@@ -95,19 +161,24 @@ final class AdmissionQueue<T> {
      * Queues a request before the others of its account, because its last admission was in vain.
      */
     void addFirst(Waiter<T> waiter) {
-        queueFor(waiter.account()).waiters.addFirst(waiter);
+        queueFor(waiter.flow().account()).addFirst(waiter);
         size++;
     }
 
     private AccountQueue<T> queueFor(String account) {
         AccountQueue<T> queue = byAccount.get(account);
         if (queue == null) {
-            long stride = MAX_STRIDE / Math.max(1, weights.applyAsInt(account));
-            queue = new AccountQueue<>(account, globalPass + stride, arrivals++);
-            byAccount.put(account, queue);
-            byPass.add(queue);
+            queue = new AccountQueue<>(account);
+            schedule(queue);
         }
         return queue;
+    }
+
+    private void schedule(AccountQueue<T> queue) {
+        queue.pass = globalPass + MAX_STRIDE / Math.max(1, weights.applyAsInt(queue.account));
+        queue.arrival = arrivals++;
+        byAccount.put(queue.account, queue);
+        byPass.add(queue);
     }
 
     private void remove(AccountQueue<T> queue) {
@@ -115,11 +186,18 @@ final class AdmissionQueue<T> {
         byPass.remove(queue);
     }
 
-    /** True if the queue, or the account's share of it, exceeds its limit. */
-    boolean isOverLimit(String account, int maxSize) {
+    /**
+     * True if the queue, or the account's share of it, exceeds its limit. The only request of a
+     * workload may exceed the share, so that a batch cannot shut out the account's chat.
+     */
+    boolean isOverLimit(Flow flow, int maxSize) {
         int share = (maxSize + SHARES - 1) / SHARES;
-        AccountQueue<T> own = byAccount.get(account);
-        return size > maxSize || (own != null && own.waiters.size() > share);
+        AccountQueue<T> own = byAccount.get(flow.account());
+        return size > maxSize
+                || (own != null
+                        && own.requests.size() > share
+                        && own.waiters().filter(w -> w.flow().workload() == flow.workload()).count()
+                                > 1);
     }
 
     /**
@@ -128,27 +206,23 @@ final class AdmissionQueue<T> {
      * @param fullLanes the lanes to skip because they have no capacity
      */
     Optional<Waiter<T>> next(Set<String> fullLanes) {
-        for (AccountQueue<T> queue : byPass) {
-            for (Waiter<T> waiter : queue.waiters) {
-                if (!fullLanes.contains(waiter.lane())) {
-                    return Optional.of(waiter);
-                }
-            }
-        }
-        return Optional.empty();
+        return byPass.stream()
+                .flatMap(AccountQueue::waiters)
+                .filter(waiter -> !fullLanes.contains(waiter.lane()))
+                .findFirst();
     }
 
     /** Removes an admitted request and advances its account's pass. */
     void markServed(Waiter<T> waiter, long nowMillis) {
-        @Nullable AccountQueue<T> queue = byAccount.get(waiter.account());
-        if (queue == null || !queue.waiters.remove(waiter)) {
+        @Nullable AccountQueue<T> queue = byAccount.get(waiter.flow().account());
+        if (queue == null || !queue.markServed(waiter)) {
             throw new IllegalStateException("the served request is not in the queue");
         }
         size--;
         globalPass = Math.max(globalPass, queue.pass);
         remove(queue);
-        if (!queue.waiters.isEmpty()) {
-            queueFor(queue.account).waiters.addAll(queue.waiters);
+        if (!queue.requests.isEmpty()) {
+            schedule(queue);
         }
         servedMillis.addLast(nowMillis);
         if (servedMillis.size() > RATE_WINDOW) {
@@ -156,14 +230,14 @@ final class AdmissionQueue<T> {
         }
     }
 
-    /** Removes and returns the matching requests, oldest first within each account. */
+    /** Removes and returns the matching requests, in queue order within each account. */
     List<Waiter<T>> removeIf(Predicate<Waiter<T>> filter) {
         List<Waiter<T>> removed = new ArrayList<>();
         for (Iterator<AccountQueue<T>> queues = byPass.iterator(); queues.hasNext(); ) {
             AccountQueue<T> queue = queues.next();
-            queue.waiters.stream().filter(filter).forEach(removed::add);
-            queue.waiters.removeIf(filter);
-            if (queue.waiters.isEmpty()) {
+            queue.waiters().filter(filter).forEach(removed::add);
+            queue.requests.removeIf(queued -> filter.test(queued.waiter()));
+            if (queue.requests.isEmpty()) {
                 queues.remove();
                 byAccount.remove(queue.account);
             }
@@ -174,7 +248,7 @@ final class AdmissionQueue<T> {
 
     boolean hasWaiters(String lane) {
         return byPass.stream()
-                .flatMap(queue -> queue.waiters.stream())
+                .flatMap(AccountQueue::waiters)
                 .anyMatch(waiter -> waiter.lane().equals(lane));
     }
 
@@ -188,8 +262,8 @@ final class AdmissionQueue<T> {
     int position(Predicate<Waiter<T>> wanted) {
         for (AccountQueue<T> own : byPass) {
             int rounds = 0;
-            for (Waiter<T> waiter : own.waiters) {
-                if (wanted.test(waiter)) {
+            for (Tagged<T> queued : own.requests) {
+                if (wanted.test(queued.waiter())) {
                     return countAhead(own, rounds) + rounds + 1;
                 }
                 rounds++;
@@ -209,7 +283,7 @@ final class AdmissionQueue<T> {
             if (queue == own) {
                 earlier = false;
             } else {
-                ahead += Math.min(queue.waiters.size(), earlier ? rounds + 1 : rounds);
+                ahead += Math.min(queue.requests.size(), earlier ? rounds + 1 : rounds);
             }
         }
         return ahead;

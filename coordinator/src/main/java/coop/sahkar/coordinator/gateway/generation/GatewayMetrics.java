@@ -92,6 +92,12 @@ public final class GatewayMetrics {
                         AdmissionController::queuedCount)
                 .description("Requests in this coordinator's admission queue")
                 .register(registry);
+        Gauge.builder(
+                        "sahkar.generations.throttled",
+                        runner.concurrency(),
+                        ConcurrencyLimiter::queuedCount)
+                .description("Generations that wait because their account is at its concurrency limit")
+                .register(registry);
         registerAuditCounters(pool.auditCounts());
         registry.getPrometheusRegistry().register(() -> PoolMetrics.of(pool));
     }

@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.gateway.generation;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.core.GatewayPool;
 import coop.sahkar.coordinator.gateway.core.Problems;
+import coop.sahkar.coordinator.gateway.generation.AdmissionQueue.Flow;
 import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.Action;
 import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.Call;
 import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.ClientAction;
@@ -12,6 +13,7 @@ import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.Report;
 import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.ResumePlan;
 import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.RoutingAction;
 import coop.sahkar.coordinator.gateway.prefix.PrefixReuse;
+import coop.sahkar.coordinator.limits.Workload;
 import coop.sahkar.coordinator.routing.RepairQuery;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
@@ -50,6 +52,7 @@ public final class GenerationRun implements AdmissionController.Applicant {
     private final GatewayPool pool;
     private final GenerateRequest request;
     private final Caller caller;
+    private final Workload workload;
     private final @Nullable Deadline deadline;
     private final GenerationListener listener;
     private final GenerationStateMachine machine;
@@ -64,6 +67,7 @@ public final class GenerationRun implements AdmissionController.Applicant {
     private final Map<Call, HeadCall> calls = new HashMap<>();
 
     private SynchronizationContext.@Nullable ScheduledHandle ticker;
+    private volatile ConcurrencyLimiter.@Nullable Slot slot;
     private @Nullable PrefixReuse prefixReuse;
     private @Nullable SealedTicket signedTicket;
 
@@ -71,12 +75,14 @@ public final class GenerationRun implements AdmissionController.Applicant {
             GenerationRunner runner,
             GenerateRequest request,
             Caller caller,
+            Workload workload,
             @Nullable Deadline deadline,
             GenerationListener listener) {
         this.runner = runner;
         this.pool = runner.pool();
         this.request = request;
         this.caller = caller;
+        this.workload = workload;
         this.deadline = deadline;
         this.listener = listener;
         this.meter = new GenerationMeter(pool.usage(), caller.account(), request);
@@ -96,7 +102,7 @@ public final class GenerationRun implements AdmissionController.Applicant {
                         now());
     }
 
-    /** Starts the run. Call once. */
+    /** Starts the run, which first waits for a concurrency slot of its account. Call once. */
     void start() {
         syncContext.execute(() -> {
             listener.onBegin(this);
@@ -108,8 +114,21 @@ public final class GenerationRun implements AdmissionController.Applicant {
                             tickMillis,
                             TimeUnit.MILLISECONDS,
                             runner.timer());
-            handle(new Event.Start());
+            slot =
+                    runner.concurrency()
+                            .acquire(caller, workload, () -> submit(new Event.Start()), this::fail);
         });
+    }
+
+    /** Returns the 1-based position in the account's queue; 0 if not queued there. Thread-safe. */
+    public int accountQueuePosition() {
+        ConcurrencyLimiter.Slot current = slot;
+        return current == null ? 0 : current.queuePosition();
+    }
+
+    /** Returns the 1-based position in the admission queue; 0 if not queued there. Thread-safe. */
+    public int poolQueuePosition() {
+        return runner.admission().queuePosition(this);
     }
 
     /** Requests one event. Thread-safe. */
@@ -183,9 +202,9 @@ public final class GenerationRun implements AdmissionController.Applicant {
         AdmissionController admission = runner.admission();
         switch (action) {
             case RoutingAction.Enqueue(var query) ->
-                    admission.enqueue(this, caller.account(), lookUpPrefix(query));
+                    admission.enqueue(this, Flow.of(caller, workload), lookUpPrefix(query));
             case RoutingAction.AdmitResumed(var query) ->
-                    admission.admitResumed(this, caller.account(), query);
+                    admission.admitResumed(this, Flow.of(caller, workload), query);
             case RoutingAction.Requeue(var query, var ifRefused) -> {
                 if (!admission.requeue(this, withPrefix(query))) {
                     handle(ifRefused);
@@ -349,6 +368,9 @@ public final class GenerationRun implements AdmissionController.Applicant {
                     ticker.cancel();
                 }
                 runner.onRunEnded(this);
+                if (slot != null) {
+                    slot.release();
+                }
                 if (finalEvent == null) {
                     listener.onAbandoned();
                 } else {

@@ -12,6 +12,7 @@ import coop.sahkar.coordinator.gateway.prefix.PrefixCacheIndex;
 import coop.sahkar.coordinator.gateway.prefix.PrefixHasher;
 import coop.sahkar.coordinator.gateway.prefix.PrefixReuse;
 import coop.sahkar.coordinator.gateway.prefix.SharedPrefix;
+import coop.sahkar.coordinator.limits.Workload;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RelayEndpoint;
 import coop.sahkar.proto.RouteStage;
@@ -29,7 +30,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Runs generations for HTTP and gRPC, from the request to the final event. Its {@link
- * AdmissionController} decides when each may start. Thread-safe.
+ * ConcurrencyLimiter} and then its {@link AdmissionController} decide when each may start. Thread-safe.
  */
 public final class GenerationRunner implements AutoCloseable {
     private final GatewayPool pool;
@@ -38,6 +39,7 @@ public final class GenerationRunner implements AutoCloseable {
     private final HeadChannels heads;
     private final Time time;
     private final ScheduledExecutorService timer;
+    private final ConcurrencyLimiter concurrency;
     private final AdmissionController admission;
     private final SessionSizer sizer = new SessionSizer(new TokenizerClient(this));
     private final PrefixCacheIndex conversations =
@@ -58,6 +60,7 @@ public final class GenerationRunner implements AutoCloseable {
         this.timer = time.newScheduler("gateway-timer");
         this.timeouts = timeouts.scaled(time);
         this.heads = new HeadChannels(pool.transport(), time);
+        this.concurrency = new ConcurrencyLimiter(pool, timer);
         this.admission = new AdmissionController(pool, timer, time::monotonicMillis);
     }
 
@@ -71,6 +74,7 @@ public final class GenerationRunner implements AutoCloseable {
     public void start(
             GenerateRequest original,
             Caller caller,
+            Workload workload,
             @Nullable Deadline deadline,
             GenerationListener listener) {
         GenerateRequest request =
@@ -82,7 +86,7 @@ public final class GenerationRunner implements AutoCloseable {
                 RequestRules.clampToContext(request, contextLength(request.getModel(), caller));
         GenerateRequest bounded =
                 RequestRules.withDefaultMaxTokens(clamped, pool.defaultMaxTokens());
-        GenerationRun run = new GenerationRun(this, bounded, caller, deadline, listener);
+        GenerationRun run = new GenerationRun(this, bounded, caller, workload, deadline, listener);
         Problem rejection = validate(request);
         if (rejection == null) {
             running.add(run);
@@ -161,6 +165,10 @@ public final class GenerationRunner implements AutoCloseable {
         return time;
     }
 
+    ConcurrencyLimiter concurrency() {
+        return concurrency;
+    }
+
     public AdmissionController admission() {
         return admission;
     }
@@ -193,6 +201,7 @@ public final class GenerationRunner implements AutoCloseable {
     @Override
     public void close() {
         closing = true;
+        concurrency.close();
         admission.close();
         signalIfDrained();
         try {

@@ -83,7 +83,7 @@ public final class GenerationStateMachine {
 
     /** The states of a generation; the class comment lists the transitions. */
     public enum State {
-        /** Not started. */
+        /** Not started; waiting in the account's own queue if that is at its concurrency limit. */
         NEW,
         /** Waiting in the admission queue. */
         QUEUED,

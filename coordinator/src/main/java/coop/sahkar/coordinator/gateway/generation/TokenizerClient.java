@@ -3,6 +3,8 @@ package coop.sahkar.coordinator.gateway.generation;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.Problems;
+import coop.sahkar.coordinator.gateway.generation.AdmissionQueue.Flow;
+import coop.sahkar.coordinator.limits.Workload;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
 import coop.sahkar.proto.Limits;
@@ -81,7 +83,7 @@ public final class TokenizerClient {
         }
         CompletableFuture<RouteResult> admitted = new CompletableFuture<>();
         AdmissionController.Applicant applicant = admitted::complete;
-        runner.admission().enqueue(applicant, caller.account(), query(model, caller.servedBy()));
+        runner.admission().enqueue(applicant, Flow.of(caller, Workload.INTERACTIVE), query(model, caller.servedBy()));
         return admitted.thenApply(route -> {
             release(route);
             runner.admission().release(applicant);

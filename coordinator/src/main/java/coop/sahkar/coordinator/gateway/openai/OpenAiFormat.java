@@ -9,7 +9,7 @@ import coop.sahkar.coordinator.gateway.completion.PromptProgress;
 import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.OutputParser;
-import coop.sahkar.coordinator.gateway.generation.AdmissionController;
+import coop.sahkar.coordinator.gateway.generation.GenerationRun;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.coordinator.gateway.http.ServerSentEvents;
 import coop.sahkar.proto.CallReader;
@@ -94,7 +94,7 @@ public final class OpenAiFormat implements ApiFormat {
     }
 
     @Override
-    public void onRunBegin(AdmissionController.Applicant run) {
+    public void onRunBegin(GenerationRun run) {
         if (progressEvents != null) {
             progressEvents.onRunBegin(run);
         }

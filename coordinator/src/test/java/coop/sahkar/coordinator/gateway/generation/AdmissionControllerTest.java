@@ -3,12 +3,16 @@ package coop.sahkar.coordinator.gateway.generation;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.gateway.ScriptedPool;
+import coop.sahkar.coordinator.gateway.generation.AdmissionQueue.Flow;
+import coop.sahkar.coordinator.limits.Workload;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.testing.ManualTime;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
 import org.junit.jupiter.api.Test;
 
 class AdmissionControllerTest {
@@ -26,11 +30,49 @@ class AdmissionControllerTest {
             List<RouteResult> restricted = new ArrayList<>();
             List<RouteResult> other = new ArrayList<>();
 
-            admission.enqueue(restricted::add, "asha", query.withServedBy(List.of("asha")));
-            admission.enqueue(other::add, "bela", query);
+            admission.enqueue(restricted::add, flow("asha"), query.withServedBy(List.of("asha")));
+            admission.enqueue(other::add, flow("bela"), query);
 
             assertThat(restricted).isEmpty();
             assertThat(other).singleElement().isInstanceOf(RouteResult.Found.class);
         }
+    }
+
+    @Test
+    void requestsTimeOutOnlyWhileTheQueueDoesNotMove() {
+        try (ManualTime time = new ManualTime(ManualTime.START, 1)) {
+            ScriptedPool pool = new ScriptedPool(time);
+            pool.add("a", "127.0.0.1:1");
+            pool.maxConcurrent = 1;
+            pool.maxWaiting = 10;
+            AdmissionController admission =
+                    new AdmissionController(
+                            pool, time.newScheduler("admission"), time::monotonicMillis);
+            RouteQuery query = RouteQuery.newSession(ScriptedPool.NAME, 1);
+            List<RouteResult> results = new CopyOnWriteArrayList<>();
+            List<AdmissionController.Applicant> applicants = new ArrayList<>();
+            for (int i = 0; i < 5; i++) {
+                applicants.add(results::add);
+                admission.enqueue(applicants.getLast(), flow("asha"), query);
+            }
+            Duration almostTimeout =
+                    Duration.ofMillis(pool.waitMillis - AdmissionController.POLL_MILLIS);
+            for (int i = 0; i < 3; i++) {
+                time.advance(almostTimeout);
+                admission.release(applicants.get(i));
+            }
+            assertThat(results).hasSize(4).hasOnlyElementsOfType(RouteResult.Found.class);
+            assertThat(admission.requeue(applicants.get(3), query)).as("after a long wait").isTrue();
+
+            time.advance(almostTimeout);
+            assertThat(admission.queuedCount()).isEqualTo(1);
+            time.advance(Duration.ofMillis(AdmissionController.POLL_MILLIS));
+            assertThat(admission.queuedCount()).isZero();
+            assertThat(results.getLast()).isInstanceOf(RouteResult.NoRoute.class);
+        }
+    }
+
+    private static Flow flow(String account) {
+        return new Flow(account, "", Workload.BATCH);
     }
 }

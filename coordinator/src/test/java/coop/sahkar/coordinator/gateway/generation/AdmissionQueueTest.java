@@ -3,7 +3,9 @@ package coop.sahkar.coordinator.gateway.generation;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import coop.sahkar.coordinator.gateway.generation.AdmissionQueue.Flow;
 import coop.sahkar.coordinator.gateway.generation.AdmissionQueue.Waiter;
+import coop.sahkar.coordinator.limits.Workload;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -73,14 +75,14 @@ class AdmissionQueueTest {
     void isBoundedAndLeavesHalfToOthers() {
         add("a1", "m");
         add("a2", "m");
-        assertThat(queue.isOverLimit("a", 4)).isFalse();
+        assertThat(queue.isOverLimit(flow("a"), 4)).isFalse();
         add("a3", "m");
-        assertThat(queue.isOverLimit("a", 4)).as("more than half").isTrue();
-        assertThat(queue.isOverLimit("b", 4)).isFalse();
+        assertThat(queue.isOverLimit(flow("a"), 4)).as("more than half").isTrue();
+        assertThat(queue.isOverLimit(flow("b"), 4)).isFalse();
         add("b1", "m");
         add("b2", "m");
-        assertThat(queue.isOverLimit("b", 4)).as("five waiters with a limit of four").isTrue();
-        assertThat(queue.isOverLimit("c", 0)).as("queueing is disabled").isTrue();
+        assertThat(queue.isOverLimit(flow("b"), 4)).as("five waiters with a limit of four").isTrue();
+        assertThat(queue.isOverLimit(flow("c"), 0)).as("queueing is disabled").isTrue();
     }
 
     @Test
@@ -94,7 +96,7 @@ class AdmissionQueueTest {
         assertThat(queue.size()).isEqualTo(1);
         assertThat(queue.hasWaiters("m")).isFalse();
         assertThat(queue.hasWaiters("n")).isTrue();
-        assertThatThrownBy(() -> queue.markServed(new Waiter<>("a1", "a", "m", 0), 0))
+        assertThatThrownBy(() -> queue.markServed(new Waiter<>("a1", flow("a"), "m", 0), 0))
                 .isInstanceOf(IllegalStateException.class);
     }
 
@@ -139,13 +141,13 @@ class AdmissionQueueTest {
         int[] served = new int[3];
         for (String account : List.of("a", "b", "c")) {
             for (int i = 0; i < turns; i++) {
-                weighted.add(new Waiter<>(account, account, "m", 0));
+                weighted.add(new Waiter<>(account, flow(account), "m", 0));
             }
         }
         for (int i = 0; i < turns; i++) {
             Waiter<String> next = weighted.next(Set.of()).orElseThrow();
             weighted.markServed(next, 0);
-            served[next.account().charAt(0) - 'a']++;
+            served[next.flow().account().charAt(0) - 'a']++;
         }
         assertThat(served[0]).isBetween(ofA - 2, ofA + 2);
         assertThat(served[1]).isBetween(ofB - 2, ofB + 2);
@@ -157,10 +159,10 @@ class AdmissionQueueTest {
     void nonContributorIsNotStarved() {
         AdmissionQueue<String> weighted =
                 new AdmissionQueue<>(account -> account.equals("poor") ? 16 : 128);
-        weighted.add(new Waiter<>("poor", "poor", "m", 0));
+        weighted.add(new Waiter<>("poor", flow("poor"), "m", 0));
         int before = 0;
         for (int i = 0; i < 20; i++) {
-            weighted.add(new Waiter<>("g", "giver" + i, "m", 0));
+            weighted.add(new Waiter<>("g", flow("giver" + i), "m", 0));
         }
         while (!weighted.next(Set.of()).orElseThrow().item().equals("poor")) {
             Waiter<String> contributor = weighted.next(Set.of()).orElseThrow();
@@ -171,8 +173,45 @@ class AdmissionQueueTest {
         assertThat(before).isBetween(20, 8 * 20);
     }
 
+    /** The letter is the workload: interactive, batch or embedding; k is a chat with another key. */
+    @ParameterizedTest
+    @CsvSource({
+        "e1 e2 e3 b1,          b1 e1 e2 e3",
+        "b1 b2 b3 i1,          i1 b1 b2 b3",
+        "i1 i2 i3 k1,          i1 k1 i2 i3",
+        "e1 i1 i2 i3 i4 i5 i6, i1 i2 i3 e1 i4 i5 i6",
+    })
+    void aChatOvertakesItsAccountsBatchWithoutStarvingIt(String arrivals, String served) {
+        for (String request : arrivals.split(" ", -1)) {
+            Workload workload =
+                    switch (request.charAt(0)) {
+                        case 'e' -> Workload.EMBEDDING;
+                        case 'b' -> Workload.BATCH;
+                        default -> Workload.INTERACTIVE;
+                    };
+            Flow flow = new Flow("a", request.startsWith("k") ? "other" : "", workload);
+            queue.add(new Waiter<>(request, flow, "m", 0));
+        }
+        assertThat(serveAll(Set.of())).isEqualTo(served);
+    }
+
+    @Test
+    void aBatchThatFillsItsAccountsShareLeavesOnePlaceForItsChat() {
+        add("a1", "m");
+        add("a2", "m");
+        Flow chat = new Flow("a", "", Workload.INTERACTIVE);
+        queue.add(new Waiter<>("chat1", chat, "m", 0));
+        assertThat(queue.isOverLimit(chat, 4)).isFalse();
+        queue.add(new Waiter<>("chat2", chat, "m", 0));
+        assertThat(queue.isOverLimit(chat, 4)).isTrue();
+    }
+
+    private static Flow flow(String account) {
+        return new Flow(account, "", Workload.BATCH);
+    }
+
     private void add(String request, String model) {
-        queue.add(new Waiter<>(request, request.substring(0, 1), model, nowMillis));
+        queue.add(new Waiter<>(request, flow(request.substring(0, 1)), model, nowMillis));
     }
 
     private void serve(Optional<Waiter<String>> waiter) {
