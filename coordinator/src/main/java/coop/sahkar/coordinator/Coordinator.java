@@ -44,6 +44,7 @@ import coop.sahkar.coordinator.state.CommandId;
 import coop.sahkar.coordinator.state.CoordinatorRecord;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.ModelRecord;
+import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.coordinator.state.PoolView;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.coordinator.usage.UsageService;
@@ -506,6 +507,12 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     @Override
     public int contextLength(String idOrName) {
         return statusView.contextLength(idOrName);
+    }
+
+    @Override
+    public ModelTask task(String modelId) {
+        ModelRecord model = log.state().models().get(modelId);
+        return model == null ? ModelTask.GENERATION : ModelTask.of(model.manifest());
     }
 
     /**

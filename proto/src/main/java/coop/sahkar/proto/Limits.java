@@ -161,5 +161,8 @@ public final class Limits {
     /** The most accounts that a key, request or ticket may list in {@code served_by}. */
     public static final int MAX_SERVED_BY = 32;
 
+    /** Texts in one {@code TextBatch}. */
+    public static final int MAX_BATCH_TEXTS = 32;
+
     private Limits() {}
 }

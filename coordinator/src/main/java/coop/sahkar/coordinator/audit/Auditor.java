@@ -6,6 +6,7 @@ import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.routing.Readiness;
 import coop.sahkar.coordinator.state.Exclusion;
 import coop.sahkar.coordinator.state.ModelRecord;
+import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.Command.ExcludeWorker;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
@@ -115,7 +116,7 @@ final class Auditor {
         }
     }
 
-    /** Returns the ids of the models that the worker serves and that are complete without it. */
+    /** Returns the ids of the decoders that the worker serves and that are complete without it. */
     private static List<String> auditableModels(
             PoolState state, SortedMap<String, WorkerPresence> serving, String worker) {
         SortedMap<String, WorkerPresence> others = new TreeMap<>(serving);
@@ -127,6 +128,7 @@ final class Auditor {
                         .map(shard -> state.models().get(shard.modelId()))
                         .filter(Objects::nonNull)
                         .distinct()
+                        .filter(model -> ModelTask.of(model.manifest()) == ModelTask.GENERATION)
                         .filter(model -> Readiness.of(state, model, others, "").ready())
                         .map(ModelRecord::id)
                         .toList();

@@ -13,6 +13,7 @@ import coop.sahkar.coordinator.routing.RepairLog;
 import coop.sahkar.coordinator.state.Exclusion;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.ModelRecord;
+import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
@@ -236,6 +237,7 @@ public final class PoolStatusView {
                 .addAllSources(model.sources())
                 .setGoneAtMillis(model.withdrawnAtMillis())
                 .setDraftModel(model.draftModelId())
+                .setEncoder(ModelTask.of(manifest) != ModelTask.GENERATION)
                 .build();
     }
 }

@@ -62,6 +62,7 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
     private boolean growingReservations;
     private ByteString tailKey = ByteString.EMPTY;
     private boolean flashAttention;
+    private boolean encoders;
     private boolean directLinks;
     private long instance;
     private long lease;
@@ -148,6 +149,7 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
             growingReservations = hello.getGrowingReservations();
             tailKey = hello.getTailKey();
             flashAttention = hello.getFlashAttention();
+            encoders = hello.getEncoders();
             instance = hello.getInstance();
             directLinks = hello.getDirectLinks() && relayMode != RelayWish.RELAY_WISH_ALWAYS;
         }
@@ -194,7 +196,10 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
         lease = leases().attached(id, supportsMultipleStages, admittedAtMillis);
         leases().setExtendedSampling(id, lease, extendedSampling);
         leases().setTailKey(id, lease, tailKey);
-        leases().setTraits(id, lease, new WorkerTraits(flashAttention, false, growingReservations));
+        leases().setTraits(
+                        id,
+                        lease,
+                        new WorkerTraits(flashAttention, false, growingReservations, encoders));
         clockSentAtMillis = admittedAtMillis;
         sentCoordinators = List.copyOf(welcome.getCoordinatorsList());
         send(CoordinatorMessage.newBuilder().setWelcome(welcome).build());
@@ -282,7 +287,8 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
                         new WorkerTraits(
                                 flashAttention,
                                 stopsIn > 0 && stopsIn <= WorkerTraits.NOTICE_SECONDS,
-                                growingReservations));
+                                growingReservations,
+                                encoders));
         boolean changed =
                 leases().onReport(
                                 workerId,

@@ -96,7 +96,11 @@ final class EmbeddingService extends JsonService {
                                     ? EmbeddingService::llamaResponse
                                     : result -> openAiResponse(result, request.base64());
             Caller caller = Callers.of(context);
-            if (!fields.flag("truncate", ollama)) {
+            boolean truncate = fields.flag("truncate", ollama);
+            if (inference.runner().models().isEncoder(model)) {
+                return embed(request.forEncoder(truncate), caller, formatter);
+            }
+            if (!truncate) {
                 return embed(request, caller, formatter);
             }
             return HttpResponse.of(

@@ -7,10 +7,12 @@ package coop.sahkar.coordinator.liveness;
  *     cache
  * @param stopsSoon whether the hours that its donor has set end within {@link #NOTICE_SECONDS}
  * @param growingReservations whether it reserves KV cells by a session's current length
+ * @param encoders whether it can serve encoder models
  */
-public record WorkerTraits(boolean flashAttention, boolean stopsSoon, boolean growingReservations) {
+public record WorkerTraits(
+        boolean flashAttention, boolean stopsSoon, boolean growingReservations, boolean encoders) {
     /** A worker of an older release. */
-    public static final WorkerTraits NONE = new WorkerTraits(false, false, false);
+    public static final WorkerTraits NONE = new WorkerTraits(false, false, false, false);
 
     /** Long enough for another worker to download 4 GB at 20 Mbit/s. */
     public static final int NOTICE_SECONDS = 30 * 60;

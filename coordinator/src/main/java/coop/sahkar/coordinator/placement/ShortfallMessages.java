@@ -32,6 +32,11 @@ final class ShortfallMessages {
         }
         List<WorkerAllocation> capable =
                 workers.stream().filter(worker -> worker.canLoad(model)).toList();
+        boolean encoder = model.footprint().profile().encoder();
+        if (capable.isEmpty() && encoder) {
+            return "%s is an encoder model, which no online worker can serve. Upgrade a worker, and let it use the bundled llama.cpp."
+                    .formatted(model.name());
+        }
         if (capable.isEmpty()) {
             return "%s needs llama.cpp %s or newer, which no online worker has. Start one with \"sahkar worker --llama DIR\"."
                     .formatted(model.name(), model.oldestRelease().title());
@@ -47,12 +52,15 @@ final class ShortfallMessages {
         String shortfall = capacityMessage(draft, capable, kvCells);
         return capable.size() == workers.size()
                 ? shortfall
-                : "%s Of %d workers, %d have a llama.cpp older than %s and cannot load it."
+                : "%s Of %d workers, %d %s and cannot load it."
                         .formatted(
                                 shortfall,
                                 workers.size(),
                                 workers.size() - capable.size(),
-                                model.oldestRelease().title());
+                                encoder
+                                        ? "are too old for encoder models"
+                                        : "have a llama.cpp older than "
+                                                + model.oldestRelease().title());
     }
 
     /**

@@ -140,8 +140,14 @@ final class WorkerAllocation {
         return shardCount;
     }
 
-    /** True if its llama.cpp is new enough for the model. */
+    /** True if its llama.cpp and its release of Sahkar are new enough for the model. */
     boolean canLoad(PlanModel model) {
+        if (model.footprint().profile().encoder()) {
+            // A new leader knows a worker's shards before it knows its traits.
+            return worker.traits().encoders()
+                    || worker.serving().stream()
+                            .anyMatch(shard -> shard.modelId().equals(model.id()));
+        }
         return worker.release().atLeast(model.oldestRelease());
     }
 

@@ -13,7 +13,7 @@ import { ServedBySetting } from "./served-by.js";
 import { ChatList } from "./sidebar.js";
 
 /** @typedef {import("./chats.js").Chat} Chat */
-/** @typedef {{ id: string, name: string, ready: boolean }} Model */
+/** @typedef {{ id: string, name: string, ready: boolean, encoder?: boolean }} Model */
 
 const POLL_MILLIS = 15_000;
 const RETRY_MILLIS = 3_000;
@@ -45,7 +45,7 @@ function useModels(enabled) {
     const refresh = async () => {
       try {
         const list = await getJson("v1/models");
-        setModels(list.data.filter((/** @type {Model} */ model) => model.ready));
+        setModels(list.data.filter((/** @type {Model} */ model) => model.ready && !model.encoder));
         setUnreachable(false);
       } catch (error) {
         setUnreachable(!(error instanceof ApiError));

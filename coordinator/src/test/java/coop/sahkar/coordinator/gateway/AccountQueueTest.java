@@ -36,7 +36,7 @@ class AccountQueueTest {
     private static final String STREAM = GatewayFixture.chat(",\"stream\":true");
     private static final String CHUNK =
             "{\"model\":\"%s\",\"input\":\"a chunk\"}".formatted(ScriptedPool.NAME);
-    private static final ScriptedHead.Script HOLD = 
+    private static final ScriptedHead.Script HOLD =
             (_, call) -> {
                 call.started();
                 call.sent.incrementAndGet();
@@ -93,7 +93,10 @@ class AccountQueueTest {
                         .build();
         try {
             GenerateRequest request =
-                    GenerateRequest.newBuilder().setModel(ScriptedPool.NAME).setPrompt("Hi").build();
+                    GenerateRequest.newBuilder()
+                            .setModel(ScriptedPool.NAME)
+                            .setPrompt("Hi")
+                            .build();
             List<GenerationEvent> events = new ArrayList<>();
             Iterator<GenerationEvent> call =
                     GenerationGrpc.newBlockingStub(channel).generate(request);

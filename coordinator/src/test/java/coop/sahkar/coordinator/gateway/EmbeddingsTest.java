@@ -3,14 +3,23 @@ package coop.sahkar.coordinator.gateway;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.within;
 
+import coop.sahkar.coordinator.gateway.core.Problems;
+import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.v1.Delta;
 import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.GenerationEvent;
+import coop.sahkar.proto.v1.RunRequest;
+import coop.sahkar.proto.v1.Started;
+import io.grpc.Status;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.util.Base64;
 import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -73,18 +82,123 @@ public class EmbeddingsTest {
     @Test
     void batchKeepsItsOrder() {
         fixture.head("a", embeddingTextLength());
-        List<String> texts =
-                IntStream.rangeClosed(1, 300).mapToObj(i -> "\"" + "x".repeat(i) + "\"").toList();
-        JsonNode data =
-                caller.post(PATH, body("\"input\":[" + String.join(",", texts) + "]"))
-                        .json()
-                        .get("data");
-        assertThat(data.size()).isEqualTo(texts.size());
-        for (int i = 0; i < texts.size(); i++) {
-            JsonNode vector = data.get(i).get("embedding");
-            assertThat(vector.get(0).floatValue() / vector.get(1).floatValue())
-                    .isCloseTo(i + 1, within(1e-3f));
-        }
+
+        assertInOrder(embedTextsOfLengthsUpTo(300), 300);
+    }
+
+    /** An encoder whose vectors are (text length, 1). */
+    private static ScriptedHead.Script encodingTextLengths() {
+        return (run, call) -> {
+            call.started(Started.newBuilder());
+            Delta.Builder delta = Delta.newBuilder();
+            run.getRequest()
+                    .getBatch()
+                    .getTextsList()
+                    .forEach(text -> delta.addEmbedding(text.length()).addEmbedding(1));
+            call.out.onNext(GenerationEvent.newBuilder().setDelta(delta).build());
+            call.finished(FinishReason.FINISH_REASON_STOP, 0);
+        };
+    }
+
+    private Caller.Reply embedTextsOfLengthsUpTo(int count) {
+        String texts =
+                IntStream.rangeClosed(1, count)
+                        .mapToObj(i -> "\"" + "x".repeat(i) + "\"")
+                        .collect(Collectors.joining(","));
+        return caller.post(PATH, body("\"input\":[" + texts + "]"));
+    }
+
+    private static void assertInOrder(Caller.Reply reply, int count) {
+        assertThat(reply.status()).as(reply.body()).isEqualTo(200);
+        assertThat(reply.json().get("data").valueStream())
+                .map(item ->
+                        Math.round(
+                                item.at("/embedding/0").floatValue()
+                                        / item.at("/embedding/1").floatValue()))
+                .containsExactlyElementsOf(IntStream.rangeClosed(1, count).boxed().toList());
+    }
+
+    @Test
+    void anEncoderGetsBatchesOfWhichOnlyALostOneIsRepeated() {
+        fixture.pool.task = ModelTask.EMBEDDING;
+        AtomicBoolean dropped = new AtomicBoolean();
+        List<RunRequest> runs = new CopyOnWriteArrayList<>();
+        ScriptedHead.Script droppingOnce =
+                (run, call) -> {
+                    runs.add(run);
+                    if (dropped.compareAndSet(false, true)) {
+                        call.started(Started.newBuilder());
+                        call.out.onError(Status.ABORTED.asRuntimeException());
+                    } else {
+                        encodingTextLengths().play(run, call);
+                    }
+                };
+        fixture.head("a", droppingOnce);
+        fixture.head("b", droppingOnce);
+
+        assertInOrder(
+                embedTextsOfLengthsUpTo(3 * Limits.MAX_BATCH_TEXTS), 3 * Limits.MAX_BATCH_TEXTS);
+
+        assertThat(runs).hasSize(4).allMatch(run -> run.getRestMillis() == 0);
+    }
+
+    @Test
+    void aTextWhoseEmbeddingWasLostInARepairIsRepeated() {
+        AtomicBoolean lost = new AtomicBoolean();
+        ScriptedHead head =
+                fixture.head(
+                        "a",
+                        (run, call) ->
+                                (lost.compareAndSet(false, true)
+                                                ? ScriptedHead.replying("x")
+                                                : embeddingTextLength())
+                                        .play(run, call));
+
+        assertInOrder(embedTextsOfLengthsUpTo(3), 3);
+
+        assertThat(head.requests).hasSize(4);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"GENERATION,''", "EMBEDDING,texts[3]"})
+    void aTextBeyondTheContextIsNamedByItsIndex(ModelTask task, String reportedField) {
+        fixture.pool.task = task;
+        String text = "x".repeat(36);
+        Problem tooLong =
+                new Problem(Problem.Kind.CONTEXT_LENGTH_EXCEEDED, "Shorten it.", reportedField, 0);
+        fixture.head(
+                "a",
+                (run, call) -> {
+                    if (run.getRequest().getPrompt().equals(text)
+                            || run.getRequest().getBatch().getTextsList().contains(text)) {
+                        call.out.onNext(Problems.failedEvent(tooLong, ""));
+                        call.out.onCompleted();
+                    } else {
+                        (run.getRequest().hasBatch()
+                                        ? encodingTextLengths()
+                                        : embeddingTextLength())
+                                .play(run, call);
+                    }
+                });
+
+        Caller.Reply reply = embedTextsOfLengthsUpTo(40);
+
+        assertThat(reply.status()).as(reply.body()).isEqualTo(400);
+        assertThat(reply.json().at("/error/param").stringValue()).isEqualTo("input[35]");
+        assertThat(reply.json().at("/error/message").stringValue())
+                .startsWith("input[35] is too long.");
+    }
+
+    @Test
+    void anEncoderRefusesAChatBeforeAnyWorkerSeesIt() {
+        fixture.pool.task = ModelTask.EMBEDDING;
+        ScriptedHead head = fixture.head("a", ScriptedHead.replying("x"));
+
+        Caller.Reply reply = caller.post("/v1/chat/completions", GatewayFixture.chat(""));
+
+        assertThat(reply.status()).isEqualTo(400);
+        assertThat(reply.body()).contains("is an embedding model");
+        assertThat(head.requests).isEmpty();
     }
 
     @Test

@@ -67,7 +67,12 @@ class GenerationTimeoutsTest {
                                         InetAddress.getLoopbackAddress());
         GenerateRequest request =
                 GenerateRequest.newBuilder().setModel(ScriptedPool.NAME).setPrompt("x").build();
-        runner.start(RequestRules.withSamplingDefaults(request, 1), entry.caller(), Workload.INTERACTIVE, null, client);
+        runner.start(
+                RequestRules.withSamplingDefaults(request, 1),
+                entry.caller(),
+                Workload.INTERACTIVE,
+                null,
+                client);
         assertThat(client.next().hasStarted()).isTrue();
     }
 

@@ -16,6 +16,7 @@ import coop.sahkar.coordinator.routing.RouteRepairer;
 import coop.sahkar.coordinator.routing.RouteResult;
 import coop.sahkar.coordinator.routing.RouteSelector;
 import coop.sahkar.coordinator.routing.SignedRoute;
+import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.coordinator.usage.UsageService;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
@@ -82,6 +83,7 @@ public final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepa
     final Map<String, String> endpoints = new LinkedHashMap<>();
     public final List<Selection> selections = new CopyOnWriteArrayList<>();
     public final List<Integer> released = new CopyOnWriteArrayList<>();
+    volatile ModelTask task = ModelTask.GENERATION;
     final List<String> modelFailures = new CopyOnWriteArrayList<>();
     final Set<String> gone = new CopyOnWriteArraySet<>();
     public volatile @Nullable Problem refusal;
@@ -135,6 +137,7 @@ public final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepa
         selections.clear();
         released.clear();
         modelFailures.clear();
+        task = ModelTask.GENERATION;
         gone.clear();
         refusal = null;
         restrictedRefusal = null;
@@ -344,6 +347,11 @@ public final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepa
     @Override
     public int maxConcurrentGenerations() {
         return maxConcurrent;
+    }
+
+    @Override
+    public ModelTask task(String modelId) {
+        return task;
     }
 
     @Override

@@ -118,7 +118,8 @@ class SharedLimitsTest {
         String key = accountService.createKey(operator, "asha", "", "", "").secret();
         awaitAccountReplication();
         time.pause();
-        String asha = ((ApiKeyAuthenticator.Result.Accepted) identify(first, key)).caller().account();
+        String asha =
+                ((ApiKeyAuthenticator.Result.Accepted) identify(first, key)).caller().account();
         AccountLimiter holder = coordinators.get(1).accessControl().allowances();
         QuotaRequest batch = QuotaRequest.forSlot("batch", asha, Workload.BATCH);
         QuotaRequest chat = QuotaRequest.forSlot("chat", asha, Workload.INTERACTIVE);

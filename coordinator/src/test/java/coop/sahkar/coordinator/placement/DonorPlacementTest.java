@@ -26,8 +26,8 @@ class DonorPlacementTest {
     private static final long MB = 1_000_000;
     private static final int LAYERS = 30;
     private static final int SESSION_POSITIONS = 8192;
-    private static final WorkerTraits CURRENT = new WorkerTraits(true, false, true);
-    private static final WorkerTraits STOPPING = new WorkerTraits(true, true, true);
+    private static final WorkerTraits CURRENT = new WorkerTraits(true, false, true, true);
+    private static final WorkerTraits STOPPING = new WorkerTraits(true, true, true, true);
 
     /** SmolLM2-135M in Q8_0. */
     private static final ModelFootprint FOOTPRINT =
@@ -92,6 +92,40 @@ class DonorPlacementTest {
                             current.generation() + 1, current.generation(), plan.assignments());
         }
         throw new AssertionError("the placement does not converge: " + current);
+    }
+
+    private static Plan planEncoder(PlanWorker... workers) {
+        LayerBytes none = LayerBytes.uniform(LAYERS, 0);
+        MemoryProfile profile = new MemoryProfile(none, none, false, 0, 0, true);
+        ModelFootprint footprint =
+                new ModelFootprint(
+                        FOOTPRINT.blockBytes(), MB, MB, true, 0, 0, FOOTPRINT.buffers(), profile);
+        PlanModel model =
+                new PlanModel(
+                        "e@" + "0".repeat(64),
+                        "e",
+                        footprint,
+                        new Cuts(LAYERS, LAYERS),
+                        LlamaRelease.V0_5,
+                        0,
+                        true,
+                        1);
+        return Planner.plan(
+                new PlanInput(
+                        List.of(workers), List.of(model), Placement.EMPTY, SESSION_POSITIONS, 256));
+    }
+
+    @Test
+    void anEncoderIsNeverAssignedToAWorkerThatDoesNotAnnounceSupport() {
+        PlanWorker released =
+                worker("released", 8000 * MB, new WorkerTraits(true, false, false, false));
+
+        Plan alone = planEncoder(released);
+        Plan mixed = planEncoder(released, worker("current", 1000 * MB, CURRENT));
+
+        assertThat(alone.assignments()).isEmpty();
+        assertThat(alone.shortfalls().toString()).contains("e is an encoder model");
+        assertThat(mixed.assignments()).containsOnlyKeys("current");
     }
 
     private static boolean isServedWithout(Placement placement, String absent) {

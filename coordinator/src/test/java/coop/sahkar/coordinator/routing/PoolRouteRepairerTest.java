@@ -64,7 +64,9 @@ class PoolRouteRepairerTest {
 
     private void addCurrentWorker(String id, Span span, int kvCells, int reserved) {
         leases.setTraits(
-                id, addWorker(id, span, kvCells, reserved), new WorkerTraits(true, false, true));
+                id,
+                addWorker(id, span, kvCells, reserved),
+                new WorkerTraits(true, false, true, true));
     }
 
     private long addWorker(String id, Span span, int kvCells, int reserved) {

@@ -16,15 +16,33 @@ import java.util.stream.Stream;
  *     and a tail in place of the embedding, if llama.cpp requires both
  * @param activationsPerRow the floats that are live at once while a row passes through a layer; 0
  *     if unknown
+ * @param encoder whether it is an encoder model, which has no KV cache and generates no tokens
  */
 public record MemoryProfile(
         LayerBytes kvBytesPerPosition,
         LayerBytes stateBytes,
         boolean quantizableKv,
         long placeholderBytes,
-        int activationsPerRow) {
+        int activationsPerRow,
+        boolean encoder) {
     /** No size in a profile is larger, so that sums and products cannot overflow. */
     private static final long MAX_BYTES = 1L << 32;
+
+    /** The profile of a decoder. */
+    public MemoryProfile(
+            LayerBytes kvBytesPerPosition,
+            LayerBytes stateBytes,
+            boolean quantizableKv,
+            long placeholderBytes,
+            int activationsPerRow) {
+        this(
+                kvBytesPerPosition,
+                stateBytes,
+                quantizableKv,
+                placeholderBytes,
+                activationsPerRow,
+                false);
+    }
 
     /** The profile of a model whose layers all have the same KV cache. */
     public static MemoryProfile uniform(int layers, long kvBytesPerPosition) {
@@ -55,7 +73,8 @@ public record MemoryProfile(
                                 new LayerBytes(states),
                                 wire.getQuantizableKv(),
                                 wire.getPlaceholderBytes(),
-                                wire.getActivationsPerRow()))
+                                wire.getActivationsPerRow(),
+                                wire.getEncoder()))
                 : Optional.empty();
     }
 
@@ -66,6 +85,7 @@ public record MemoryProfile(
                 .setQuantizableKv(quantizableKv)
                 .setPlaceholderBytes(placeholderBytes)
                 .setActivationsPerRow(activationsPerRow)
+                .setEncoder(encoder)
                 .build();
     }
 

@@ -39,6 +39,9 @@ public record ModelFootprint(
     /** Rows per batch on a GPU, as in llama.cpp's own programs. */
     public static final int GPU_ROWS = 512;
 
+    /** The tensor that makes an encoder a reranker. */
+    public static final String CLASSIFIER = "cls.output.weight";
+
     private static final String EMBEDDING = "token_embd.weight";
     private static final String OUTPUT = "output.weight";
     private static final Pattern BLOCK = Pattern.compile("blk\\.([0-9]{1,4})\\..+");

@@ -44,6 +44,7 @@ import coop.sahkar.worker.agent.reconcile.DesiredState;
 import coop.sahkar.worker.agent.reconcile.ShardStatus;
 import coop.sahkar.worker.boundarylog.LogStorage;
 import coop.sahkar.worker.headservice.HeadService;
+import coop.sahkar.worker.llama.LlamaEncoder;
 import coop.sahkar.worker.llama.LlamaLibrary;
 import coop.sahkar.worker.peers.PingService;
 import coop.sahkar.worker.relay.PortMapping;
@@ -234,6 +235,7 @@ public final class WorkerNode implements AutoCloseable {
         return new ControlLinks(
                 self.hello(library.hasFlashAttention()).toBuilder()
                         .setTailKey(ring.directory().tailKey().publicKey())
+                        .setEncoders(LlamaEncoder.isSupportedBy(library))
                         .build(),
                 this::report,
                 new ControlHandler(),

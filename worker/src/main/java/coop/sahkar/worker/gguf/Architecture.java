@@ -77,8 +77,8 @@ public enum Architecture {
     NEMOTRON_H("nemotron_h", 2, V0_5, Output.MAY_BE_TIED, LayerKind.SINGLE),
     NEMOTRON_H_MOE("nemotron_h_moe", 2, V0_5, Output.MAY_BE_TIED, LayerKind.SINGLE),
     /**
-     * Any of {@link UnsplittableArchitectures}; random-weight models use the most unusual one,
-     * gemma3n.
+     * Any of {@link UnsplittableArchitectures} and {@link EncoderArchitectures}; random-weight
+     * models use the most unusual one, gemma3n.
      */
     WHOLE("gemma3n", 1, V0_5, Output.MAY_BE_TIED, LayerKind.ANY);
 
@@ -166,7 +166,7 @@ public enum Architecture {
 
     /** Returns the supported architecture with that name. */
     public static Optional<Architecture> ofId(String id) {
-        return UnsplittableArchitectures.contains(id)
+        return UnsplittableArchitectures.contains(id) || EncoderArchitectures.contains(id)
                 ? Optional.of(WHOLE)
                 : Arrays.stream(values())
                         .filter(architecture -> architecture.id.equals(id))

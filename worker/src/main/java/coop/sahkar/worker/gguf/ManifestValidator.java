@@ -79,6 +79,12 @@ public final class ManifestValidator {
         ModelShape shape = ModelShape.of(manifest.metadata(), displayName);
         checkModelTensors(shape);
         checkDerived(shape);
+        if (EncoderArchitectures.contains(shape.id())) {
+            Optional<String> problem = EncoderArchitectures.outputProblem(manifest);
+            if (problem.isPresent()) {
+                throw rejection(problem.get());
+            }
+        }
     }
 
     private void checkKeyValues(KeyValueSection section) throws GgufException {

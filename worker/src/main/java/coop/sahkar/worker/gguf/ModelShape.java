@@ -104,7 +104,11 @@ record ModelShape(
                         "a %s model with fewer than %d layers is not supported; use a larger one"
                                 .formatted(id, architecture.grain()));
             }
-            checkPoolingType();
+            if (EncoderArchitectures.contains(id)) {
+                context = Math.min(context, EncoderArchitectures.MAX_TOKENS);
+            } else {
+                checkPoolingType();
+            }
             stateBytes = new RecurrentState(metadata, prefix).bytesPerBlock();
             List<Long> kvBytes = kvBytes(totalBlocks, width).subList(0, blocks);
             return new ModelShape(
@@ -199,7 +203,7 @@ record ModelShape(
         }
 
         /**
-         * Only last-token pooling is implemented; other pooling types would give wrong embeddings.
+         * Decoders have only last-token pooling; other pooling types would give wrong embeddings.
          */
         private void checkPoolingType() throws GgufException {
             long pooling = metadata.integer(prefix + "pooling_type").orElse(POOLING_NONE);
@@ -207,8 +211,8 @@ record ModelShape(
                 throw unsupported(
                         "it pools embeddings over all tokens (%spooling_type is %d), but only"
                                         .formatted(prefix, pooling)
-                                + " last-token pooling is supported; use an embedding model with"
-                                + " the architecture qwen3");
+                                + " last-token pooling is supported for decoders; use an embedding model with"
+                                + " the architecture bert or qwen3");
             }
         }
 

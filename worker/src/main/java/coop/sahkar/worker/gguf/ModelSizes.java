@@ -72,12 +72,14 @@ public record ModelSizes(ModelFootprint footprint, Cuts splitPoints) {
             throws GgufException {
         ModelShape shape = ModelShape.of(metadata, name);
         MemoryProfile profile =
-                new MemoryProfile(
-                        new LayerBytes(shape.kvBytesPerPosition()),
-                        new LayerBytes(shape.stateBytes()),
-                        shape.quantizableKv(),
-                        ShardPlan.placeholderBytes(shape, tensors.keySet(), vocabulary),
-                        shape.activationsPerRow());
+                EncoderArchitectures.contains(shape.id())
+                        ? EncoderArchitectures.memoryProfile(shape)
+                        : new MemoryProfile(
+                                new LayerBytes(shape.kvBytesPerPosition()),
+                                new LayerBytes(shape.stateBytes()),
+                                shape.quantizableKv(),
+                                ShardPlan.placeholderBytes(shape, tensors.keySet(), vocabulary),
+                                shape.activationsPerRow());
         ShardBuffers buffers =
                 ShardBuffers.of(shape.width(), vocabulary, attentionHeads(metadata, shape.id()));
         return new ModelSizes(

@@ -30,18 +30,15 @@ final class UnsupportedArchitectures {
                         "plamo2",
                         "kimi-linear"));
         register(
-                "it pools embeddings over all tokens",
-                "an embedding model with the architecture qwen3",
+                "it is an encoder that is untested in a pool",
+                "one of the architectures bert, nomic-bert or gemma-embedding",
                 Set.of(
-                        "bert",
                         "modern-bert",
                         "neo-bert",
                         "eurobert",
-                        "nomic-bert",
                         "nomic-bert-moe",
                         "jina-bert-v2",
                         "jina-bert-v3",
-                        "gemma-embedding",
                         "llama-embed"));
         register("it is an encoder-decoder model", SUGGESTION, Set.of("t5", "t5encoder"));
         register(

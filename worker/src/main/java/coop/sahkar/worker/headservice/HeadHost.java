@@ -2,6 +2,7 @@ package coop.sahkar.worker.headservice;
 
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;
+import coop.sahkar.worker.encoder.EncoderEngine;
 import coop.sahkar.worker.head.GenerationStart;
 import coop.sahkar.worker.prompt.ChatTemplate;
 import coop.sahkar.worker.stage.Vocabulary;
@@ -20,6 +21,11 @@ public interface HeadHost {
 
         /** The maximum context length of this head, in positions. */
         int contextLength();
+
+        /** The engine of an encoder model; empty for a decoder. */
+        default Optional<EncoderEngine> encoder() {
+            return Optional.empty();
+        }
 
         /** Submits a generation to the engine; false if its mailbox is full. */
         boolean start(GenerationStart start);

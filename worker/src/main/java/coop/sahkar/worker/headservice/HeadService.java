@@ -63,11 +63,25 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
     @Override
     public void run(RunRequest request, StreamObserver<GenerationEvent> observer) {
         var call = (ServerCallStreamObserver<GenerationEvent>) observer;
-        switch (directory.admitHead(request.getTicket())) {
+        boolean encodes = request.getRequest().hasBatch();
+        switch (encodes
+                ? directory.verifyHead(request.getTicket())
+                : directory.admitHead(request.getTicket())) {
             case SessionDirectory.Invalid(Problem problem) -> reject(call, problem);
             case SessionDirectory.Denied(_, Problem problem) -> reject(call, problem);
+            case SessionDirectory.Admitted(SealedTicket sealed) when encodes ->
+                    encode(request, sealed.ticket(), call);
             case SessionDirectory.Admitted(SealedTicket sealed) -> run(request, sealed, call);
         }
+    }
+
+    private void encode(
+            RunRequest request, Ticket ticket, ServerCallStreamObserver<GenerationEvent> call) {
+        host.find(ticket.modelId(), ticket.head().span())
+                .flatMap(HeadHost.HeadModel::encoder)
+                .ifPresentOrElse(
+                        encoder -> EncoderService.run(request.getRequest(), ticket, encoder, call),
+                        () -> reject(call, spanNotServed(ticket)));
     }
 
     private void run(

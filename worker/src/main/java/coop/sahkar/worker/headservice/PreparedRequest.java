@@ -188,7 +188,7 @@ public record PreparedRequest(
                     }
                     case TOKENS -> new Prompt(tokenIds(request.getTokens().getTokensList()), false);
                     case CHAT -> tokenizeChat(request, model, now, addGenerationPrompt);
-                    case INPUT_NOT_SET ->
+                    case BATCH, INPUT_NOT_SET ->
                             throw rejected("prompt", "Provide a prompt or chat messages.");
                 };
         if (prompt.tokens().length == 0) {

@@ -35,6 +35,7 @@ final class ContextBindings {
     private final MethodHandle cells;
     private final MethodHandle decode;
     private final MethodHandle logits;
+    private final MethodHandle pooledOutput;
     private final MethodHandle stateBytes;
     private final MethodHandle readState;
     private final MethodHandle writeState;
@@ -49,6 +50,7 @@ final class ContextBindings {
         cells = symbols.of("llama_n_ctx", JAVA_INT, ADDRESS);
         decode = symbols.of("llama_decode", JAVA_INT, ADDRESS, BATCH);
         logits = symbols.of("llama_get_logits_ith", ADDRESS, ADDRESS, JAVA_INT);
+        pooledOutput = symbols.of("llama_get_embeddings_seq", ADDRESS, ADDRESS, JAVA_INT);
         stateBytes = symbols.of("llama_state_seq_get_size", JAVA_LONG, ADDRESS, JAVA_INT);
         readState =
                 symbols.of(
@@ -131,6 +133,15 @@ final class ContextBindings {
     MemorySegment logits(MemorySegment context, int row) {
         try {
             return (MemorySegment) logits.invokeExact(context, row);
+        } catch (Throwable t) {
+            throw Symbols.unchecked(t);
+        }
+    }
+
+    /** The address of a sequence's pooled embedding or score, or NULL. */
+    MemorySegment pooledOutput(MemorySegment context, int sequence) {
+        try {
+            return (MemorySegment) pooledOutput.invokeExact(context, sequence);
         } catch (Throwable t) {
             throw Symbols.unchecked(t);
         }

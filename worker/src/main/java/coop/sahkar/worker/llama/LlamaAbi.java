@@ -10,6 +10,7 @@ import java.lang.foreign.StructLayout;
 import java.lang.foreign.ValueLayout;
 import java.lang.invoke.MethodHandle;
 import java.util.BitSet;
+import java.util.OptionalInt;
 
 /**
  * Abstracts the differences between llama.cpp releases: the layout and defaults of the parameter
@@ -134,7 +135,8 @@ abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
     }
 
     /** Creates a context, or returns NULL on failure; llama.cpp's log then has the reason. */
-    final MemorySegment openContext(MemorySegment model, ContextConfig config) {
+    final MemorySegment openContext(
+            MemorySegment model, ContextConfig config, OptionalInt pooling) {
         try (Arena arena = Arena.ofConfined()) {
             Struct params = contextDefaults(arena.allocate(contextLayout));
             StageOptions options = config.options();
@@ -152,6 +154,7 @@ abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
                     .set("offload_kqv", config.gpu())
                     .set("no_perf", true);
             setContextParams(params, config);
+            pooling.ifPresent(type -> params.set("pooling_type", type));
             return (MemorySegment) openContext.invokeExact(model, params.memory());
         } catch (Throwable t) {
             throw Symbols.unchecked(t);

@@ -13,6 +13,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.Optional;
+import java.util.OptionalInt;
 import java.util.concurrent.locks.ReentrantLock;
 
 /**
@@ -216,12 +217,18 @@ public final class LlamaModel implements AutoCloseable {
     }
 
     /** Opens a context; it counts as open until {@link #onContextClosed}. */
-    synchronized MemorySegment openContext(ContextConfig config) throws StageException {
+    MemorySegment openContext(ContextConfig config) throws StageException {
+        return openContext(config, OptionalInt.empty());
+    }
+
+    /** Opens a context, with a {@code llama_pooling_type} if one is given. */
+    synchronized MemorySegment openContext(ContextConfig config, OptionalInt pooling)
+            throws StageException {
         MemorySegment context;
         LOAD_LOCK.lock();
         try {
             library.log().clearErrors();
-            context = library.abi().openContext(handle, config);
+            context = library.abi().openContext(handle, config, pooling);
             if (context.address() == 0) {
                 throw new StageException(
                         "llama.cpp cannot open a context of "

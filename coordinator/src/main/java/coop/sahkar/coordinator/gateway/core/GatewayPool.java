@@ -8,6 +8,7 @@ import coop.sahkar.coordinator.routing.RepairTracker;
 import coop.sahkar.coordinator.routing.RouteRepairer;
 import coop.sahkar.coordinator.routing.RouteSelector;
 import coop.sahkar.coordinator.state.ModelNames;
+import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.coordinator.usage.UsageService;
 import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.proto.SealedTicket;
@@ -75,6 +76,11 @@ public interface GatewayPool {
         return exact.isEmpty()
                 ? all.stream().filter(model -> model.getName().equals(name)).toList()
                 : exact;
+    }
+
+    /** What the model with this id computes; generation if there is no such model. */
+    default ModelTask task(String modelId) {
+        return ModelTask.GENERATION;
     }
 
     PoolStatus status();

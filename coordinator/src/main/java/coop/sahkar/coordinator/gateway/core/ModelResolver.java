@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.core;
 
+import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.proto.v1.ModelStatus;
 import java.util.List;
 import java.util.Locale;
@@ -102,6 +103,11 @@ public final class ModelResolver {
             regex.append(regex.isEmpty() ? "" : ".*").append(Pattern.quote(part));
         }
         return Pattern.compile(regex.toString(), Pattern.CASE_INSENSITIVE).matcher(name).matches();
+    }
+
+    /** True if the name matches exactly one model, and that is an encoder. */
+    public boolean isEncoder(String name) {
+        return resolveId(name).filter(id -> pool.task(id) != ModelTask.GENERATION).isPresent();
     }
 
     /** Returns the model's id if the name matches exactly one model. */

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.core;
 
+import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.proto.ExtendedSampling;
 import coop.sahkar.proto.Grammar;
 import coop.sahkar.proto.Limits;
@@ -11,6 +12,7 @@ import coop.sahkar.proto.v1.ChatMessage;
 import coop.sahkar.proto.v1.ChatTool;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.SamplingMessage;
+import coop.sahkar.proto.v1.TextBatch;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -89,11 +91,30 @@ public final class RequestRules {
                 : request.toBuilder().setMaxTokens(contextLength).build();
     }
 
+    /** Returns a problem if the model does not compute what the request asks for, or null. */
+    public static @Nullable Problem checkTask(GenerateRequest request, ModelTask task) {
+        ModelTask requested =
+                request.getBatch().getQuery().isEmpty() ? ModelTask.EMBEDDING : ModelTask.RERANKING;
+        if (task == (request.hasBatch() ? requested : ModelTask.GENERATION)) {
+            return null;
+        }
+        String advice =
+                switch (task) {
+                    case GENERATION -> "is not an encoder model; send it messages or a prompt.";
+                    case EMBEDDING ->
+                            "is an embedding model and serves only /v1/embeddings; use another model.";
+                    case RERANKING ->
+                            "is a reranker and serves only /v1/rerank; use another model.";
+                };
+        return Problem.inField("model", request.getModel().replaceFirst("@.*", "") + " " + advice);
+    }
+
     private static @Nullable Problem checkInput(GenerateRequest request) {
         return switch (request.getInputCase()) {
             case CHAT -> checkChat(request.getChat());
             case PROMPT -> checkPrompt(request.getPrompt());
             case TOKENS -> checkTokens(request.getTokens().getTokensCount());
+            case BATCH -> checkSize("input", batchBytes(request.getBatch()));
             case INPUT_NOT_SET -> Problem.inField("messages", "Give messages or a prompt.");
         };
     }
@@ -282,8 +303,15 @@ public final class RequestRules {
         return switch (request.getInputCase()) {
             case CHAT -> maxChatTokens(request.getChat());
             case TOKENS -> request.getTokens().getTokensCount();
+            case BATCH -> batchBytes(request.getBatch());
             case PROMPT, INPUT_NOT_SET -> utf8Bytes(request.getPrompt());
         };
+    }
+
+    /** The query is computed again with every text. */
+    private static long batchBytes(TextBatch batch) {
+        long queryBytes = utf8Bytes(batch.getQuery());
+        return batch.getTextsList().stream().mapToLong(text -> queryBytes + utf8Bytes(text)).sum();
     }
 
     /** JSON is rendered with a space after each comma and colon, so its size may double. */

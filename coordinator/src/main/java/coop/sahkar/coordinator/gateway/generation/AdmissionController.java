@@ -138,8 +138,7 @@ public final class AdmissionController {
         synchronized (this) {
             Entry previous = admitted.get(applicant);
             if (previous != null && !closed) {
-                queue.addFirst(
-                        new Entry(applicant, previous.flow(), request, NO_TIMEOUT).waiter());
+                queue.addFirst(new Entry(applicant, previous.flow(), request, NO_TIMEOUT).waiter());
                 schedulePoll();
                 return;
             }
@@ -150,7 +149,9 @@ public final class AdmissionController {
     /** The number of an account's admitted generations. */
     synchronized int runningCount(String account) {
         return (int)
-                admitted.values().stream().filter(entry -> entry.flow().account().equals(account)).count();
+                admitted.values().stream()
+                        .filter(entry -> entry.flow().account().equals(account))
+                        .count();
     }
 
     /** Admits, without queuing, a generation that another coordinator had admitted. */

@@ -301,7 +301,9 @@ public final class ConcurrencyLimiter {
         schedulePoll();
     }
 
-    /** A renewal also tells a new leader about the slot. The run continues even if it is refused. */
+    /**
+     * A renewal also tells a new leader about the slot. The run continues even if it is refused.
+     */
     private void renewIfDue(Slot slot) {
         if (slot.renewal.isDone() && now() - slot.renewedMillis >= RENEW_MILLIS) {
             slot.renewedMillis = now();

@@ -96,7 +96,8 @@ public final class GatewayMetrics {
                         "sahkar.generations.throttled",
                         runner.concurrency(),
                         ConcurrencyLimiter::queuedCount)
-                .description("Generations that wait because their account is at its concurrency limit")
+                .description(
+                        "Generations that wait because their account is at its concurrency limit")
                 .register(registry);
         registerAuditCounters(pool.auditCounts());
         registry.getPrometheusRegistry().register(() -> PoolMetrics.of(pool));

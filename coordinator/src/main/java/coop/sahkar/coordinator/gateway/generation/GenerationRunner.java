@@ -30,7 +30,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Runs generations for HTTP and gRPC, from the request to the final event. Its {@link
- * ConcurrencyLimiter} and then its {@link AdmissionController} decide when each may start. Thread-safe.
+ * ConcurrencyLimiter} and then its {@link AdmissionController} decide when each may start.
+ * Thread-safe.
  */
 public final class GenerationRunner implements AutoCloseable {
     private final GatewayPool pool;
@@ -121,6 +122,9 @@ public final class GenerationRunner implements AutoCloseable {
 
     private @Nullable Problem validate(GenerateRequest request) {
         Problem problem = RequestRules.check(request);
+        if (problem == null) {
+            problem = RequestRules.checkTask(request, pool.task(request.getModel()));
+        }
         if (problem == null && request.hasResume()) {
             problem =
                     ResumePoints.validate(
@@ -149,7 +153,7 @@ public final class GenerationRunner implements AutoCloseable {
     /** Returns the prefix cache lookup for a request; null if it cannot use the cache. */
     @Nullable PrefixReuse prefixReuse(Caller caller, GenerateRequest request) {
         int sessionCacheMillis = pool.sessionCacheMillis();
-        if (sessionCacheMillis == 0 || request.getSampling().getEmbedding()) {
+        if (sessionCacheMillis == 0 || request.hasBatch() || request.getSampling().getEmbedding()) {
             return null;
         }
         return PrefixReuse.of(

@@ -83,7 +83,11 @@ public final class TokenizerClient {
         }
         CompletableFuture<RouteResult> admitted = new CompletableFuture<>();
         AdmissionController.Applicant applicant = admitted::complete;
-        runner.admission().enqueue(applicant, Flow.of(caller, Workload.INTERACTIVE), query(model, caller.servedBy()));
+        runner.admission()
+                .enqueue(
+                        applicant,
+                        Flow.of(caller, Workload.INTERACTIVE),
+                        query(model, caller.servedBy()));
         return admitted.thenApply(route -> {
             release(route);
             runner.admission().release(applicant);

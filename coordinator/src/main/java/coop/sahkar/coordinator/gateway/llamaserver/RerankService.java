@@ -21,6 +21,7 @@ import coop.sahkar.proto.v1.ChatMessage;
 import coop.sahkar.proto.v1.Delta;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.SamplingMessage;
+import coop.sahkar.proto.v1.TextBatch;
 import coop.sahkar.proto.v1.TokenChance;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -33,10 +34,10 @@ import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
 /**
- * Reranks documents by relevance to a query, in the formats of llama-server, Jina and Cohere. The
- * model is asked whether each document is relevant, as Qwen3-Reranker was trained to be, and the
- * score is the probability of <i>yes</i> relative to <i>no</i>. Any chat model works, and a trained
- * reranker works well.
+ * Reranks documents by relevance to a query, in the formats of llama-server, Jina and Cohere. A
+ * cross-encoder's score is the sigmoid of its logit. A decoder is asked whether each document is
+ * relevant, as Qwen3-Reranker was trained to be, and the score is the probability of <i>yes</i>
+ * relative to <i>no</i>. Any chat model works, and a trained reranker works well.
  */
 public final class RerankService extends JsonService {
 
@@ -49,10 +50,8 @@ public final class RerankService extends JsonService {
     /** Forces an immediate yes or no, even from reasoning models. */
     private static final String YES_NO_GRAMMAR = "root ::= \"yes\" | \"no\" | \"Yes\" | \"No\"\n";
 
-    private static final EmbeddingBatch.Extractor SCORE =
-            new EmbeddingBatch.Extractor(
-                    RerankService::score,
-                    "%s answers neither yes nor no when asked about a document's relevance; use another model.");
+    private static final String NO_SCORE =
+            "%s answers neither yes nor no when asked about a document's relevance; use another model.";
 
     /** Fixed, because the sampled token does not affect the score. */
     private static final long SEED = 1;
@@ -81,23 +80,27 @@ public final class RerankService extends JsonService {
                         "query", "query is missing; give the text to search for.");
             }
             boolean teiFormat = fields.has("texts");
-            List<String> documents = readDocuments(fields.get(teiFormat ? "texts" : "documents"));
+            String field = teiFormat ? "texts" : "documents";
+            List<String> documents = readDocuments(fields.get(field));
             int topN = (int) fields.integer("top_n", 1, Integer.MAX_VALUE).orElse(documents.size());
             boolean returnDocuments = fields.flag(teiFormat ? "return_text" : "return_documents");
             String instruction = fields.text("instruction", DEFAULT_INSTRUCTION);
-            List<GenerateRequest> requests = new ArrayList<>();
-            for (String document : documents) {
-                GenerateRequest request =
-                        scoringRequest(model, instruction, query, document, RequestIds.of(context));
-                Problem problem = RequestRules.check(request);
-                if (problem != null) {
-                    throw new InvalidRequestException(problem);
-                }
-                requests.add(request);
-            }
+            boolean encoder = dispatcher.runner().models().isEncoder(model);
+            String requestId = RequestIds.of(context);
+            List<GenerateRequest> requests =
+                    encoder
+                            ? EmbeddingBatch.encoderRuns(
+                                    batchTemplate(model, query, fields.flag("truncate"), requestId),
+                                    documents)
+                            : documents.stream()
+                                    .map(document ->
+                                            scoringRequest(
+                                                    model, instruction, query, document, requestId))
+                                    .toList();
+            validate(requests, field);
             return dispatcher.startEmbeddings(
                     requests,
-                    SCORE,
+                    extractor(field, encoder),
                     Callers.of(context),
                     result ->
                             toResponse(
@@ -109,6 +112,44 @@ public final class RerankService extends JsonService {
         } catch (InvalidRequestException invalid) {
             return OpenAiErrors.response(invalid.problem());
         }
+    }
+
+    private static void validate(List<GenerateRequest> requests, String field) {
+        int index = 0;
+        for (GenerateRequest request : requests) {
+            Problem problem = RequestRules.check(request);
+            if (problem != null) {
+                String name = "%s[%d]".formatted(field, index);
+                throw problem.field().equals("model")
+                        ? new InvalidRequestException(problem)
+                        : new InvalidRequestException(
+                                name, problem.message().replace(problem.field(), name));
+            }
+            index += Math.max(1, request.getBatch().getTextsCount());
+        }
+    }
+
+    private static EmbeddingBatch.Extractor extractor(String field, boolean encoder) {
+        return encoder
+                ? new EmbeddingBatch.Extractor(
+                        field,
+                        EmbeddingBatch.Extractor::embedding,
+                        logit -> new float[] {(float) (1 / (1 + Math.exp(-logit[0])))},
+                        "%s returned no scores; use another model.")
+                : new EmbeddingBatch.Extractor(
+                        field, RerankService::score, score -> score, NO_SCORE);
+    }
+
+    private static GenerateRequest batchTemplate(
+            String model, String query, boolean truncate, String requestId) {
+        GenerateRequest request =
+                GenerateRequest.newBuilder()
+                        .setModel(model)
+                        .setRequestId(requestId)
+                        .setBatch(TextBatch.newBuilder().setQuery(query).setTruncate(truncate))
+                        .setMaxTokens(1)
+                        .build();
+        return RequestRules.withSamplingDefaults(request, SEED);
     }
 
     private static List<String> readDocuments(@Nullable JsonNode given) {

@@ -94,7 +94,12 @@ public final class OllamaModels {
         info.put("general.architecture", model.getArchitecture());
         info.put(model.getArchitecture() + ".context_length", model.getContextLength());
         info.put(model.getArchitecture() + ".block_count", model.getBlockCount());
-        json.putArray("capabilities").add("completion").add("tools");
+        ArrayNode capabilities = json.putArray("capabilities");
+        if (model.getEncoder()) {
+            capabilities.add("embedding");
+        } else {
+            capabilities.add("completion").add("tools");
+        }
         json.put("modified_at", modifiedAt(model));
         return Json.response(200, json);
     }

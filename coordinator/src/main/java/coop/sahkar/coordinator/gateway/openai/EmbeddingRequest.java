@@ -9,17 +9,18 @@ import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.SamplingMessage;
+import coop.sahkar.proto.v1.TextBatch;
 import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.JsonNode;
 
 /**
- * A validated request to {@code /v1/embeddings} or Ollama's {@code /api/embed}. Each input is a
- * separate prompt. Its first generated token carries the hidden state that it was sampled from:
- * that of the prompt's last token, after the output norm.
+ * A validated request to {@code /v1/embeddings} or Ollama's {@code /api/embed}. For a decoder, each
+ * input is a separate prompt. Its first generated token carries the hidden state that it was
+ * sampled from: that of the prompt's last token, after the output norm.
  *
- * @param texts one single-token generation per input
+ * @param texts one single-token generation per input, or the runs of {@link #forEncoder}
  * @param base64 whether to encode the vectors as base64
  * @param dimensions how many leading dimensions to return; 0 for all
  */
@@ -44,9 +45,10 @@ public record EmbeddingRequest(List<GenerateRequest> texts, boolean base64, int 
             GenerateRequest request = request(model, input, requestId);
             Problem problem = RequestRules.check(request);
             if (problem != null) {
+                String field = inputs.size() == 1 ? "input" : "input[" + texts.size() + "]";
                 throw problem.field().equals("prompt")
                         ? new InvalidRequestException(
-                                "input", problem.message().replace("prompt", "input"))
+                                field, problem.message().replace("prompt", field))
                         : new InvalidRequestException(problem);
             }
             texts.add(request);
@@ -62,28 +64,41 @@ public record EmbeddingRequest(List<GenerateRequest> texts, boolean base64, int 
         return new EmbeddingRequest(truncated, base64, dimensions);
     }
 
+    /** Returns a copy whose inputs are batched for an encoder, which truncates them itself. */
+    public EmbeddingRequest forEncoder(boolean truncate) {
+        GenerateRequest template =
+                texts.getFirst().toBuilder()
+                        .setBatch(TextBatch.newBuilder().setTruncate(truncate))
+                        .build();
+        return withTexts(
+                EmbeddingBatch.encoderRuns(
+                        template, texts.stream().map(GenerateRequest::getPrompt).toList()));
+    }
+
     /** Extracts the leading dimensions of the hidden state, normalized to unit length. */
     public EmbeddingBatch.Extractor extractor() {
         return new EmbeddingBatch.Extractor(
-                delta -> normalize(delta.getEmbeddingList()),
+                "input",
+                EmbeddingBatch.Extractor::embedding,
+                this::normalize,
                 dimensions == 0
                         ? "%s returned no embeddings: the worker with its last layers does not support them."
                         : "%s has no embeddings with that many dimensions; omit dimensions to get all of them.");
     }
 
-    private float[] normalize(List<Float> hiddenState) {
-        int count = dimensions == 0 ? hiddenState.size() : dimensions;
-        if (count > hiddenState.size()) {
+    private float[] normalize(float[] hiddenState) {
+        int count = dimensions == 0 ? hiddenState.length : dimensions;
+        if (count > hiddenState.length) {
             return new float[0];
         }
         double sumOfSquares = 0;
-        for (float value : hiddenState.subList(0, count)) {
-            sumOfSquares += (double) value * value;
+        for (int i = 0; i < count; i++) {
+            sumOfSquares += (double) hiddenState[i] * hiddenState[i];
         }
         double norm = sumOfSquares > 0 ? Math.sqrt(sumOfSquares) : 1;
         float[] vector = new float[count];
         for (int i = 0; i < count; i++) {
-            vector[i] = (float) (hiddenState.get(i) / norm);
+            vector[i] = (float) (hiddenState[i] / norm);
         }
         return vector;
     }

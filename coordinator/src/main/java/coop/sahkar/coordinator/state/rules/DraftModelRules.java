@@ -2,9 +2,11 @@ package coop.sahkar.coordinator.state.rules;
 
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.ModelRecord;
+import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal.Reason;
 import coop.sahkar.coordinator.state.command.Command.SetDraftModel;
+import java.util.List;
 import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
@@ -55,6 +57,13 @@ final class DraftModelRules {
     }
 
     private static Optional<String> validate(ModelManifest model, ModelManifest draft) {
+        for (ModelManifest manifest : List.of(model, draft)) {
+            if (ModelTask.of(manifest) != ModelTask.GENERATION) {
+                return Optional.of(
+                        "%s is an encoder model and generates no tokens"
+                                .formatted(manifest.name()));
+            }
+        }
         if (model.id().equals(draft.id())) {
             return Optional.of(
                     "%s cannot be its own draft model; name a smaller one with the same tokens"

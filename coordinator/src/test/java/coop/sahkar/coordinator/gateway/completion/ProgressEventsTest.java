@@ -34,7 +34,9 @@ class ProgressEventsTest {
             List<String> lines = stream.allLines();
             assertThat(lines)
                     .anySatisfy(frame ->
-                            assertThat(frame).contains("\"state\":\"waiting\",\"place\":1,\"queue\":\"pool\""))
+                            assertThat(frame)
+                                    .contains(
+                                            "\"state\":\"waiting\",\"place\":1,\"queue\":\"pool\""))
                     .anySatisfy(frame ->
                             assertThat(frame)
                                     .contains("\"state\":\"answering\"", "\"blocks\":[0,6]"))

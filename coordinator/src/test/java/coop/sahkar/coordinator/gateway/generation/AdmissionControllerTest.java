@@ -62,7 +62,9 @@ class AdmissionControllerTest {
                 admission.release(applicants.get(i));
             }
             assertThat(results).hasSize(4).hasOnlyElementsOfType(RouteResult.Found.class);
-            assertThat(admission.requeue(applicants.get(3), query)).as("after a long wait").isTrue();
+            assertThat(admission.requeue(applicants.get(3), query))
+                    .as("after a long wait")
+                    .isTrue();
 
             time.advance(almostTimeout);
             assertThat(admission.queuedCount()).isEqualTo(1);

@@ -81,7 +81,9 @@ class AdmissionQueueTest {
         assertThat(queue.isOverLimit(flow("b"), 4)).isFalse();
         add("b1", "m");
         add("b2", "m");
-        assertThat(queue.isOverLimit(flow("b"), 4)).as("five waiters with a limit of four").isTrue();
+        assertThat(queue.isOverLimit(flow("b"), 4))
+                .as("five waiters with a limit of four")
+                .isTrue();
         assertThat(queue.isOverLimit(flow("c"), 0)).as("queueing is disabled").isTrue();
     }
 
@@ -173,7 +175,9 @@ class AdmissionQueueTest {
         assertThat(before).isBetween(20, 8 * 20);
     }
 
-    /** The letter is the workload: interactive, batch or embedding; k is a chat with another key. */
+    /**
+     * The letter is the workload: interactive, batch or embedding; k is a chat with another key.
+     */
     @ParameterizedTest
     @CsvSource({
         "e1 e2 e3 b1,          b1 e1 e2 e3",

@@ -2,6 +2,7 @@ package coop.sahkar.worker.agent.host;
 
 import coop.sahkar.worker.boundarylog.LogStorage;
 import coop.sahkar.worker.head.RouteProvider;
+import coop.sahkar.worker.headservice.HeadHost;
 import coop.sahkar.worker.ring.SessionDirectory;
 import coop.sahkar.worker.stage.Links;
 import coop.sahkar.worker.store.piece.ShardKey;
@@ -29,6 +30,8 @@ public record HostPorts(
     /** Registers heads so that generations can start on them. */
     public interface HeadRegistry {
         void register(HostedHead head);
+
+        void register(ShardKey key, HeadHost.HeadModel head);
 
         void unregister(ShardKey key);
     }

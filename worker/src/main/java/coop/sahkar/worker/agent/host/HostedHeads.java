@@ -23,11 +23,16 @@ public final class HostedHeads implements HeadHost, HostPorts.HeadRegistry {
         }
     }
 
-    private final ConcurrentMap<HeadKey, HostedHead> heads = new ConcurrentHashMap<>();
+    private final ConcurrentMap<HeadKey, HeadModel> heads = new ConcurrentHashMap<>();
 
     @Override
     public void register(HostedHead head) {
-        heads.put(HeadKey.of(head.key()), head);
+        register(head.key(), new HeadAdapter(head));
+    }
+
+    @Override
+    public void register(ShardKey key, HeadModel head) {
+        heads.put(HeadKey.of(key), head);
     }
 
     @Override
@@ -37,7 +42,7 @@ public final class HostedHeads implements HeadHost, HostPorts.HeadRegistry {
 
     @Override
     public Optional<HeadModel> find(String modelId, Span span) {
-        return Optional.ofNullable(heads.get(new HeadKey(modelId, span))).map(HeadAdapter::new);
+        return Optional.ofNullable(heads.get(new HeadKey(modelId, span)));
     }
 
     private record HeadAdapter(HostedHead head) implements HeadModel {

@@ -4,7 +4,9 @@ import coop.sahkar.worker.agent.reconcile.DesiredShard;
 import coop.sahkar.worker.agent.reconcile.ShardPhase;
 import coop.sahkar.worker.agent.reconcile.ShardStatus;
 import coop.sahkar.worker.draft.DraftModel;
+import coop.sahkar.worker.encoder.EncoderEngine;
 import coop.sahkar.worker.engine.StageEngine;
+import coop.sahkar.worker.engine.session.StageStats;
 import coop.sahkar.worker.store.piece.Cancellation;
 import coop.sahkar.worker.store.piece.ShardKey;
 import java.util.concurrent.atomic.AtomicReference;
@@ -33,6 +35,9 @@ final class HostedShard {
     ShardFetcher.@Nullable Fetched fetched;
     @Nullable StageEngine engine;
 
+    /** Takes the place of the engine if the model is an encoder. */
+    @Nullable EncoderEngine encoder;
+
     /** Written by fetch threads. */
     volatile long bytesDone;
 
@@ -56,7 +61,6 @@ final class HostedShard {
 
     ShardStatus status() {
         ShardPhase current = phase;
-        StageEngine running = engine;
         DraftModel draftModel = draft.get();
         return new ShardStatus(
                 key(),
@@ -64,9 +68,19 @@ final class HostedShard {
                 bytesDone,
                 bytesTotal,
                 failure,
-                running == null ? null : running.stats(),
+                stats(),
                 draftModel == null ? "" : draftModel.name(),
                 draftProblem);
+    }
+
+    /** Returns null before loading starts. */
+    @Nullable StageStats stats() {
+        StageEngine stage = engine;
+        EncoderEngine encoding = encoder;
+        if (encoding != null) {
+            return encoding.stats(spec.kvCells());
+        }
+        return stage == null ? null : stage.stats();
     }
 
     /** Closes all resources in order. May block until the current batch finishes. */
@@ -75,6 +89,8 @@ final class HostedShard {
         StageEngine running = engine;
         if (running != null) {
             running.close();
+        } else if (encoder != null) {
+            encoder.close();
         } else {
             weights.onStageClosed(key().description());
         }

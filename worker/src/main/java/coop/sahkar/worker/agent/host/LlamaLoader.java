@@ -3,7 +3,9 @@ package coop.sahkar.worker.agent.host;
 import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.ModelFootprint;
+import coop.sahkar.worker.encoder.Encoder;
 import coop.sahkar.worker.engine.StageWarmup;
+import coop.sahkar.worker.llama.LlamaEncoder;
 import coop.sahkar.worker.llama.LlamaLibrary;
 import coop.sahkar.worker.llama.LlamaModel;
 import coop.sahkar.worker.llama.LlamaStage;
@@ -35,14 +37,50 @@ public final class LlamaLoader implements StageLoader {
         }
     }
 
+    /** Turns loaded weights into something that computes with them. */
+    @FunctionalInterface
+    private interface Opener<T> {
+        T open(LlamaModel model, GpuPlan allocation) throws StageException;
+    }
+
     @Override
     public Loaded load(Path file, Span span, ModelFootprint footprint, StageOptions options)
+            throws StageException {
+        return load(
+                file,
+                span,
+                footprint,
+                options,
+                (model, allocation) ->
+                        openStage(model, span, footprint.blockCount(), options, allocation));
+    }
+
+    @Override
+    public Encoder loadEncoder(Path file, ModelFootprint footprint, StageOptions options)
+            throws StageException {
+        return load(
+                file,
+                new Span(0, footprint.blockCount()),
+                footprint,
+                options,
+                (model, allocation) ->
+                        LlamaEncoder.open(
+                                model,
+                                options,
+                                () -> {
+                                    model.close();
+                                    gpus.release(allocation);
+                                }));
+    }
+
+    private <T> T load(
+            Path file, Span span, ModelFootprint footprint, StageOptions options, Opener<T> opener)
             throws StageException {
         GpuPlan allocation = gpus.allocate(file, span, footprint, options);
         if (allocation.weights().gpuLayers() > 0) {
             gpus.writeCrashMarker();
             try {
-                return load(file, span, footprint, options, allocation);
+                return load(file, allocation, opener);
             } catch (StageException | StageLostException e) {
                 gpus.disable(String.valueOf(e.getMessage()));
             } finally {
@@ -50,37 +88,39 @@ public final class LlamaLoader implements StageLoader {
             }
             allocation = gpus.allocate(file, span, footprint, options);
         }
-        return load(file, span, footprint, options, allocation);
+        return load(file, allocation, opener);
     }
 
-    private Loaded load(
-            Path file,
-            Span span,
-            ModelFootprint footprint,
-            StageOptions options,
-            GpuPlan allocation)
-            throws StageException {
+    private <T> T load(Path file, GpuPlan allocation, Opener<T> opener) throws StageException {
         Deque<Runnable> undo = new ArrayDeque<>(List.of(() -> gpus.release(allocation)));
         try {
             LlamaModel model = LlamaModel.load(library, file, allocation.weights());
             undo.push(model::close);
-            int blockCount = footprint.blockCount();
-            // A draft model keeps its smaller batches.
-            boolean widen = options.maxRows() == ShardBuffers.MAX_ROWS;
-            LlamaStage opened =
-                    model.openStage(
-                            span,
-                            blockCount,
-                            widen ? options.withMaxRows(allocation.rows()) : options);
-            undo.push(opened::close);
+            T opened = opener.open(model, allocation);
+            undo.clear();
+            return opened;
+        } finally {
+            undo.forEach(Runnable::run);
+        }
+    }
+
+    private Loaded openStage(
+            LlamaModel model, Span span, int blockCount, StageOptions options, GpuPlan allocation)
+            throws StageException {
+        // A draft model keeps its smaller batches.
+        boolean widen = options.maxRows() == ShardBuffers.MAX_ROWS;
+        LlamaStage opened =
+                model.openStage(
+                        span, blockCount, widen ? options.withMaxRows(allocation.rows()) : options);
+        try {
             boolean needsVocabulary = span.isHead() || span.isTail(blockCount);
             LoadedStage stage =
                     new LoadedStage(opened, needsVocabulary ? model.vocabulary() : null);
             StageWarmup.warmUp(stage);
-            undo.clear();
             return new Model(model, stage, () -> gpus.release(allocation));
-        } finally {
-            undo.forEach(Runnable::run);
+        } catch (RuntimeException | Error e) {
+            opened.close();
+            throw e;
         }
     }
 }

@@ -1,6 +1,7 @@
 package coop.sahkar.worker.agent.host;
 
 import coop.sahkar.proto.memory.KvMode;
+import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.agent.host.ShardStateMachine.Effect;
 import coop.sahkar.worker.agent.host.ShardStateMachine.Event;
@@ -9,9 +10,11 @@ import coop.sahkar.worker.agent.host.ShardStateMachine.Output;
 import coop.sahkar.worker.agent.reconcile.DesiredState;
 import coop.sahkar.worker.agent.reconcile.ShardPhase;
 import coop.sahkar.worker.agent.reconcile.ShardStatus;
+import coop.sahkar.worker.encoder.EncoderEngine;
 import coop.sahkar.worker.engine.EngineState;
 import coop.sahkar.worker.engine.StageEngine;
 import coop.sahkar.worker.engine.batch.BatchPolicy;
+import coop.sahkar.worker.engine.session.StageStats;
 import coop.sahkar.worker.llama.StageOptions;
 import coop.sahkar.worker.prompt.ChatTemplate;
 import coop.sahkar.worker.prompt.ChatTurn;
@@ -27,6 +30,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.TreeMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ScheduledExecutorService;
@@ -146,10 +150,15 @@ public final class ShardHost implements AutoCloseable {
     }
 
     private static boolean hasFinishedDraining(HostedShard shard) {
-        StageEngine engine = shard.engine;
-        return shard.phase == ShardPhase.DRAINING
-                && engine != null
-                && engine.stats().sessions() == 0;
+        StageStats stats = shard.stats();
+        return shard.phase == ShardPhase.DRAINING && stats != null && stats.sessions() == 0;
+    }
+
+    /** True if a decoder has sessions. Callable from any thread. */
+    private boolean isGenerating() {
+        return snapshot.stream()
+                .map(shard -> shard.engine)
+                .anyMatch(engine -> engine != null && engine.stats().sessions() > 0);
     }
 
     private void postEvent(Event event) {
@@ -209,7 +218,7 @@ public final class ShardHost implements AutoCloseable {
             case ShardStateMachine.Serve(Instance shard) -> serve(resources(shard));
             case ShardStateMachine.Drain(Instance shard) -> drain(resources(shard));
             case ShardStateMachine.MigrateSessions(Instance shard) ->
-                    Objects.requireNonNull(resources(shard).engine).leave();
+                    Optional.ofNullable(resources(shard).engine).ifPresent(StageEngine::leave);
             case ShardStateMachine.Unregister(Instance shard) -> unregister(shard.key());
             case ShardStateMachine.Release(Instance shard, String reason) -> {
                 LOG.info("{}: {}; will retry", shard.key().description(), reason);
@@ -255,6 +264,10 @@ public final class ShardHost implements AutoCloseable {
         if (fetched == null) {
             throw new IllegalStateException("cannot load a shard that was not fetched");
         }
+        if (fetched.footprint().profile().encoder()) {
+            loadEncoder(shard, fetched);
+            return;
+        }
         StageEngine engine =
                 new StageEngine(
                         shard.key().description(),
@@ -268,6 +281,22 @@ public final class ShardHost implements AutoCloseable {
                         time);
         shard.engine = engine;
         engine.launch();
+    }
+
+    private void loadEncoder(HostedShard shard, ShardFetcher.Fetched fetched) {
+        ModelFootprint footprint = fetched.footprint();
+        StageOptions capacity = options.stageOptions(footprint, shard.spec.kvCells(), KvMode.F16);
+        EncoderEngine encoder =
+                new EncoderEngine(
+                        shard.key().description(),
+                        () ->
+                                ports.loader()
+                                        .loadEncoder(fetched.stored().path(), footprint, capacity),
+                        this::isGenerating,
+                        (state, reason) -> onEngineStateChanged(shard, state, reason),
+                        time);
+        shard.encoder = encoder;
+        encoder.launch();
     }
 
     /** Runs on the engine's thread. */
@@ -310,6 +339,12 @@ public final class ShardHost implements AutoCloseable {
         StageLoader.Loaded loaded = shard.weights.get();
         StageEngine engine = shard.engine;
         ShardFetcher.Fetched fetched = shard.fetched;
+        if (shard.encoder != null && fetched != null && fetched.chatTemplate() != null) {
+            ports.heads()
+                    .register(shard.key(), new EncoderHead(shard.encoder, fetched.chatTemplate()));
+            LOG.info("serving {}", shard.key().description());
+            return;
+        }
         if (loaded == null || engine == null || fetched == null) {
             throw new IllegalStateException("cannot serve a shard that was not loaded");
         }

@@ -2,6 +2,7 @@ package coop.sahkar.worker.agent.host;
 
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.ModelFootprint;
+import coop.sahkar.worker.encoder.Encoder;
 import coop.sahkar.worker.llama.StageOptions;
 import coop.sahkar.worker.stage.LoadedStage;
 import coop.sahkar.worker.stage.StageException;
@@ -28,4 +29,10 @@ public interface StageLoader {
      */
     Loaded load(Path file, Span span, ModelFootprint footprint, StageOptions options)
             throws StageException;
+
+    /** Loads an encoder model. Called on the thread that will own it. */
+    default Encoder loadEncoder(Path file, ModelFootprint footprint, StageOptions options)
+            throws StageException {
+        throw new StageException("this worker cannot serve encoder models");
+    }
 }

@@ -94,6 +94,12 @@ public final class StageMetrics {
                                         BUSY_TIMEOUT_FACTOR * expectedNanos));
     }
 
+    /** Records a batch that belongs to no session. */
+    public void recordRows(int count) {
+        batches.incrementAndGet();
+        rows.addAndGet(count);
+    }
+
     /** Marks the end of the current work, successful or not. */
     public void markIdle() {
         busyUntilNanos = 0;

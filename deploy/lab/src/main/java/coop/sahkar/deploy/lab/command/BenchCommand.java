@@ -21,6 +21,7 @@ import coop.sahkar.deploy.lab.speed.BenchPlan;
 import coop.sahkar.deploy.lab.speed.BenchReport;
 import coop.sahkar.deploy.lab.speed.ChainBench;
 import coop.sahkar.deploy.lab.speed.DraftBench;
+import coop.sahkar.deploy.lab.speed.EmbeddingBench;
 import coop.sahkar.deploy.lab.speed.HttpServerBench;
 import coop.sahkar.deploy.lab.speed.MechanismBench;
 import coop.sahkar.deploy.lab.speed.RoundingBench;
@@ -76,6 +77,7 @@ import picocli.CommandLine.Option;
             "  sahkar bench --shared-prefix --prompt 3000 --model other.gguf --llama-server /opt/llama.cpp/bin/llama-server",
             "  sahkar bench --model other.gguf --llama-server /opt/llama.cpp/bin/llama-server",
             "  sahkar bench --shared-load --model other.gguf --llama-server /opt/llama.cpp/bin/llama-server",
+            "  sahkar bench --embeddings --model encoder.gguf --llama-server /opt/llama.cpp/bin/llama-server",
             "  sahkar bench --rounding --model other.gguf",
             "  sahkar bench --gateway",
             "  sahkar bench --log",
@@ -208,6 +210,7 @@ final class BenchCommand extends Subcommand {
 
     @Mixin private DistanceBenchOptions distance = new DistanceBenchOptions();
 
+    @Mixin private EmbeddingBenchOptions embeddings = new EmbeddingBenchOptions();
     @Mixin private RoundingBenchOptions rounding = new RoundingBenchOptions();
 
     @Mixin private SharedPrefixBenchOptions shared = new SharedPrefixBenchOptions();
@@ -224,6 +227,9 @@ final class BenchCommand extends Subcommand {
         }
         if (planner) {
             return benchPlanner();
+        }
+        if (embeddings.enabled()) {
+            return benchEmbeddings();
         }
         if (mechanisms) {
             return benchMechanisms();
@@ -311,6 +317,19 @@ final class BenchCommand extends Subcommand {
         writeJson(results);
         if (!"-".equals(json)) {
             out().print(DraftBenchOptions.table(results));
+            out().flush();
+        }
+        return ExitCode.OK;
+    }
+
+    private int benchEmbeddings() throws IOException, InterruptedException {
+        DemoPool.WorkerConfig worker = new DemoPool.WorkerConfig(1, threads, 0, false, llama);
+        Map<String, EmbeddingBench.Result> results =
+                EmbeddingBenchOptions.measure(
+                        file, served.llamaServer(), worker, sessions, rounds, this::reportStep);
+        writeJson(results);
+        if (!"-".equals(json)) {
+            out().print(EmbeddingBenchOptions.table(results));
             out().flush();
         }
         return ExitCode.OK;

@@ -77,6 +77,10 @@ final class ServerComparisonOptions {
         return llamaServer != null;
     }
 
+    @Nullable Path llamaServer() {
+        return llamaServer;
+    }
+
     /** Rejects invalid option combinations before anything is started. */
     void validate() {
         if (rpcServer != null && llamaServer == null) {

@@ -220,7 +220,7 @@ final class VirtualCoordinator {
         leases.setTraits(
                 worker.id(),
                 path.lease,
-                new WorkerTraits(false, false, path.worker.isCurrentRelease));
+                new WorkerTraits(false, false, path.worker.isCurrentRelease, false));
         attached.put(worker.id(), path);
         path.sendDown(() -> path.worker.control().onWelcome(path, stream));
         assign(path);

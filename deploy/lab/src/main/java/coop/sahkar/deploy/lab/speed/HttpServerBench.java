@@ -19,7 +19,7 @@ import java.util.stream.IntStream;
  * total throughput under concurrency. Measurements alternate between the servers.
  */
 public final class HttpServerBench {
-    private static final List<String> PLACES =
+    static final List<String> PLACES =
             List.of(
                     "harbour",
                     "forest",

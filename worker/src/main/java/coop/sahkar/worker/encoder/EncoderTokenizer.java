@@ -1,0 +1,59 @@
+package coop.sahkar.worker.encoder;
+
+import coop.sahkar.worker.stage.Vocabulary;
+import java.util.Arrays;
+import java.util.stream.IntStream;
+
+/**
+ * Turns texts into an encoder's inputs. Special tokens that are spelled out in a text stay text.
+ *
+ * @param maxTokens the longest input, special tokens included
+ * @param doublesSeparator whether a pair is {@code <s> query </s></s> text </s>} as in RoBERTa,
+ *     instead of BERT's {@code [CLS] query [SEP] text [SEP]}
+ */
+public record EncoderTokenizer(Vocabulary vocabulary, int maxTokens, boolean doublesSeparator) {
+    /**
+     * One input.
+     *
+     * @param tokens must not be modified
+     * @param secondSegment the index at which the second text of a pair starts; the token count if
+     *     there is none
+     */
+    @SuppressWarnings("ArrayRecordComponent")
+    public record Input(int[] tokens, int secondSegment) {}
+
+    /** Returns the tokens that precede each text of a query; none for an empty query. */
+    int[] prefix(String query, boolean truncate) {
+        if (query.isEmpty()) {
+            return new int[0];
+        }
+        int[] tokens = vocabulary.tokenize(query, true, false);
+        if (truncate) {
+            tokens = truncate(tokens, maxTokens / 2);
+        }
+        return doublesSeparator && tokens.length > 0
+                ? IntStream.concat(IntStream.of(tokens), IntStream.of(tokens[tokens.length - 1]))
+                        .toArray()
+                : tokens;
+    }
+
+    /** Tokenizes a text; without {@code truncate}, the result may exceed {@link #maxTokens}. */
+    Input input(int[] prefix, String text, boolean truncate) {
+        IntStream own =
+                IntStream.of(vocabulary.tokenize(text, true, false))
+                        .skip(prefix.length == 0 ? 0 : 1);
+        int[] all = IntStream.concat(IntStream.of(prefix), own).toArray();
+        int[] tokens = truncate ? truncate(all, maxTokens) : all;
+        return new Input(tokens, prefix.length == 0 ? tokens.length : prefix.length);
+    }
+
+    /** Keeps the final token, since encoders are trained with a separator at the end. */
+    private static int[] truncate(int[] tokens, int length) {
+        if (tokens.length <= length) {
+            return tokens;
+        }
+        int[] kept = Arrays.copyOf(tokens, Math.max(1, length));
+        kept[kept.length - 1] = tokens[tokens.length - 1];
+        return kept;
+    }
+}
