@@ -171,7 +171,7 @@ public final class StageCore {
 
     /** True if a batch can be scheduled. */
     boolean hasWork() {
-        return !scheduler.isEmpty();
+        return scheduler.hasWork(table.all(), nanoClock.getAsLong());
     }
 
     /**
@@ -247,7 +247,7 @@ public final class StageCore {
         }
         batch.drafts().forEach(slice -> onDraftsComputed(slice, output));
         speculator.onBatch(batch.rows().count(), nanos);
-        scheduler.onComputed(nanos);
+        scheduler.onComputed(table.all(), nanos, nanoClock.getAsLong());
         output.toPeers().addAll(outbox.drain());
     }
 

@@ -169,8 +169,9 @@ public final class HeadGeneration {
             return null;
         }
         int first = fed;
+        int end = first + AttentionTiles.nextChunkRows(chunkRows, first, known - first);
         int[] drafts = new int[0];
-        if (pipeline.isPreferred() && known - first <= chunkRows) {
+        if (pipeline.isPreferred() && end == known) {
             drafter.discardDrafts();
             pipeline.startLine(tokens, known, nowNanos);
         } else if (known - first > 1) {
@@ -185,7 +186,7 @@ public final class HeadGeneration {
             }
         }
         int[] acceptedDrafts = Arrays.copyOfRange(tokens, Math.min(fedWithoutDrafts, first), first);
-        fed = Math.min(known, first + chunkRows);
+        fed = end;
         fedWithoutDrafts = fed;
         lastFedNanos = nowNanos;
         int[] rows = Arrays.copyOfRange(tokens, first, fed + drafts.length);
@@ -419,6 +420,11 @@ public final class HeadGeneration {
         boolean overloaded = problem.kind() == Problem.Kind.OVERLOADED;
         // With no progress to lose, the coordinator selects another route or reports the overload.
         return problem.kind().retryable() && !(overloaded && (fresh || preemptible));
+    }
+
+    /** The median of the recent round trips through the route; 0 before the first. */
+    public long roundTripNanos() {
+        return routeMonitor.medianRoundTripNanos();
     }
 
     /** The epoch in which the generation started on this head. */

@@ -197,7 +197,7 @@ public final class RouteMonitor {
     }
 
     /** The median of the recent round trips; 0 before the first. */
-    private long medianRoundTripNanos() {
+    long medianRoundTripNanos() {
         return roundTrips.stream().sorted().skip(roundTrips.size() / 2).findFirst().orElse(0L);
     }
 

@@ -1,5 +1,8 @@
 package coop.sahkar.worker.engine.batch;
 
+import static coop.sahkar.worker.head.AttentionTiles.ATTENTION_ROWS;
+import static coop.sahkar.worker.head.AttentionTiles.SHORT_CONTEXT;
+
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.memory.ModelFootprint;
 
@@ -41,15 +44,6 @@ public record BatchPolicy(
      * no faster than a full tile.
      */
     private static final int SMALL_KERNEL_ROWS = 4;
-
-    /** llama.cpp computes attention for multiples of this many rows in one pass. */
-    private static final int ATTENTION_ROWS = 64;
-
-    /**
-     * Below this context length, attention is too cheap to justify longer chunks. At 900 positions,
-     * prefill of a 360M model costs a quarter less in chunks of 64 than in chunks of 48.
-     */
-    private static final int SHORT_CONTEXT = 400;
 
     public BatchPolicy {
         if (minChunkRows < 1

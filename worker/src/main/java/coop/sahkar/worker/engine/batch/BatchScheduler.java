@@ -1,5 +1,8 @@
 package coop.sahkar.worker.engine.batch;
 
+import static coop.sahkar.worker.head.AttentionTiles.ATTENTION_ROWS;
+import static coop.sahkar.worker.head.AttentionTiles.SHORT_CONTEXT;
+
 import coop.sahkar.worker.engine.session.BatchSlice;
 import coop.sahkar.worker.engine.session.DraftSlice;
 import coop.sahkar.worker.engine.session.StageSession;
@@ -17,19 +20,16 @@ import java.util.Set;
 /**
  * Selects the rows of the next batch: decode rows first, then prefill chunks, then draft trees,
  * each in the order in which sessions became ready. Short prompts go before long ones and before
- * embeddings, and a {@link PrefillPacer} shrinks chunks while sessions are decoding. A {@link
- * Stage#recurrent} stage alternates between prefill, one chunk at a time, and either decode rows or
- * one session's drafts.
+ * embeddings, and a {@link PrefillPacer} shrinks or spaces chunks while sessions are decoding. A
+ * {@link Stage#recurrent} stage alternates between prefill, one chunk at a time, and either decode
+ * rows or one session's drafts.
  */
 public final class BatchScheduler {
-    /** A prompt with at most this many rows left is short. */
+    /** A prompt with at most this many rows left is short; in a long context, with one chunk. */
     private static final int SHORT_PROMPT_ROWS = 256;
 
-    /**
-     * Short prompts take at most this many batches in a row from one other prompt, and fewer from
-     * several, so that none stalls.
-     */
-    private static final int MAX_OVERTAKES = 4;
+    /** While short prompts keep coming, long ones get one row for every so many of theirs. */
+    private static final int SHORT_ROWS_PER_LONG_ROW = 4;
 
     private final StageShape shape;
     private final BatchPolicy policy;
@@ -39,9 +39,11 @@ public final class BatchScheduler {
     private final BatchWidthTuner widthTuner = new BatchWidthTuner();
     private final PrefillPacer pacer = new PrefillPacer();
     private boolean lastWasPrefill;
+    private boolean lastHadLongContext;
+    private boolean paused;
 
-    /** The number of consecutive prefill batches in which short prompts went first. */
-    private int overtakes;
+    /** The rows by which short prompts have exceeded their share while long ones waited. */
+    private int overtakingRows;
 
     public BatchScheduler(Stage stage, BatchPolicy policy, BatchInput rows) {
         this.shape = stage.shape();
@@ -59,9 +61,18 @@ public final class BatchScheduler {
         ready.remove(session);
     }
 
-    public boolean isEmpty() {
+    /** True if rows are waiting, other than those of paused prompts. Call before {@link #pick}. */
+    public boolean hasWork(List<StageSession> all, long nowNanos) {
         ready.removeIf(session -> waitingRows(session) == 0);
-        return ready.isEmpty();
+        if (pacer.isPaused(nowNanos) && all.stream().noneMatch(StageSession::isPastPrompt)) {
+            pacer.resume();
+        }
+        paused = pacer.isPaused(nowNanos);
+        return !ready.stream().allMatch(this::isPaused);
+    }
+
+    private boolean isPaused(StageSession session) {
+        return paused && isPrefilling(session) && hasLongContext(session) && !isShort(session);
     }
 
     /** Returns the queued rows of all sessions. */
@@ -87,29 +98,36 @@ public final class BatchScheduler {
         rows.clear();
         List<BatchSlice> slices = new ArrayList<>();
         List<DraftSlice> drafts = new ArrayList<>();
-        boolean prefillPending = ready.stream().anyMatch(BatchScheduler::isPrefilling);
+        List<StageSession> prompts = prefillOrder();
+        boolean prefillPending = !prompts.isEmpty();
+        boolean longContext = prefillPending && hasLongContext(prompts.getFirst());
         StageSession nextDecode =
                 ready.stream().filter(session -> !isPrefilling(session)).findFirst().orElse(null);
         int stages = maxRouteLength(all);
         boolean prefillsNow = prefillPending && (nextDecode == null || !lastWasPrefill);
         if (!recurrent) {
-            pickDecodes(slices, all, stages, prefillsNow, nowNanos);
+            // A few decode rows would add a whole attention tile to a chunk in a long context.
+            if (!(prefillsNow && longContext)) {
+                pickDecodes(slices, all, stages, prefillsNow, nowNanos);
+            }
             // Decode rows that have waited for a chunk do not wait for another in their own batch.
             prefillsNow |= prefillPending && slices.isEmpty();
             if (prefillsNow) {
                 pickPrefill(
+                        prompts,
                         slices,
                         all,
                         shape.isHead() ? policy.enoughPrefillRows(stages) : shape.maxRows());
             }
         } else if (prefillsNow) {
-            pickPrefill(slices, all, 1);
+            pickPrefill(prompts, slices, all, 1);
         } else if (nextDecode != null && nextDecode.isDecoding()) {
             pickDecodes(slices, all, stages, false, nowNanos);
         } else if (nextDecode != null) {
             pickDrafts(nextDecode, slices, drafts);
         }
         lastWasPrefill = prefillsNow;
+        lastHadLongContext = prefillsNow && longContext;
         slices.forEach(slice -> ready.add(slice.session()));
         if (!recurrent) {
             List.copyOf(ready).forEach(session -> pickDrafts(session, slices, drafts));
@@ -118,8 +136,22 @@ public final class BatchScheduler {
     }
 
     /** Records how long the last batch took. */
-    public void onComputed(long nanos) {
-        pacer.onBatch(rows.count(), lastWasPrefill, nanos);
+    public void onComputed(List<StageSession> all, long nanos, long nowNanos) {
+        if (lastWasPrefill) {
+            pacer.onPrefill(rows.count(), lastHadLongContext, nanos);
+        } else {
+            pacer.onDecode(nanos);
+        }
+        for (StageSession session : all) {
+            HeadGeneration generation = session.generation();
+            if (generation != null && session.isPastPrompt()) {
+                pacer.onRoundTrip(generation.roundTripNanos());
+                if (lastHadLongContext) {
+                    pacer.pauseIfDue(maxRouteLength(all), nowNanos);
+                }
+                return;
+            }
+        }
     }
 
     private void pickDrafts(
@@ -166,19 +198,31 @@ public final class BatchScheduler {
         }
     }
 
-    private void pickPrefill(List<BatchSlice> slices, List<StageSession> all, int targetRows) {
-        List<StageSession> queue = prefillOrder();
+    private void pickPrefill(
+            List<StageSession> queue,
+            List<BatchSlice> slices,
+            List<StageSession> all,
+            int targetRows) {
         int decoding = (int) all.stream().filter(StageSession::isPastPrompt).count();
-        int capacity =
-                Math.min(
-                        policy.prefillRows(shape.maxRows(), rows.count()),
-                        pacer.maxRows(decoding, queue.size()));
+        boolean longContext = hasLongContext(queue.getFirst());
+        int pacedRows = pacer.maxRows(decoding, queue.size(), longContext);
+        if (longContext && pacedRows >= ATTENTION_ROWS) {
+            int left = queue.getFirst().remainingPromptRows();
+            pacedRows = left < 2 * ATTENTION_ROWS ? Math.max(pacedRows, left) : pacedRows;
+        }
+        int capacity = Math.min(policy.prefillRows(shape.maxRows(), rows.count()), pacedRows);
+        int enough = longContext ? Math.min(targetRows, ATTENTION_ROWS) : targetRows;
+        boolean longWaiting = !queue.stream().allMatch(BatchScheduler::isShort);
         int remaining = capacity;
         for (StageSession session : queue) {
-            if (remaining <= 0 || capacity - remaining >= targetRows) {
+            if (remaining <= 0
+                    || capacity - remaining >= enough
+                    || hasLongContext(session) != longContext) {
                 return;
             }
+            int weight = isShort(session) ? 1 : -SHORT_ROWS_PER_LONG_ROW;
             BatchSlice slice = session.fill(rows, shape.width(), remaining);
+            overtakingRows = longWaiting ? Math.max(0, overtakingRows + weight * slice.count()) : 0;
             slices.add(slice);
             remaining -= slice.count();
             ready.remove(session);
@@ -187,18 +231,20 @@ public final class BatchScheduler {
 
     /** Returns the sessions with prompt rows; short ones first, unless it is the others' turn. */
     private List<StageSession> prefillOrder() {
-        List<StageSession> queue = ready.stream().filter(BatchScheduler::isPrefilling).toList();
-        long others = queue.stream().filter(session -> !isShort(session)).count();
-        boolean shortFirst = others < queue.size() && overtakes * others < MAX_OVERTAKES;
-        overtakes = shortFirst && others > 0 ? overtakes + 1 : 0;
-        return queue.stream()
+        boolean shortFirst = overtakingRows < SHORT_PROMPT_ROWS;
+        return ready.stream()
+                .filter(session -> isPrefilling(session) && !isPaused(session))
                 .sorted(Comparator.comparing(session -> isShort(session) != shortFirst))
                 .toList();
     }
 
     private static boolean isShort(StageSession session) {
-        return !session.profile().background()
-                && session.remainingPromptRows() <= SHORT_PROMPT_ROWS;
+        int maxRows = hasLongContext(session) ? ATTENTION_ROWS : SHORT_PROMPT_ROWS;
+        return !session.profile().background() && session.remainingPromptRows() <= maxRows;
+    }
+
+    private static boolean hasLongContext(StageSession session) {
+        return session.held() >= SHORT_CONTEXT;
     }
 
     private static int maxRouteLength(List<StageSession> all) {

@@ -1,28 +1,67 @@
 package coop.sahkar.worker.engine.batch;
 
+import static coop.sahkar.worker.head.AttentionTiles.ATTENTION_ROWS;
+
+import java.util.concurrent.TimeUnit;
+
 /**
- * Sizes prefill chunks while other sessions are decoding. A token that arrives during a chunk waits
- * for it at every stage, so a chunk may take only as long as a few decode steps.
+ * Paces prefill while other sessions are decoding. A token that arrives during a chunk waits for it
+ * at every stage, so chunks shrink to the duration of a few decode steps.
+ *
+ * <p>In a long context, fewer than 64 rows cost twice as much each. Such chunks stay whole if they
+ * are quick, and the head pauses between runs of them instead.
  */
 final class PrefillPacer {
     /** A chunk's duration, in decode steps, unless far more sessions prefill than decode. */
-    private static final int DECODE_STEPS = 2;
+    private static final int DECODE_STEPS = 3;
 
     /** Chunks are multiples of the matrix kernels' smallest tile. */
     private static final int TILE_ROWS = 4;
+
+    /** A chunk that takes longer shrinks whatever that costs. */
+    private static final long MAX_WHOLE_CHUNK_NANOS = TimeUnit.SECONDS.toNanos(1);
+
+    /** Chunks may delay a token by this many round trips before the head pauses them. */
+    private static final int MAX_DELAY_ROUND_TRIPS = 3;
+
+    private static final long MAX_PAUSE_NANOS = TimeUnit.SECONDS.toNanos(5);
 
     /** The weight of a new batch in the moving averages. */
     private static final double WEIGHT = 0.25;
 
     private double decodeNanos;
     private double rowNanos;
+    private double longContextRowNanos;
+    private double wholeChunkNanos;
+    private long fastestRoundTripNanos;
+    private long rowsSincePause;
+    private boolean decodedSincePause;
+    private long pausedAtNanos;
+    private long pauseNanos;
 
-    /** Records a batch; {@code hasPrefill} is false if all its rows were decode steps or drafts. */
-    void onBatch(int rows, boolean hasPrefill, long nanos) {
-        if (hasPrefill) {
-            rowNanos = average(rowNanos, (double) nanos / rows);
+    /** Records a batch of decode steps or drafts. */
+    void onDecode(long nanos) {
+        decodeNanos = average(decodeNanos, (double) nanos);
+        decodedSincePause = true;
+    }
+
+    /** Records a batch with prompt rows. */
+    void onPrefill(int rows, boolean longContext, long nanos) {
+        if (longContext) {
+            rowsSincePause += rows;
+            longContextRowNanos = average(longContextRowNanos, (double) nanos / rows);
         } else {
-            decodeNanos = average(decodeNanos, (double) nanos);
+            rowNanos = average(rowNanos, (double) nanos / rows);
+        }
+        if (longContext && rows >= ATTENTION_ROWS) {
+            wholeChunkNanos = average(wholeChunkNanos, (double) nanos / rows * ATTENTION_ROWS);
+        }
+    }
+
+    /** Records a generation's usual round trip through its route; 0 if it has had none. */
+    void onRoundTrip(long nanos) {
+        if (nanos > 0 && (fastestRoundTripNanos == 0 || nanos < fastestRoundTripNanos)) {
+            fastestRoundTripNanos = nanos;
         }
     }
 
@@ -36,11 +75,46 @@ final class PrefillPacer {
      * @param decoding the stage's sessions that are past their prompts
      * @param prefilling its sessions with prompt rows waiting
      */
-    int maxRows(int decoding, int prefilling) {
-        if (decoding == 0 || decodeNanos == 0 || rowNanos == 0) {
+    int maxRows(int decoding, int prefilling, boolean longContext) {
+        double cost = longContext && longContextRowNanos > 0 ? longContextRowNanos : rowNanos;
+        if (decoding == 0 || decodeNanos == 0 || cost == 0) {
             return Integer.MAX_VALUE;
         }
-        double rows = Math.max(DECODE_STEPS, prefilling / decoding) * decodeNanos / rowNanos;
-        return Math.max(TILE_ROWS, (int) rows / TILE_ROWS * TILE_ROWS);
+        double rows = Math.max(DECODE_STEPS, prefilling / decoding) * decodeNanos / cost;
+        int minRows = longContext && keepsChunksWhole() ? ATTENTION_ROWS : TILE_ROWS;
+        return Math.max(minRows, (int) rows / TILE_ROWS * TILE_ROWS);
+    }
+
+    private boolean keepsChunksWhole() {
+        return wholeChunkNanos <= MAX_WHOLE_CHUNK_NANOS;
+    }
+
+    /**
+     * Starts a pause if a head has sent enough whole chunks to fill a route. The pause lets them
+     * reach the tail, and then gives the decoding sessions as much time as they took.
+     */
+    void pauseIfDue(int stages, long nowNanos) {
+        int chunks = stages + 1;
+        if (decodedSincePause
+                && keepsChunksWhole()
+                && rowsSincePause >= (long) chunks * ATTENTION_ROWS
+                && stages * wholeChunkNanos > MAX_DELAY_ROUND_TRIPS * fastestRoundTripNanos) {
+            pausedAtNanos = nowNanos;
+            pauseNanos =
+                    Math.min(
+                            MAX_PAUSE_NANOS,
+                            (long) ((chunks + 2 * (stages - 1)) * wholeChunkNanos));
+            rowsSincePause = 0;
+            decodedSincePause = false;
+        }
+    }
+
+    /** Ends the pause, because no session is decoding. */
+    void resume() {
+        pauseNanos = 0;
+    }
+
+    boolean isPaused(long nowNanos) {
+        return pauseNanos > 0 && nowNanos - pausedAtNanos < pauseNanos;
     }
 }

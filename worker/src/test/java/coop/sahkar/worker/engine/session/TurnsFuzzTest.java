@@ -202,7 +202,11 @@ class TurnsFuzzTest {
         RecordingSink retry = runTurn(ring, chat, Routes.even(3), prompt);
 
         assertThat(Objects.requireNonNull(retry.end).reusedTokens()).isGreaterThanOrEqualTo(200);
-        assertThat(computed(ring)).containsOnly(prompt.length + retry.tokens.size() - 1);
+        int once = prompt.length + retry.tokens.size() - 1;
+        // Hybrid stages repeat the chunks that had not reached the tail.
+        int inFlight = recurrent ? 64 : 0;
+        assertThat(computed(ring))
+                .allSatisfy(rows -> assertThat(rows).isBetween(once, once + inFlight));
     }
 
     @Test
