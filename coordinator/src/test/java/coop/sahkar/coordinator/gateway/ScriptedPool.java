@@ -91,6 +91,9 @@ public final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepa
     /** Replaces {@link #refusal} for requests with a {@code served_by} list. */
     public volatile @Nullable Problem restrictedRefusal;
 
+    /** The workers have no room for a session with more expected tokens. */
+    public volatile int freeKvCells;
+
     /** The key that signs tickets; null disables signing. */
     public volatile @Nullable KeyPair signer;
 
@@ -141,6 +144,7 @@ public final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepa
         gone.clear();
         refusal = null;
         restrictedRefusal = null;
+        freeKvCells = Integer.MAX_VALUE;
         signer = null;
         outlook = RouteOutlook.NONE;
         ready = true;
@@ -186,6 +190,9 @@ public final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepa
         Problem refused = query.servedBy().isEmpty() ? refusal : restrictedRefusal;
         if (refused != null) {
             return new RouteResult.NoRoute(refused);
+        }
+        if (query.kv().expectedTokens() > freeKvCells) {
+            return noRoute(Problem.Kind.OVERLOADED, "The KV caches are full.");
         }
         if (modelsNamed(model).isEmpty()) {
             return noRoute(Problem.Kind.MODEL_NOT_FOUND, "No model " + model + " is published.");

@@ -7,6 +7,7 @@ import coop.sahkar.coordinator.gateway.generation.AdmissionQueue.Waiter;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
 import coop.sahkar.coordinator.routing.RouteSelector;
+import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
@@ -32,8 +33,8 @@ public final class AdmissionController {
     /** The interval between capacity checks while requests are waiting. */
     public static final int POLL_MILLIS = 200;
 
-    /** The start of a wait that never times out. */
-    private static final long NO_TIMEOUT = Long.MAX_VALUE / 2;
+    /** A request may overtake one that waits for at least this many times its KV cells. */
+    private static final int OVERTAKING_SIZE_RATIO = 4;
 
     private final GatewayPool pool;
     private final ScheduledExecutorService timer;
@@ -53,7 +54,27 @@ public final class AdmissionController {
         void onRouted(RouteResult result);
     }
 
-    private record Entry(Applicant applicant, Flow flow, RouteQuery request, long sinceMillis) {
+    /**
+     * A queued or admitted request.
+     *
+     * @param sinceMillis when it began to wait, or was admitted
+     * @param preempted whether it is a response that waits to continue
+     */
+    private record Entry(
+            Applicant applicant,
+            Flow flow,
+            RouteQuery request,
+            long sinceMillis,
+            boolean preempted) {
+        Entry(Applicant applicant, Flow flow, RouteQuery request, long sinceMillis) {
+            this(applicant, flow, request, sinceMillis, false);
+        }
+
+        int kvCells() {
+            int maxPositions = request.positions() > 0 ? request.positions() : Limits.MAX_POSITIONS;
+            return request.kv().reservation(request.kv().expectedTokens(), maxPositions);
+        }
+
         Waiter<Entry> waiter() {
             return new Waiter<>(this, flow, lane(), sinceMillis);
         }
@@ -138,7 +159,11 @@ public final class AdmissionController {
         synchronized (this) {
             Entry previous = admitted.get(applicant);
             if (previous != null && !closed) {
-                queue.addFirst(new Entry(applicant, previous.flow(), request, NO_TIMEOUT).waiter());
+                Entry entry =
+                        new Entry(
+                                applicant, previous.flow(), request, clockMillis.getAsLong(), true);
+                admitted.put(applicant, entry);
+                queue.addFirst(entry.waiter());
                 schedulePoll();
                 return;
             }
@@ -215,10 +240,33 @@ public final class AdmissionController {
             if (rejection != null) {
                 full.put(entry.lane(), rejection);
                 skipped.add(entry.lane());
+                admitSmaller(entry, replies);
             }
             next = queue.next(skipped);
         }
         return full;
+    }
+
+    /**
+     * Lets small requests overtake a large one, such as a chat a paused agent. That ends with the
+     * last generation that was running before the large one began to wait, so it cannot starve.
+     */
+    private void admitSmaller(Entry blocked, List<Reply> replies) {
+        boolean waitsForOlder =
+                admitted.values().stream()
+                        .anyMatch(other ->
+                                !other.preempted()
+                                        && other.lane().equals(blocked.lane())
+                                        && other.sinceMillis() < blocked.sinceMillis());
+        if (waitsForOlder) {
+            for (Waiter<Entry> waiter : queue.inLane(blocked.lane())) {
+                boolean small =
+                        waiter.item().kvCells() <= blocked.kvCells() / OVERTAKING_SIZE_RATIO;
+                if (small && tryAdmit(waiter, waiter.item(), replies) != null) {
+                    return;
+                }
+            }
+        }
     }
 
     private @Nullable Problem tryAdmit(Waiter<Entry> waiter, Entry entry, List<Reply> replies) {
@@ -237,7 +285,7 @@ public final class AdmissionController {
         long now = clockMillis.getAsLong();
         queue.markServed(waiter, now);
         // A requeued request is no progress: its workers may turn out to be full again.
-        if (!admitted.containsKey(entry.applicant())) {
+        if (entry.preempted() || !admitted.containsKey(entry.applicant())) {
             admitted.put(
                     entry.applicant(),
                     new Entry(entry.applicant(), entry.flow(), entry.request(), now));
@@ -273,7 +321,8 @@ public final class AdmissionController {
 
     private boolean hasTimedOut(Entry entry, long nowMillis) {
         long moved = movedMillis.getOrDefault(entry.lane(), Long.MIN_VALUE);
-        return nowMillis - Math.max(entry.sinceMillis(), moved) >= pool.maxWaitMillis();
+        return !entry.preempted()
+                && nowMillis - Math.max(entry.sinceMillis(), moved) >= pool.maxWaitMillis();
     }
 
     private void schedulePoll() {

@@ -32,7 +32,8 @@ import org.jspecify.annotations.Nullable;
  * and the lowest tag goes first. So a chat overtakes the account's batch, but cannot starve it.
  *
  * <p>If a lane has no capacity for the next request, later requests for that lane wait too, so that
- * small requests cannot starve a large one. Other lanes are unaffected.
+ * small requests cannot starve a large one, unless the caller admits them out of order. Other lanes
+ * are unaffected.
  *
  * @param <T> the queued item
  */
@@ -212,6 +213,14 @@ final class AdmissionQueue<T> {
                 .findFirst();
     }
 
+    /** Returns the requests of a lane, by account in queue order. */
+    List<Waiter<T>> inLane(String lane) {
+        return byPass.stream()
+                .flatMap(AccountQueue::waiters)
+                .filter(waiter -> waiter.lane().equals(lane))
+                .toList();
+    }
+
     /** Removes an admitted request and advances its account's pass. */
     void markServed(Waiter<T> waiter, long nowMillis) {
         @Nullable AccountQueue<T> queue = byAccount.get(waiter.flow().account());
@@ -247,9 +256,7 @@ final class AdmissionQueue<T> {
     }
 
     boolean hasWaiters(String lane) {
-        return byPass.stream()
-                .flatMap(AccountQueue::waiters)
-                .anyMatch(waiter -> waiter.lane().equals(lane));
+        return !inLane(lane).isEmpty();
     }
 
     int size() {

@@ -7,6 +7,7 @@ import coop.sahkar.coordinator.gateway.generation.AdmissionQueue.Flow;
 import coop.sahkar.coordinator.limits.Workload;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
+import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.testing.ManualTime;
 import java.time.Duration;
@@ -71,6 +72,42 @@ class AdmissionControllerTest {
             time.advance(Duration.ofMillis(AdmissionController.POLL_MILLIS));
             assertThat(admission.queuedCount()).isZero();
             assertThat(results.getLast()).isInstanceOf(RouteResult.NoRoute.class);
+        }
+    }
+
+    @Test
+    void chatsOvertakeAPausedResponseOnlyWhileOlderOnesRun() {
+        try (ManualTime time = new ManualTime(ManualTime.START, 1)) {
+            ScriptedPool pool = new ScriptedPool(time);
+            pool.add("a", "127.0.0.1:1");
+            pool.maxWaiting = 10;
+            AdmissionController admission =
+                    new AdmissionController(
+                            pool, time.newScheduler("admission"), time::monotonicMillis);
+            RouteQuery small =
+                    RouteQuery.newSession(ScriptedPool.NAME, 64).withKv(new KvTerms(10, 1, 0));
+            RouteQuery large = small.withPositions(500).withKv(new KvTerms(400, 1, 0));
+            List<String> routed = new CopyOnWriteArrayList<>();
+            AdmissionController.Applicant running = _ -> routed.add("running");
+            AdmissionController.Applicant paused = _ -> routed.add("paused");
+            admission.enqueue(running, flow("asha"), large);
+            admission.enqueue(paused, flow("bela"), large);
+            Duration poll = Duration.ofMillis(AdmissionController.POLL_MILLIS);
+            time.advance(poll);
+            pool.freeKvCells = 100;
+            admission.awaitCapacity(paused, large);
+            time.advance(Duration.ofMillis(2L * pool.waitMillis));
+
+            admission.enqueue(_ -> routed.add("chat"), flow("chitra"), small);
+            time.advance(poll);
+            admission.release(running);
+            admission.enqueue(_ -> routed.add("later chat"), flow("chitra"), small);
+            time.advance(poll);
+            assertThat(routed).containsExactly("running", "paused", "chat");
+
+            pool.freeKvCells = 1000;
+            time.advance(poll);
+            assertThat(routed).endsWith("chat", "paused", "later chat");
         }
     }
 
