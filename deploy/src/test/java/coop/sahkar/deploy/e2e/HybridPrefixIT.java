@@ -28,7 +28,7 @@ import org.junit.jupiter.api.Test;
 @SystemStage
 class HybridPrefixIT extends WithPool {
     private static final int WORKERS = 2;
-    private static final ChatMessage SYSTEM = ChatMessage.system("You help members. ".repeat(6));
+    private static final ChatMessage SYSTEM = ChatMessage.system("You help members. ".repeat(8));
     private static final ChatMessage QUESTION = ChatMessage.user("Who lends?");
     private static final ChatMessage ANSWER = ChatMessage.assistant("Asha.");
 

@@ -27,6 +27,9 @@ class PreemptionIT {
     private static final int RESPONSES = 8;
     private static final int AGENTS = 4;
 
+    /** Few enough to start together, since a gap in the model fails a request that is queued. */
+    private static final int AT_KILL = 5;
+
     @Test
     void responsesShareASmallKvCacheAndSurviveAKill(@TempDir Path scratch) throws Exception {
         String baseline = Questions.steadyText(scratch);
@@ -49,10 +52,13 @@ class PreemptionIT {
             // Callers without a key share no prefixes, so these rows are those of paused responses.
             await("the workers to report").until(() -> reusedRows(pool) > reusedBefore);
 
+            await().until(pool::idle);
             pool.slowLinks();
             Future<List<String>> texts =
-                    threads.submit(() -> Questions.completeAll(pool.client(), requests, RESPONSES));
-            await("the responses to start").until(() -> sessions(pool) > 1);
+                    threads.submit(() ->
+                            Questions.completeAll(
+                                    pool.client(), requests.subList(0, AT_KILL), AT_KILL));
+            await("the responses to start").until(() -> sessions(pool) == AT_KILL);
             String tail = pool.chain().getLast();
             pool.node(tail).kill();
             pool.restoreLinks();

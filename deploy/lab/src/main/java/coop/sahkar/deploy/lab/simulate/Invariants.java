@@ -182,6 +182,13 @@ final class Invariants {
         List<SessionSnapshot> sessions = stage.engine().sessions();
         for (SessionSnapshot session : sessions) {
             reserved += session.reservedCells();
+            require(
+                    session.end() <= session.reservedCells(),
+                    "on %s session %s has %d positions, but has reserved %d",
+                    workerId,
+                    session.session(),
+                    session.end(),
+                    session.reservedCells());
             if (session.isOffloaded()) {
                 continue; // migrating to another worker
             }
@@ -214,7 +221,7 @@ final class Invariants {
         boolean exclusive = sequences.add(session.sequence());
         int cells = stage.model().cells(session.sequence());
         require(
-                exclusive && cells == session.held() && session.end() <= session.reservedCells(),
+                exclusive && cells == session.held(),
                 "on %s session %s reports %d positions held and %d queued; the KV cache has %d",
                 workerId,
                 session.session(),

@@ -171,7 +171,7 @@ final class VirtualGeneration {
         switch (action) {
             case RoutingAction.Enqueue _ ->
                     handle(new Event.Routed(new RouteResult.Found(firstRoute)));
-            case RoutingAction.Requeue(var _, var ifRefused) -> handle(ifRefused);
+            case RoutingAction.Requeue(var query, var _) -> pollCapacity(query);
             case RoutingAction.AwaitCapacity(var query) -> {
                 trace("waits for KV cache");
                 pollCapacity(query);
