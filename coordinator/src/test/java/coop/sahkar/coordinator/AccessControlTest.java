@@ -63,6 +63,7 @@ class AccessControlTest extends TlsCoordinatorTest {
         "Accounts/ListProposals",
         "Accounts/Propose",
         "Accounts/RevokeKey",
+        "Accounts/SetContextLength",
         "Accounts/SetDraftModel",
         "Accounts/SetPolicy",
         "Accounts/Usage",

@@ -70,14 +70,14 @@ public record Policy(
                     LedgerPolicy.DEFAULT);
 
     /** The policy of a new pool. Coding agents start with prompts of some ten thousand tokens. */
-    public static final Policy DEFAULT = INITIAL.withSessionPositions(32_768);
+    public static final Policy DEFAULT =
+            INITIAL.withSessionPositions(65_536).withPrefixCacheMillis(2 * 60 * 60 * 1000);
 
     private static final int MAX_POSITIONS = 1 << 20;
     private static final int MAX_GENERATIONS = 1 << 16;
     private static final int MIN_RELAY_BYTES = 1 << 16;
     private static final int MAX_RELAY_BYTES = 1 << 30;
     private static final int MAX_MILLIS = 24 * 60 * 60 * 1000;
-    private static final int MAX_PREFIX_CACHE_MILLIS = 10 * 60 * 1000;
     private static final int MAX_NOTICE_SECONDS = 90 * 24 * 60 * 60;
 
     /**
@@ -98,7 +98,7 @@ public record Policy(
         checkRange("relay_bytes_per_second", relayBytesPerSecond, MIN_RELAY_BYTES, MAX_RELAY_BYTES);
         checkRange("max_waiting_generations", maxWaitingGenerations, 0, MAX_GENERATIONS);
         checkRange("max_wait_millis", maxWaitMillis, 0, MAX_MILLIS);
-        checkRange("resting_session_millis", prefixCacheMillis, 0, MAX_PREFIX_CACHE_MILLIS);
+        checkRange("resting_session_millis", prefixCacheMillis, 0, MAX_MILLIS);
         checkRange("withdrawal_notice_seconds", withdrawalNoticeSeconds, 0, MAX_NOTICE_SECONDS);
         checkRange("audit_interval_millis", auditIntervalMillis, 0, MAX_MILLIS);
     }

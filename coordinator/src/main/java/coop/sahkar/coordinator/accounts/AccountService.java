@@ -11,6 +11,7 @@ import coop.sahkar.coordinator.state.command.Command.PutAccount;
 import coop.sahkar.coordinator.state.command.Command.RevokeKey;
 import coop.sahkar.coordinator.state.command.Command.ScheduleWithdrawal;
 import coop.sahkar.coordinator.state.command.Command.SetAccess;
+import coop.sahkar.coordinator.state.command.Command.SetContextLength;
 import coop.sahkar.coordinator.state.command.Command.SetDraftModel;
 import coop.sahkar.coordinator.state.command.Command.SetPolicy;
 import coop.sahkar.coordinator.state.command.Command.Setting;
@@ -351,6 +352,9 @@ public final class AccountService extends AdminServiceBase {
         } catch (IllegalArgumentException e) {
             throw new RefusedException(Reason.INVALID, String.valueOf(e.getMessage()));
         }
+        if (FeatureLevel.requiredFor(after.policy()) > FeatureLevel.requiredFor(before.policy())) {
+            requireFeatureLevel(FeatureLevel.requiredFor(after.policy()));
+        }
         if (!after.access().equals(before.access())) {
             propose(new SetAccess(after.access()));
         }
@@ -392,6 +396,19 @@ public final class AccountService extends AdminServiceBase {
         String draftId = draft.isEmpty() ? "" : resolveModel(draft).id();
         act(caller, new SetDraftModel(model.id(), draftId));
         return log.state().models().getOrDefault(model.id(), model.withDraftModel(draftId));
+    }
+
+    /**
+     * Sets a model's context length, and returns the model's id.
+     *
+     * @param tokens 0 for the policy's
+     */
+    public String setContextLength(Caller caller, String name, int tokens) {
+        requireOperator(caller, "sets a model's context length");
+        requireFeatureLevel(FeatureLevel.SHARING);
+        String modelId = resolveModel(name).id();
+        act(caller, new SetContextLength(modelId, tokens));
+        return modelId;
     }
 
     /**

@@ -34,6 +34,7 @@ import coop.sahkar.coordinator.state.command.Command.RevokeKey;
 import coop.sahkar.coordinator.state.command.Command.RevokeNode;
 import coop.sahkar.coordinator.state.command.Command.ScheduleWithdrawal;
 import coop.sahkar.coordinator.state.command.Command.SetAccess;
+import coop.sahkar.coordinator.state.command.Command.SetContextLength;
 import coop.sahkar.coordinator.state.command.Command.SetDraftModel;
 import coop.sahkar.coordinator.state.command.Command.SetPolicy;
 import coop.sahkar.coordinator.state.command.Command.SignUp;
@@ -73,6 +74,7 @@ public final class CommandCodec {
             case PublishModel c -> entry.setPublishModel(EntryAdapter.write(c));
             case WithdrawModel c -> entry.setWithdrawModel(c.modelId());
             case ScheduleWithdrawal c -> entry.setGiveNotice(EntryAdapter.write(c));
+            case SetContextLength c -> entry.setSetContextLength(EntryAdapter.write(c));
             case SetDraftModel c -> entry.setSetDraftModel(EntryAdapter.write(c));
             case AdoptPlacement c -> entry.setAdoptPlacement(EntryAdapter.write(c.placement()));
             case AddTicketKey c -> entry.setAddTicketKey(EntryAdapter.write(c.key()));
@@ -137,6 +139,7 @@ public final class CommandCodec {
             case PUBLISH_MODEL -> EntryAdapter.read(entry.getPublishModel());
             case WITHDRAW_MODEL -> new WithdrawModel(entry.getWithdrawModel());
             case GIVE_NOTICE -> EntryAdapter.read(entry.getGiveNotice());
+            case SET_CONTEXT_LENGTH -> EntryAdapter.read(entry.getSetContextLength());
             case SET_DRAFT_MODEL -> EntryAdapter.read(entry.getSetDraftModel());
             case ADOPT_PLACEMENT ->
                     new AdoptPlacement(EntryAdapter.read(entry.getAdoptPlacement()));

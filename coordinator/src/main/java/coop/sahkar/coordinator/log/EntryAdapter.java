@@ -9,10 +9,12 @@ import coop.sahkar.coordinator.state.TicketKeyRecord;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.coordinator.state.command.Command.PublishModel;
 import coop.sahkar.coordinator.state.command.Command.ScheduleWithdrawal;
+import coop.sahkar.coordinator.state.command.Command.SetContextLength;
 import coop.sahkar.coordinator.state.command.Command.SetDraftModel;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.governance.ledger.LedgerPolicy;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.v1.ContextLengthEntry;
 import coop.sahkar.proto.v1.CoordinatorEntry;
 import coop.sahkar.proto.v1.DraftModelEntry;
 import coop.sahkar.proto.v1.NoticeEntry;
@@ -86,6 +88,17 @@ final class EntryAdapter {
 
     static ScheduleWithdrawal read(NoticeEntry n) {
         return new ScheduleWithdrawal(n.getModelId(), n.getAtMillis(), n.getGoneAtMillis());
+    }
+
+    static ContextLengthEntry write(SetContextLength s) {
+        return ContextLengthEntry.newBuilder()
+                .setModelId(s.modelId())
+                .setTokens(s.tokens())
+                .build();
+    }
+
+    static SetContextLength read(ContextLengthEntry s) {
+        return new SetContextLength(s.getModelId(), s.getTokens());
     }
 
     static DraftModelEntry write(SetDraftModel s) {

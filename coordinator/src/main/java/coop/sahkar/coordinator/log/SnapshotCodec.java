@@ -134,6 +134,7 @@ public final class SnapshotCodec {
         return EntryAdapter.write(published).toBuilder()
                 .setGoneAtMillis(model.withdrawnAtMillis())
                 .setDraftModel(model.draftModelId())
+                .setContextTokens(model.contextTokens())
                 .build();
     }
 
@@ -141,7 +142,8 @@ public final class SnapshotCodec {
         PublishModel p = EntryAdapter.read(entry);
         return new ModelRecord(p.manifest(), p.sources(), p.minStages(), p.atMillis())
                 .withWithdrawalAt(entry.getGoneAtMillis())
-                .withDraftModel(entry.getDraftModel());
+                .withDraftModel(entry.getDraftModel())
+                .withContextTokens(entry.getContextTokens());
     }
 
     private static AppliedEntry write(AppliedCommand applied) {

@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.placement;
 
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
+import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.AdoptPlacement;
@@ -70,7 +71,7 @@ public final class PlacementController {
         PlanInput view = viewBuilder.build(snapshot, workers, history);
         List<Command> proposals = new ArrayList<>();
         if (isSettled(view, snapshot.nowMillis())) {
-            Plan target = planFor(view, snapshot.distances());
+            Plan target = planFor(view, snapshot);
             if (snapshot.isLeader()) {
                 proposeIfChanged(snapshot, target, proposals);
             }
@@ -113,10 +114,15 @@ public final class PlacementController {
                 || now - unsettledSinceMillis >= MAX_DEBOUNCE_MILLIS;
     }
 
-    private Plan planFor(PlanInput view, Distances distances) {
+    private Plan planFor(PlanInput view, PlacementSnapshot snapshot) {
         Plan target = plan;
         if (target == null || !view.equals(lastPlanned)) {
-            target = Planner.plan(view.withDistances(distances));
+            List<String> withOwnContext =
+                    snapshot.state().models().values().stream()
+                            .filter(model -> model.contextTokens() > 0)
+                            .map(ModelRecord::id)
+                            .toList();
+            target = KvCacheSizer.plan(view.withDistances(snapshot.distances()), withOwnContext);
             plan = target;
             unavailableReasons = ShortfallMessages.explainUnavailable(view);
             plansMade++;

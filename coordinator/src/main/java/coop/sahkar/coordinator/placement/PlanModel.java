@@ -69,6 +69,15 @@ public record PlanModel(
 
     /** Returns a copy that reserves this much memory for a draft model at each head. */
     PlanModel withDraft(long bytes) {
+        return with(sessionPositions, bytes);
+    }
+
+    /** Returns a copy whose sessions are at most this long. */
+    PlanModel withMaxSessionPositions(int positions) {
+        return with(Math.min(sessionPositions, positions), draftBytes);
+    }
+
+    private PlanModel with(int positions, long bytes) {
         return new PlanModel(
                 id,
                 name,
@@ -78,7 +87,7 @@ public record PlanModel(
                 minStages,
                 hasSource,
                 demand,
-                sessionPositions,
+                positions,
                 bytes);
     }
 }

@@ -37,6 +37,9 @@ public record PlanWorker(
         long diskBytes,
         GpuMemory gpus,
         WorkerTraits traits) {
+    /** llama.cpp pads a KV cache up to a multiple of at most this many cells. */
+    private static final int KV_CELL_PADDING = 256;
+
     public PlanWorker {
         onDisk = List.copyOf(onDisk);
         serving = List.copyOf(serving);
@@ -75,6 +78,20 @@ public record PlanWorker(
     /** Returns a copy that serves these shards. */
     public PlanWorker serving(List<AssignedShard> shards) {
         return with(shards, failed, multiStage, onDisk, gpus);
+    }
+
+    /** True if it serves this shard with this KV cache size. */
+    boolean serves(AssignedShard wanted) {
+        for (AssignedShard shard : serving) {
+            int extraCells = shard.kvCells() - wanted.kvCells();
+            if (shard.modelId().equals(wanted.modelId())
+                    && shard.span().equals(wanted.span())
+                    && extraCells >= 0
+                    && extraCells < KV_CELL_PADDING) {
+                return true;
+            }
+        }
+        return false;
     }
 
     PlanWorker withoutFailures() {

@@ -20,9 +20,6 @@ final class WorkerAllocation {
     /** The share of GPU memory available for weights; the KV cache needs the rest. */
     private static final double GPU_WEIGHTS_SHARE = 0.8;
 
-    /** llama.cpp pads a KV cache up to a multiple of at most this many cells. */
-    private static final int KV_CELL_PADDING = 256;
-
     /** A canonical order, so that equivalent plans compare equal. */
     static final Comparator<AssignedShard> SHARD_ORDER =
             Comparator.comparing(AssignedShard::modelId).thenComparing(AssignedShard::span);
@@ -203,16 +200,7 @@ final class WorkerAllocation {
 
     /** True if it reports serving this shard, so that no reload is needed. */
     boolean serves(PlannedShard wanted) {
-        for (AssignedShard shard : worker.serving()) {
-            int extraCells = shard.kvCells() - wanted.kvCells();
-            if (shard.modelId().equals(wanted.model().id())
-                    && shard.span().equals(wanted.span())
-                    && extraCells >= 0
-                    && extraCells < KV_CELL_PADDING) {
-                return true;
-            }
-        }
-        return false;
+        return worker.serves(wanted.toAssignedShard());
     }
 
     /** True if its serving state comes from its own reports rather than being assumed. */

@@ -9,4 +9,8 @@ import coop.sahkar.proto.Span;
  * @param span the layer range
  * @param kvCells the KV cache size in positions
  */
-public record AssignedShard(String modelId, Span span, int kvCells) {}
+public record AssignedShard(String modelId, Span span, int kvCells) {
+    public AssignedShard withKvCells(int cells) {
+        return cells == kvCells ? this : new AssignedShard(modelId, span, cells);
+    }
+}

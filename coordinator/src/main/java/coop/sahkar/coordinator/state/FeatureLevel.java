@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator.state;
 
+import coop.sahkar.governance.Policy;
+
 /**
  * The feature levels that log entries may require. The level is part of the replicated state. The
  * leader raises it once every coordinator supports a higher one, so that a rolling upgrade never
@@ -60,10 +62,21 @@ public final class FeatureLevel {
      */
     public static final int RECORD = 14;
 
+    /** Adds prefix cache lifetimes above ten minutes, and a context length per model. */
+    public static final int SHARING = 15;
+
     /** The highest level that this release supports. */
-    public static final int SUPPORTED = RECORD;
+    public static final int SUPPORTED = SHARING;
+
+    /** The longest prefix cache lifetime that releases before {@link #SHARING} can read. */
+    private static final int SHORT_PREFIX_CACHE_MILLIS = 10 * 60 * 1000;
 
     private FeatureLevel() {}
+
+    /** Returns the level that the pool needs before it can have this policy. */
+    public static int requiredFor(Policy policy) {
+        return policy.prefixCacheMillis() > SHORT_PREFIX_CACHE_MILLIS ? SHARING : NONE;
+    }
 
     /** Returns the level that the pool needs before a policy setting can be changed. */
     public static int requiredForSetting(String name) {

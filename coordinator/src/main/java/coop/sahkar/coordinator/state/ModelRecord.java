@@ -14,6 +14,7 @@ import java.util.stream.Stream;
  * @param publishedAtMillis the Unix time of its first publication
  * @param withdrawnAtMillis the Unix time of its withdrawal; 0 if none is scheduled
  * @param draftModelId the published draft model for speculative decoding; empty for none
+ * @param contextTokens the context length that an operator has set; 0 for the policy's
  */
 public record ModelRecord(
         ModelManifest manifest,
@@ -22,7 +23,8 @@ public record ModelRecord(
         int minStages,
         long publishedAtMillis,
         long withdrawnAtMillis,
-        String draftModelId) {
+        String draftModelId,
+        int contextTokens) {
     /** The maximum number of sources per model. */
     public static final int MAX_SOURCES = 64;
 
@@ -33,7 +35,7 @@ public record ModelRecord(
     /** Creates a newly published model. */
     public ModelRecord(
             ModelManifest manifest, List<String> sources, int minStages, long publishedAtMillis) {
-        this(manifest, Footprints.of(manifest), sources, minStages, publishedAtMillis, 0, "");
+        this(manifest, Footprints.of(manifest), sources, minStages, publishedAtMillis, 0, "", 0);
     }
 
     /** Returns a copy with another withdrawal time; 0 cancels the withdrawal. */
@@ -45,7 +47,8 @@ public record ModelRecord(
                 minStages,
                 publishedAtMillis,
                 unixMillis,
-                draftModelId);
+                draftModelId,
+                contextTokens);
     }
 
     /** Returns a copy with another draft model; empty for none. */
@@ -57,7 +60,21 @@ public record ModelRecord(
                 minStages,
                 publishedAtMillis,
                 withdrawnAtMillis,
-                modelId);
+                modelId,
+                contextTokens);
+    }
+
+    /** Returns a copy with another context length; 0 for the policy's. */
+    public ModelRecord withContextTokens(int tokens) {
+        return new ModelRecord(
+                manifest,
+                footprint,
+                sources,
+                minStages,
+                publishedAtMillis,
+                withdrawnAtMillis,
+                draftModelId,
+                tokens);
     }
 
     /** True if the model is withdrawn. Generations in progress may still finish. */
@@ -97,6 +114,7 @@ public record ModelRecord(
                 newMinStages,
                 publishedAtMillis,
                 withdrawnAtMillis,
-                draftModelId);
+                draftModelId,
+                contextTokens);
     }
 }

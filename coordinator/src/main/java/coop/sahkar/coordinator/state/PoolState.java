@@ -143,10 +143,13 @@ public record PoolState(
     }
 
     /**
-     * Returns a session's maximum positions: the model's training context, capped by the policy.
+     * Returns a session's maximum positions: the model's training context, capped by its own
+     * setting or else by the policy.
      */
     public int contextLength(ModelRecord model) {
-        return Math.min(policy.maxSessionPositions(), model.manifest().contextLength());
+        int limit =
+                model.contextTokens() > 0 ? model.contextTokens() : policy.maxSessionPositions();
+        return Math.min(limit, model.manifest().contextLength());
     }
 
     /** Returns the models that match {@code idOrName}: none, one, or several with the same name. */

@@ -16,6 +16,7 @@ const REVERSIBLE_ACTIONS = [
   "appoint",
   "cancel_withdrawal",
   "change_tier",
+  "context_length",
   "draft_model",
   "exclude_worker",
   "issue_key",

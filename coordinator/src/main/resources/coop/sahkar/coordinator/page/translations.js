@@ -806,6 +806,10 @@ export const TEXTS = {
     "मॉडल {subject} को हटाना रद्द हुआ।",
   ],
   action_remove_model: ["The model {subject} was removed.", "मॉडल {subject} हटाया गया।"],
+  action_context_length: [
+    "The context length of {subject} was set to: {value}",
+    "{subject} की संदर्भ लंबाई अब यह है: {value}",
+  ],
   action_draft_model: [
     "The draft model of {subject} was set to: {value}",
     "{subject} का ड्राफ़्ट मॉडल अब यह है: {value}",

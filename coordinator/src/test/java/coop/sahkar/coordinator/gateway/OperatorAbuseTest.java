@@ -7,6 +7,7 @@ import coop.sahkar.coordinator.accounts.ApiKeyFormat;
 import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.state.Encoded;
 import coop.sahkar.coordinator.state.ModelManifest;
+import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.NodeRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.TestDevice;
@@ -275,6 +276,23 @@ class OperatorAbuseTest {
                                         key(OPERATOR),
                                         Map.of("account", "bela", "tier", "slow"))));
         assertThat(state().accounts().accounts()).isEqualTo(before.accounts().accounts());
+    }
+
+    @Test
+    void overturningAContextLengthRestoresTheOneBefore() {
+        ModelManifest model = Fixtures.model("m", 4);
+        fixture.pool.log.propose(new Command.PublishModel(model, List.of("http://h/f"), 0, 1));
+        for (int before : new int[] {0, 200}) {
+            fixture.pool.log.propose(new Command.SetContextLength(model.id(), before));
+
+            overturn(
+                    "context_length",
+                    () -> fixture.pool.log.propose(new Command.SetContextLength(model.id(), 100)));
+
+            assertThat(state().models().values())
+                    .singleElement()
+                    .returns(before, ModelRecord::contextTokens);
+        }
     }
 
     @Test

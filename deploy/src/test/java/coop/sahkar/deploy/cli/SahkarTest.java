@@ -424,14 +424,17 @@ class SahkarTest {
     }
 
     @Test
-    void aSecondModelIsForDraftsOnly() {
+    void aModelSettingNeedsOneValue() {
         for (String[] testCase :
                 new String[][] {
                     {"draft", "", "Specify the model"},
                     {"draft large", "", "or use --none"},
                     {"draft large small", "--none", "or use --none"},
-                    {"withdraw one other", "", "Only draft takes a second model"},
-                    {"keep one", "--none", "Only draft takes a second model"}
+                    {"context large", "", "such as 32768 or 32k"},
+                    {"context large 0", "", "such as 32768 or 32k"},
+                    {"context large 32k", "--none", "or use --none"},
+                    {"withdraw one other", "", "Only draft and context take a value"},
+                    {"keep one", "--none", "Only draft and context take a value"}
                 }) {
             String line = "models %s %s".formatted(testCase[0], testCase[1]).strip();
             InProcessCli.Run result = runIsolated(line.split(" +"));

@@ -39,6 +39,8 @@ import coop.sahkar.proto.v1.ProposalMessage;
 import coop.sahkar.proto.v1.ProposeRequest;
 import coop.sahkar.proto.v1.RevokeKeyReply;
 import coop.sahkar.proto.v1.RevokeKeyRequest;
+import coop.sahkar.proto.v1.SetContextLengthReply;
+import coop.sahkar.proto.v1.SetContextLengthRequest;
 import coop.sahkar.proto.v1.SetDraftModelReply;
 import coop.sahkar.proto.v1.SetDraftModelRequest;
 import coop.sahkar.proto.v1.SetPolicyRequest;
@@ -226,6 +228,23 @@ public final class AccountsGrpcService extends AccountsGrpc.AccountsImplBase {
                     return SetDraftModelReply.newBuilder()
                             .setModelId(model.id())
                             .setDraftModelId(model.draftModelId())
+                            .build();
+                });
+    }
+
+    @Override
+    public void setContextLength(
+            SetContextLengthRequest r, StreamObserver<SetContextLengthReply> out) {
+        respond(
+                out,
+                caller -> {
+                    String modelId =
+                            accessControl
+                                    .accounts()
+                                    .setContextLength(caller, r.getModel(), r.getTokens());
+                    return SetContextLengthReply.newBuilder()
+                            .setModelId(modelId)
+                            .setTokens(r.getTokens())
                             .build();
                 });
     }

@@ -67,6 +67,13 @@ public sealed interface Command {
      */
     record SetDraftModel(String modelId, String draftModelId) implements Command {}
 
+    /**
+     * Sets a model's context length.
+     *
+     * @param tokens 0 for the policy's
+     */
+    record SetContextLength(String modelId, int tokens) implements Command {}
+
     /** Activates a new placement. Refused unless it was derived from the active one. */
     record AdoptPlacement(Placement placement) implements Command {}
 

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.state.rules;
 
+import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.NodeRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.Actor;
@@ -19,6 +20,7 @@ import coop.sahkar.coordinator.state.command.Command.RevokeKey;
 import coop.sahkar.coordinator.state.command.Command.RevokeNode;
 import coop.sahkar.coordinator.state.command.Command.ScheduleWithdrawal;
 import coop.sahkar.coordinator.state.command.Command.SetAccess;
+import coop.sahkar.coordinator.state.command.Command.SetContextLength;
 import coop.sahkar.coordinator.state.command.Command.SetDraftModel;
 import coop.sahkar.coordinator.state.command.Command.SetPolicy;
 import coop.sahkar.coordinator.state.command.Command.Setting;
@@ -34,6 +36,7 @@ import java.util.SortedMap;
 import java.util.SortedSet;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.function.Function;
 
 /**
  * Writes administrative actions into the public record, with what it takes to undo them; a pure
@@ -63,14 +66,15 @@ final class ActionRecorder {
                                             .put("effective_at", notice.withdrawnAtMillis()));
             case WithdrawModel withdraw -> append(action("remove_model", withdraw.modelId()));
             case SetDraftModel set ->
-                    append(
-                            action("draft_model", set.modelId())
-                                    .put("value", set.draftModelId())
-                                    .put(
-                                            "before",
-                                            Objects.requireNonNull(
-                                                            before.models().get(set.modelId()))
-                                                    .draftModelId()));
+                    modelSetting("draft_model", set.modelId(), ModelRecord::draftModelId);
+            case SetContextLength set ->
+                    modelSetting(
+                            "context_length",
+                            set.modelId(),
+                            model ->
+                                    model.contextTokens() == 0
+                                            ? ""
+                                            : Integer.toString(model.contextTokens()));
             case ExcludeWorker exclude ->
                     append(
                             action("exclude_worker", exclude.exclusion().workerId())
@@ -102,6 +106,18 @@ final class ActionRecorder {
             case ForgetCoordinator forget -> append(action("remove_coordinator", forget.id()));
             default -> after;
         };
+    }
+
+    private PoolState modelSetting(
+            String name, String modelId, Function<ModelRecord, String> value) {
+        return append(
+                action(name, modelId)
+                        .put(
+                                "value",
+                                value.apply(Objects.requireNonNull(after.models().get(modelId))))
+                        .put(
+                                "before",
+                                value.apply(Objects.requireNonNull(before.models().get(modelId)))));
     }
 
     /** Returns the new values of the settings that differ; empty text for one that is gone. */

@@ -11,6 +11,7 @@ import coop.sahkar.coordinator.state.command.Command.ChangeAccount;
 import coop.sahkar.coordinator.state.command.Command.ExcludeWorker;
 import coop.sahkar.coordinator.state.command.Command.ReadmitWorker;
 import coop.sahkar.coordinator.state.command.Command.RevokeKey;
+import coop.sahkar.coordinator.state.command.Command.SetContextLength;
 import coop.sahkar.coordinator.state.command.Command.SetDraftModel;
 import coop.sahkar.coordinator.state.command.Command.Setting;
 import coop.sahkar.governance.Account;
@@ -61,6 +62,11 @@ final class OverturnRules {
             case "withdraw" -> MotionRules.publish(state, subject, actor);
             case "draft_model" ->
                     MotionRules.run(state, new SetDraftModel(subject, text(json, "before")), actor);
+            case "context_length" ->
+                    MotionRules.run(
+                            state,
+                            new SetContextLength(subject, json.path("before").asInt(0)),
+                            actor);
             case "exclude_worker" -> MotionRules.run(state, new ReadmitWorker(subject), actor);
             case "readmit_worker" ->
                     MotionRules.run(

@@ -62,6 +62,13 @@ final class PolicyRules {
         } catch (IllegalArgumentException e) {
             return RuleResult.refuse(state, Reason.INVALID, String.valueOf(e.getMessage()));
         }
+        int level = Math.max(state.cluster().level(), FeatureLevel.requiredFor(state.policy()));
+        if (FeatureLevel.requiredFor(after.policy()) > level) {
+            return RuleResult.refuse(
+                    state,
+                    Reason.INVALID,
+                    "pool.resting_session_millis may exceed ten minutes only once every coordinator has been upgraded");
+        }
         boolean enablesVoting =
                 after.votes().membersDecide() && !state.assembly().rules().membersDecide();
         if (enablesVoting && VoteRules.members(state).size() < MIN_MEMBERS) {

@@ -42,6 +42,7 @@ import coop.sahkar.coordinator.state.command.Command.RevokeKey;
 import coop.sahkar.coordinator.state.command.Command.RevokeNode;
 import coop.sahkar.coordinator.state.command.Command.ScheduleWithdrawal;
 import coop.sahkar.coordinator.state.command.Command.SetAccess;
+import coop.sahkar.coordinator.state.command.Command.SetContextLength;
 import coop.sahkar.coordinator.state.command.Command.SetDraftModel;
 import coop.sahkar.coordinator.state.command.Command.SetPolicy;
 import coop.sahkar.coordinator.state.command.Command.SignUp;
@@ -164,6 +165,7 @@ public final class Transition {
             case WithdrawModel withdraw -> withdrawModel(state, withdraw.modelId());
             case ScheduleWithdrawal notice -> WithdrawalRules.schedule(state, notice);
             case SetDraftModel set -> DraftModelRules.set(state, set);
+            case SetContextLength set -> ContextLengthRules.set(state, set);
             case AdoptPlacement adopt -> adoptPlacement(state, adopt.placement());
             case AddTicketKey add -> addTicketKey(state, add.key());
             case SetPolicy set ->

@@ -47,6 +47,7 @@ import coop.sahkar.coordinator.state.command.Command.RevokeKey;
 import coop.sahkar.coordinator.state.command.Command.RevokeNode;
 import coop.sahkar.coordinator.state.command.Command.ScheduleWithdrawal;
 import coop.sahkar.coordinator.state.command.Command.SetAccess;
+import coop.sahkar.coordinator.state.command.Command.SetContextLength;
 import coop.sahkar.coordinator.state.command.Command.SetDraftModel;
 import coop.sahkar.coordinator.state.command.Command.SetPolicy;
 import coop.sahkar.coordinator.state.command.Command.Setting;
@@ -228,7 +229,8 @@ public class TransitionPropertyTest {
             case 28, 29 ->
                     new CastVote(proposalId(random), accountId(random), random.nextBoolean(), 2);
             case 30 -> new CloseProposal(proposalId(random), random.nextLong(1L << 30));
-            case 31, 32, 33 -> draftModel(random, state);
+            case 31, 32 -> draftModel(random, state);
+            case 33 -> new SetContextLength(model.id(), random.nextInt(3) * 200);
             case 36 -> new CreateInvitation(invitation(random));
             case 37 -> new RevokeInvitation("inv-" + random.nextInt(9));
             case 38, 39 -> signUp(random);

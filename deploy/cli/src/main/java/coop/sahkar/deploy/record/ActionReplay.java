@@ -130,7 +130,7 @@ final class ActionReplay {
             case "policy" -> appliesSettings(action, original.values("before"));
             case "publish", "cancel_withdrawal" -> matches(action, "withdraw", subject);
             case "withdraw" -> matches(action, "cancel_withdrawal", subject);
-            case "draft_model", "change_tier" ->
+            case "draft_model", "context_length", "change_tier" ->
                     matches(action, original.event(), subject)
                             && action.text("value").equals(original.text("before"));
             case "exclude_worker" -> matches(action, "readmit_worker", subject);

@@ -99,6 +99,9 @@ public final class EntryText {
             case "draft_model" ->
                     "set the draft model of {subject} to "
                             + (entry.has("value") ? "{value}" : "none");
+            case "context_length" ->
+                    "set the context length of {subject} to "
+                            + (entry.has("value") ? "{value}" : "the policy's");
             case "exclude_worker" -> "excluded worker {subject}";
             case "readmit_worker" -> "readmitted worker {subject}";
             case "forget_worker" -> "removed worker {subject}";

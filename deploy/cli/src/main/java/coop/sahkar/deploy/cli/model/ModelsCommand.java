@@ -16,12 +16,16 @@ import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.v1.GiveNoticeReply;
 import coop.sahkar.proto.v1.GiveNoticeRequest;
+import coop.sahkar.proto.v1.SetContextLengthReply;
+import coop.sahkar.proto.v1.SetContextLengthRequest;
 import coop.sahkar.proto.v1.SetDraftModelReply;
 import coop.sahkar.proto.v1.SetDraftModelRequest;
 import java.time.Instant;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -32,11 +36,13 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "models",
         description = {
-            "List or withdraw models, or set a draft model.",
+            "List or withdraw models, or set a model's context length or draft model.",
             "",
             "A model is withdrawn with advance notice: until the deadline, model lists and responses warn its users; after it, new requests are rejected and running ones get ten minutes to finish. The policy setting pool.withdrawal_notice_seconds is the minimum notice.",
             "",
             "A draft model, for speculative decoding, is a small published model with the same vocabulary as a large one, usually from the same family. It runs next to the large model's first layers if that worker has spare memory, and proposes draft tokens, so that one round trip through the workers yields several tokens. The large model verifies every draft token, so the output remains its own.",
+            "",
+            "A model's own context length replaces the policy setting pool.max_session_positions for it. To raise it, workers with enough memory reload the model with larger KV caches.",
             "",
             OperatorOptions.AUTH_HELP,
             "Listing needs no key, and shows why a model is not ready.",
@@ -51,15 +57,19 @@ import picocli.CommandLine.Parameters;
             "  sahkar models withdraw old-model              as soon as the policy allows",
             "  sahkar models withdraw old-model --notice 30d",
             "  sahkar models keep old-model                  cancel the withdrawal",
+            "  sahkar models context large-model 128k        set the context length",
             "  sahkar models draft large-model small-model   set the draft model",
             "  sahkar models draft large-model --none        remove the draft model"
         })
 public final class ModelsCommand extends Subcommand {
+    private static final Pattern CONTEXT_LENGTH = Pattern.compile("([1-9][0-9]{0,9})([kK]?)");
+
     enum Action {
         LIST,
         WITHDRAW,
         KEEP,
-        DRAFT
+        DRAFT,
+        CONTEXT
     }
 
     @Mixin private ReasonOption reason = new ReasonOption();
@@ -70,7 +80,7 @@ public final class ModelsCommand extends Subcommand {
             paramLabel = "ACTION",
             arity = "0..1",
             defaultValue = "list",
-            description = "list (the default), withdraw, keep or draft.")
+            description = "list (the default), withdraw, keep, draft or context.")
     private Action action = Action.LIST;
 
     @Parameters(
@@ -78,18 +88,21 @@ public final class ModelsCommand extends Subcommand {
             paramLabel = "MODEL",
             arity = "0..1",
             defaultValue = "",
-            description = "withdraw, keep, draft: the model's name, or its id.")
+            description = "The model's name, or its id.")
     private String model = "";
 
     @Parameters(
             index = "2",
-            paramLabel = "SMALL",
+            paramLabel = "VALUE",
             arity = "0..1",
             defaultValue = "",
-            description = "draft: the draft model's name or id.")
-    private String draftModel = "";
+            description =
+                    "draft: the draft model's name or id. context: the tokens, such as 32768 or 32k.")
+    private String value = "";
 
-    @Option(names = "--none", description = "draft: remove the draft model.")
+    @Option(
+            names = "--none",
+            description = "draft: remove the draft model. context: use the policy's limit.")
     private boolean none;
 
     @Option(
@@ -104,15 +117,16 @@ public final class ModelsCommand extends Subcommand {
 
     @Override
     public Integer call() {
-        if (action != Action.DRAFT && (none || !draftModel.isEmpty())) {
+        if (action != Action.DRAFT && action != Action.CONTEXT && (none || !value.isEmpty())) {
             throw new CommandFailure(
-                    ExitCode.USAGE, "Only draft takes a second model, or --none; see --help.");
+                    ExitCode.USAGE, "Only draft and context take a value, or --none; see --help.");
         }
         return switch (action) {
             case LIST -> list();
             case WITHDRAW -> updateWithdrawal(false);
             case KEEP -> updateWithdrawal(true);
             case DRAFT -> setDraftModel();
+            case CONTEXT -> setContextLength();
         };
     }
 
@@ -125,13 +139,13 @@ public final class ModelsCommand extends Subcommand {
 
     private int setDraftModel() {
         requireModel();
-        if (none != draftModel.isEmpty()) {
+        if (none != value.isEmpty()) {
             throw new CommandFailure(
                     ExitCode.USAGE,
                     "Specify the draft model for %s, or use --none.".formatted(model));
         }
         SetDraftModelRequest request =
-                SetDraftModelRequest.newBuilder().setModel(model).setDraftModel(draftModel).build();
+                SetDraftModelRequest.newBuilder().setModel(model).setDraftModel(value).build();
         SetDraftModelReply reply = operator.call(stub -> stub.setDraftModel(request));
         String draftModelId = reply.getDraftModelId();
         output.print(
@@ -142,6 +156,35 @@ public final class ModelsCommand extends Subcommand {
                                 ? "%s no longer has a draft model.".formatted(reply.getModelId())
                                 : "%s is the draft model for %s on workers with memory for both; 'sahkar status' shows which."
                                         .formatted(draftModelId, reply.getModelId()));
+        return ExitCode.OK;
+    }
+
+    private int setContextLength() {
+        requireModel();
+        Matcher length = CONTEXT_LENGTH.matcher(value.replaceAll("[,_\\s]", ""));
+        if (none ? !value.isEmpty() : !length.matches()) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "Specify the context length of %s, such as 32768 or 32k, or use --none."
+                            .formatted(model));
+        }
+        long tokens =
+                none ? 0 : Long.parseLong(length.group(1)) * (length.group(2).isEmpty() ? 1 : 1024);
+        SetContextLengthRequest request =
+                SetContextLengthRequest.newBuilder()
+                        .setModel(model)
+                        .setTokens(Math.clamp(tokens, 0, Integer.MAX_VALUE))
+                        .build();
+        SetContextLengthReply reply = operator.call(stub -> stub.setContextLength(request));
+        output.print(
+                out(),
+                () -> Json.object("id", reply.getModelId(), "context_length", reply.getTokens()),
+                () ->
+                        none
+                                ? "%s has the policy's context length."
+                                        .formatted(reply.getModelId())
+                                : "%s has a context of %d tokens if its workers have the memory; 'sahkar models' shows the result."
+                                        .formatted(reply.getModelId(), reply.getTokens()));
         return ExitCode.OK;
     }
 

@@ -1,0 +1,284 @@
+package coop.sahkar.coordinator.placement;
+
+import coop.sahkar.coordinator.state.AssignedShard;
+import coop.sahkar.coordinator.state.Placement;
+import coop.sahkar.governance.Policy;
+import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.Span;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.function.UnaryOperator;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Gives KV caches the memory that a plan leaves unused, and takes it back when a plan needs it. The
+ * {@link Planner} sees no cache above {@link PlanModel#desiredPositions}, so replicas and other
+ * models come first. A worker reloads a shard whose cache changes its size. Pure.
+ */
+final class KvCacheSizer {
+    /** Unused memory enlarges a cache until this many sessions of the longest length fit. */
+    private static final int MAX_SESSIONS = 4;
+
+    private final PlanInput input;
+
+    /** The input as the planner saw it. */
+    private final PlanInput capped;
+
+    private final Plan plan;
+    private final Map<String, ModelAllocation> models = new TreeMap<>();
+    private final Map<String, PlanWorker> reporting = new TreeMap<>();
+    private final SortedMap<String, List<AssignedShard>> sized = new TreeMap<>();
+
+    /** By model, the span of each shard that serves and stays. */
+    private final Map<String, List<Span>> served = new TreeMap<>();
+
+    /** The plan that follows once this one is served, which adds the standby replicas. */
+    private @Nullable Plan successor;
+
+    private KvCacheSizer(PlanInput input, int maxSessionPositions) {
+        this.input = input;
+        this.capped = cap(input, maxSessionPositions);
+        this.plan = Planner.plan(capped);
+    }
+
+    /**
+     * Makes a plan. If a model cannot be placed, the others' contexts are halved for it, down to
+     * the policy's KV cache size.
+     *
+     * @param withOwnContext the ids of the models whose context length an operator has set
+     */
+    static Plan plan(PlanInput input, List<String> withOwnContext) {
+        KvCacheSizer best = new KvCacheSizer(input, Integer.MAX_VALUE);
+        int kvPositions = input.kvPositions();
+        int largest =
+                input.models().stream()
+                        .mapToInt(model -> model.desiredPositions(kvPositions))
+                        .max()
+                        .orElse(0);
+        for (int positions = largest / 2;
+                positions >= kvPositions
+                        && input.models().size() > 1
+                        && !best.plan.shortfalls().isEmpty();
+                positions /= 2) {
+            KvCacheSizer shorter = new KvCacheSizer(input, positions);
+            if (shorter.plan.shortfalls().size() < best.plan.shortfalls().size()) {
+                best = shorter;
+            }
+        }
+        return best.sizeCaches(withOwnContext);
+    }
+
+    private static PlanInput cap(PlanInput input, int maxSessionPositions) {
+        List<PlanModel> shortened =
+                input.models().stream()
+                        .map(model -> model.withMaxSessionPositions(maxSessionPositions))
+                        .toList();
+        Map<String, Integer> caps = new TreeMap<>();
+        shortened.forEach(
+                model -> caps.put(model.id(), model.desiredPositions(input.kvPositions())));
+        UnaryOperator<AssignedShard> capShard =
+                shard ->
+                        shard.withKvCells(
+                                Math.min(
+                                        shard.kvCells(),
+                                        caps.getOrDefault(shard.modelId(), shard.kvCells())));
+        UnaryOperator<PlanWorker> capWorker =
+                worker -> worker.serving(worker.serving().stream().map(capShard).toList());
+        Placement current = input.current();
+        SortedMap<String, List<AssignedShard>> assignments = new TreeMap<>(current.assignments());
+        assignments.replaceAll((_, shards) -> shards.stream().map(capShard).toList());
+        return new PlanInput(
+                input.workers().stream().map(capWorker).toList(),
+                input.leaving().stream().map(capWorker).toList(),
+                shortened,
+                new Placement(current.generation(), current.parent(), assignments),
+                input.kvPositions(),
+                input.minKvPositions(),
+                input.distances());
+    }
+
+    private Plan sizeCaches(List<String> withOwnContext) {
+        var modes = input.kvModes();
+        input.models().forEach(model -> models.put(model.id(), new ModelAllocation(model, modes)));
+        input.workers().stream()
+                .filter(PlanWorker::reporting)
+                .forEach(worker -> reporting.put(worker.id(), worker));
+        for (PlanWorker worker : capped.workers()) {
+            plan.assignments().getOrDefault(worker.id(), List.of()).stream()
+                    .filter(shard -> worker.reporting() && worker.serves(shard))
+                    .forEach(shard -> servedSpans(shard.modelId()).add(shard.span()));
+        }
+        plan.assignments().forEach((id, shards) -> sized.put(id, sizeCaches(id, shards)));
+        sized.values().removeIf(List::isEmpty);
+        if (sized.equals(input.current().assignments())) {
+            withOwnContext.forEach(this::growToContext);
+        }
+        return new Plan(sized, plan.shortfalls());
+    }
+
+    /**
+     * Keeps the caches of a worker's current shards if they fit, and enlarges those of new ones.
+     * New shards wait if making room for them would interrupt a model, unless they complete
+     * another.
+     */
+    private List<AssignedShard> sizeCaches(String workerId, List<AssignedShard> planned) {
+        PlanWorker worker = reporting.get(workerId);
+        List<AssignedShard> seen = capped.current().of(workerId);
+        List<AssignedShard> shards = new ArrayList<>(planned);
+        boolean urgent =
+                planned.stream()
+                        .anyMatch(shard -> !seen.contains(shard) && !isServed(shard.modelId()));
+        for (int i = 0; i < shards.size(); i++) {
+            int index = seen.indexOf(planned.get(i));
+            AssignedShard actual = index < 0 ? null : input.current().of(workerId).get(index);
+            if (actual != null && !actual.equals(planned.get(i))) {
+                shards.set(i, actual);
+                if (worker != null
+                        && freeBytes(worker, shards) < 0
+                        && (tryReload(worker, actual) || urgent)) {
+                    shards.set(i, planned.get(i));
+                }
+            }
+        }
+        for (int i = shards.size() - 1; worker != null && i >= 0; i--) {
+            if (seen.contains(planned.get(i))) {
+                continue;
+            }
+            if (!shards.equals(planned) && freeBytes(worker, shards) < 0) {
+                shards.remove(i);
+            } else {
+                shards.set(i, enlarge(worker, shards.get(i), shards));
+            }
+        }
+        return shards;
+    }
+
+    /** Takes a shard out of service for a reload, unless its model needs it to stay served. */
+    private boolean tryReload(PlanWorker worker, AssignedShard shard) {
+        if (!worker.serves(shard) || !isServed(shard.modelId())) {
+            return true;
+        }
+        List<Span> spans = servedSpans(shard.modelId());
+        spans.remove(shard.span());
+        if (!isServed(shard.modelId())) {
+            spans.add(shard.span());
+            return false;
+        }
+        return true;
+    }
+
+    private boolean isServed(String modelId) {
+        ModelAllocation model = models.get(modelId);
+        return model != null
+                && Chains.minStages(model.blockCount(), new TreeSet<>(servedSpans(modelId))) > 0;
+    }
+
+    private List<Span> servedSpans(String modelId) {
+        return served.computeIfAbsent(modelId, _ -> new ArrayList<>());
+    }
+
+    /**
+     * Doubles a new shard's cache while as much memory again stays free for the prefix cache. On a
+     * GPU it must not displace weights. An operator who lowers the policy's size wants small
+     * caches.
+     */
+    private AssignedShard enlarge(PlanWorker worker, AssignedShard shard, List<AssignedShard> all) {
+        PlanModel model = model(shard).spec();
+        long maxCells =
+                Math.min(Limits.MAX_POSITIONS, (long) MAX_SESSIONS * model.sessionPositions());
+        if (2L * shard.kvCells() > maxCells
+                || shard.kvCells() < model.desiredPositions(input.kvPositions())
+                || input.kvPositions() < Policy.INITIAL.kvPositions()
+                || model.footprint().profile().encoder()) {
+            return shard;
+        }
+        List<AssignedShard> coming =
+                new ArrayList<>(successor().assignments().getOrDefault(worker.id(), List.of()));
+        coming.removeAll(plan.assignments().getOrDefault(worker.id(), List.of()));
+        coming.addAll(all);
+        long free =
+                freeBytes(worker, coming)
+                        + bytes(worker, shard)
+                        - (worker.gpus().bytes() > 0 ? worker.memoryBytes() : 0);
+        SpanCosts costs = model(shard).costs();
+        int cells = shard.kvCells();
+        while (2L * cells <= maxCells && costs.memoryBytes(shard.span(), 4 * cells) <= free) {
+            cells *= 2;
+        }
+        return shard.withKvCells(cells);
+    }
+
+    private Plan successor() {
+        if (successor == null) {
+            successor = Planner.plan(capped.afterApplying(plan));
+        }
+        return successor;
+    }
+
+    /**
+     * Enlarges a served model's caches towards its context length, as far as every replica has the
+     * memory. One replica of each span reloads at a time.
+     */
+    private void growToContext(String modelId) {
+        ModelAllocation model = models.get(modelId);
+        if (model == null || plan.shortfalls().containsKey(modelId)) {
+            return;
+        }
+        int cells = model.spec().desiredPositions(input.kvPositions());
+        while (cells > 0 && !everyReplicaServesAndFits(modelId, cells)) {
+            cells /= 2;
+        }
+        int target = cells;
+        Set<Span> reloading = new TreeSet<>();
+        sized.values()
+                .forEach(shards ->
+                        shards.replaceAll(shard ->
+                                shard.modelId().equals(modelId)
+                                                && shard.kvCells() < target
+                                                && reloading.add(shard.span())
+                                        ? shard.withKvCells(target)
+                                        : shard));
+    }
+
+    private boolean everyReplicaServesAndFits(String modelId, int cells) {
+        for (Map.Entry<String, List<AssignedShard>> entry : sized.entrySet()) {
+            PlanWorker worker = reporting.get(entry.getKey());
+            List<AssignedShard> grown = new ArrayList<>(entry.getValue());
+            for (int i = 0; i < grown.size(); i++) {
+                AssignedShard shard = grown.get(i);
+                if (shard.modelId().equals(modelId)) {
+                    grown.set(i, shard.withKvCells(Math.max(cells, shard.kvCells())));
+                    if (worker == null || !worker.serves(shard) || freeBytes(worker, grown) < 0) {
+                        return false;
+                    }
+                }
+            }
+        }
+        return true;
+    }
+
+    private long freeBytes(PlanWorker worker, List<AssignedShard> shards) {
+        long used =
+                shards.stream()
+                        .filter(shard -> models.containsKey(shard.modelId()))
+                        .mapToLong(shard -> bytes(worker, shard))
+                        .sum();
+        return worker.memoryBytes() + worker.gpus().bytes() - used;
+    }
+
+    private long bytes(PlanWorker worker, AssignedShard shard) {
+        return model(shard)
+                .costs()
+                .memoryBytes(shard.span(), shard.kvCells(), new WorkerAllocation(worker, 0));
+    }
+
+    private ModelAllocation model(AssignedShard shard) {
+        return Objects.requireNonNull(models.get(shard.modelId()));
+    }
+}

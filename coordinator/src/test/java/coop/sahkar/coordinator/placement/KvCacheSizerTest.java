@@ -1,0 +1,159 @@
+package coop.sahkar.coordinator.placement;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import coop.sahkar.coordinator.liveness.WorkerTraits;
+import coop.sahkar.coordinator.state.AssignedShard;
+import coop.sahkar.coordinator.state.Placement;
+import coop.sahkar.proto.Cuts;
+import coop.sahkar.proto.LlamaRelease;
+import coop.sahkar.proto.ShardBuffers;
+import coop.sahkar.proto.memory.ModelFootprint;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+
+/** KV caches take unused memory, and give it back. */
+class KvCacheSizerTest {
+    private static final long MB = 1_000_000;
+    private static final int MAX_STEPS = 12;
+
+    private Placement current = Placement.EMPTY;
+    private int kvPositions = 16_384;
+    private List<String> withOwnContext = List.of();
+
+    /** The placements that the last {@link #settle} went through. */
+    private final List<Placement> steps = new ArrayList<>();
+
+    /** Has 360 MB of weights, and 671 MB of KV cache per 16,384 cells. */
+    private static PlanModel model(String name, int minStages, int sessionPositions) {
+        ModelFootprint footprint =
+                new ModelFootprint(
+                        Collections.nCopies(32, 10 * MB),
+                        40 * MB,
+                        40 * MB,
+                        true,
+                        3840,
+                        1280,
+                        ShardBuffers.of(960, 49_152, 15));
+        return new PlanModel(
+                name,
+                name,
+                footprint,
+                new Cuts(32, 1),
+                LlamaRelease.B4916,
+                minStages,
+                true,
+                1,
+                sessionPositions,
+                0);
+    }
+
+    private static List<PlanWorker> workers(long megabytes, String... ids) {
+        return Stream.of(ids)
+                .map(id ->
+                        new PlanWorker(id, megabytes * MB, 4000 * MB, LlamaRelease.B4916)
+                                .withMultiStage()
+                                .withTraits(new WorkerTraits(true, false, true, true)))
+                .toList();
+    }
+
+    private void settle(List<PlanWorker> workers, PlanModel... models) {
+        steps.clear();
+        while (steps.size() < MAX_STEPS) {
+            List<PlanWorker> serving =
+                    workers.stream().map(w -> w.serving(current.of(w.id()))).toList();
+            PlanInput input = new PlanInput(serving, List.of(models), current, kvPositions, 256);
+            Plan plan = KvCacheSizer.plan(input, withOwnContext);
+            if (plan.assignments().equals(current.assignments())) {
+                assertThat(plan.shortfalls()).isEmpty();
+                return;
+            }
+            current =
+                    new Placement(
+                            current.generation() + 1, current.generation(), plan.assignments());
+            steps.add(current);
+        }
+        throw new AssertionError("the placement does not converge: " + steps);
+    }
+
+    private static List<Integer> cells(Placement placement) {
+        return placement.assignments().values().stream()
+                .flatMap(List::stream)
+                .map(AssignedShard::kvCells)
+                .toList();
+    }
+
+    @Test
+    void freeMemoryHoldsFourLongestSessions() {
+        settle(workers(32_000, "a"), model("m", 0, 65_536));
+        assertThat(cells(current)).containsExactly(262_144);
+    }
+
+    @Test
+    void asMuchAgainStaysFreeForThePrefixCache() {
+        settle(workers(13_000, "a"), model("m", 0, 65_536));
+        assertThat(cells(current)).containsExactly(131_072);
+    }
+
+    @Test
+    void aLoweredPolicySizeIsRespected() {
+        kvPositions = 8192;
+        settle(workers(32_000, "a"), model("m", 0, 8192));
+        assertThat(cells(current)).containsExactly(8192);
+    }
+
+    @Test
+    void secondReplicasGetTheirMemoryWithoutAReload() {
+        for (int megabytes = 1000; megabytes <= 8000; megabytes += 250) {
+            current = Placement.EMPTY;
+            settle(workers(megabytes, "a", "b", "c"), model("m", 3, 16_384));
+            assertThat(cells(current)).as("%d MB", megabytes).hasSize(6);
+            steps.getFirst()
+                    .assignments()
+                    .forEach((worker, first) -> assertThat(current.of(worker)).containsAll(first));
+        }
+        assertThat(cells(current)).contains(65_536);
+    }
+
+    @Test
+    void laterModelsTakeTheMemoryBack() {
+        List<PlanWorker> one = workers(3900, "a");
+        settle(one, model("m", 0, 8192));
+        assertThat(cells(current)).containsExactly(32_768);
+
+        settle(one, model("m", 0, 8192), model("n", 0, 8192), model("o", 0, 8192));
+
+        assertThat(cells(current)).containsExactly(16_384, 16_384, 16_384);
+    }
+
+    @Test
+    void aLongContextYieldsToAModelThatWouldNotFit() {
+        List<PlanWorker> one = workers(3500, "a");
+        settle(one, model("m", 0, 65_536));
+        assertThat(cells(current)).containsExactly(65_536);
+
+        settle(one, model("m", 0, 65_536), model("n", 0, 8192));
+
+        assertThat(cells(current)).containsExactly(32_768, 16_384);
+    }
+
+    @Test
+    void aRaisedContextReloadsOneReplicaAtATime() {
+        List<PlanWorker> two = workers(2500, "a", "b");
+        settle(two, model("m", 0, 4096));
+        settle(two, model("m", 0, 65_536));
+        assertThat(cells(current))
+                .as("without the model's own setting")
+                .containsExactly(16_384, 16_384);
+
+        withOwnContext = List.of("m");
+        settle(two, model("m", 0, 65_536));
+
+        assertThat(steps)
+                .map(KvCacheSizerTest::cells)
+                .containsExactly(List.of(32_768, 16_384), List.of(32_768, 32_768));
+    }
+}

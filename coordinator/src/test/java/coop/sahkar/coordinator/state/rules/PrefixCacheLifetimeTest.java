@@ -1,0 +1,34 @@
+package coop.sahkar.coordinator.state.rules;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import coop.sahkar.coordinator.FakeLog;
+import coop.sahkar.coordinator.state.CoordinatorRecord;
+import coop.sahkar.coordinator.state.FeatureLevel;
+import coop.sahkar.coordinator.state.command.Command;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+/** Older coordinators cannot read a policy that caches chats for more than ten minutes. */
+class PrefixCacheLifetimeTest {
+    private final FakeLog log = new FakeLog();
+
+    private boolean accepts(int millis) {
+        Command.Setting setting =
+                new Command.Setting("pool.resting_session_millis", Integer.toString(millis));
+        return log.propose(new Command.ChangePolicy(List.of(setting), List.of())).isEmpty();
+    }
+
+    @Test
+    void aLongerLifetimeWaitsUntilEveryCoordinatorIsUpgraded() {
+        var coordinator = new CoordinatorRecord("c1", "c1:1", FeatureLevel.SHARING, "k1");
+        assertThat(log.propose(new Command.AnnounceCoordinator(coordinator))).isEmpty();
+        assertThat(log.propose(new Command.RaiseLevel(FeatureLevel.RECORD))).isEmpty();
+        assertThat(accepts(600_000)).isTrue();
+        assertThat(accepts(600_001)).isFalse();
+
+        assertThat(log.propose(new Command.RaiseLevel(FeatureLevel.SHARING))).isEmpty();
+
+        assertThat(accepts(600_001)).isTrue();
+    }
+}
