@@ -352,6 +352,20 @@ class ReleasedDataIT {
         });
     }
 
+    @Test
+    void format6KeepsAModelsContextLengthAndTheCacheLifetime() throws IOException {
+        Path backup = Path.of("src/test/resources/released/6/backup").toAbsolutePath();
+        run(Map.of(), "coordinator", "restore", backup.toString(), "--id", "alpha");
+
+        withCoordinator(address -> {
+            assertThat(runAsOperator(address, "models", "--json"))
+                    .containsPattern("\"context_length\" : 384");
+            assertThat(runAsOperator(address, "policy"))
+                    .containsPattern("pool.resting_session_millis\\W+7200000");
+            assertThat(runAsOperator(address, "record", "verify")).contains("is valid");
+        });
+    }
+
     private void copyCoordinator(Fixture fixture) throws IOException {
         for (String name : List.of("coordinator", "backups")) {
             Path folder = fixture.resolve("data/" + name);
