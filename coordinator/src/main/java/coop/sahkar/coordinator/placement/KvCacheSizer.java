@@ -14,6 +14,7 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.UnaryOperator;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -32,7 +33,7 @@ final class KvCacheSizer {
 
     private final Plan plan;
     private final Map<String, ModelAllocation> models = new TreeMap<>();
-    private final Map<String, PlanWorker> reporting = new TreeMap<>();
+    private final Map<String, PlanWorker> workers = new TreeMap<>();
     private final SortedMap<String, List<AssignedShard>> sized = new TreeMap<>();
 
     /** By model, the span of each shard that serves and stays. */
@@ -106,10 +107,9 @@ final class KvCacheSizer {
     private Plan sizeCaches(List<String> withOwnContext) {
         var modes = input.kvModes();
         input.models().forEach(model -> models.put(model.id(), new ModelAllocation(model, modes)));
-        input.workers().stream()
-                .filter(PlanWorker::reporting)
-                .forEach(worker -> reporting.put(worker.id(), worker));
-        for (PlanWorker worker : capped.workers()) {
+        input.workers().forEach(worker -> workers.put(worker.id(), worker));
+        for (PlanWorker worker :
+                Stream.concat(capped.workers().stream(), capped.leaving().stream()).toList()) {
             plan.assignments().getOrDefault(worker.id(), List.of()).stream()
                     .filter(shard -> worker.reporting() && worker.serves(shard))
                     .forEach(shard -> servedSpans(shard.modelId()).add(shard.span()));
@@ -128,7 +128,7 @@ final class KvCacheSizer {
      * another.
      */
     private List<AssignedShard> sizeCaches(String workerId, List<AssignedShard> planned) {
-        PlanWorker worker = reporting.get(workerId);
+        PlanWorker worker = workers.get(workerId);
         List<AssignedShard> seen = capped.current().of(workerId);
         List<AssignedShard> shards = new ArrayList<>(planned);
         boolean urgent =
@@ -140,6 +140,7 @@ final class KvCacheSizer {
             if (actual != null && !actual.equals(planned.get(i))) {
                 shards.set(i, actual);
                 if (worker != null
+                        && worker.reporting()
                         && freeBytes(worker, shards) < 0
                         && (tryReload(worker, actual) || urgent)) {
                     shards.set(i, planned.get(i));
@@ -152,7 +153,7 @@ final class KvCacheSizer {
             }
             if (!shards.equals(planned) && freeBytes(worker, shards) < 0) {
                 shards.remove(i);
-            } else {
+            } else if (worker.reporting()) {
                 shards.set(i, enlarge(worker, shards.get(i), shards));
             }
         }
@@ -248,13 +249,16 @@ final class KvCacheSizer {
 
     private boolean everyReplicaServesAndFits(String modelId, int cells) {
         for (Map.Entry<String, List<AssignedShard>> entry : sized.entrySet()) {
-            PlanWorker worker = reporting.get(entry.getKey());
+            PlanWorker worker = workers.get(entry.getKey());
             List<AssignedShard> grown = new ArrayList<>(entry.getValue());
             for (int i = 0; i < grown.size(); i++) {
                 AssignedShard shard = grown.get(i);
                 if (shard.modelId().equals(modelId)) {
                     grown.set(i, shard.withKvCells(Math.max(cells, shard.kvCells())));
-                    if (worker == null || !worker.serves(shard) || freeBytes(worker, grown) < 0) {
+                    if (worker == null
+                            || !worker.reporting()
+                            || !worker.serves(shard)
+                            || freeBytes(worker, grown) < 0) {
                         return false;
                     }
                 }
