@@ -36,7 +36,7 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "models",
         description = {
-            "List or withdraw models, or set a model's context length or draft model.",
+            "List or withdraw models, or set their context or draft model.",
             "",
             "A model is withdrawn with advance notice: until the deadline, model lists and responses warn its users; after it, new requests are rejected and running ones get ten minutes to finish. The policy setting pool.withdrawal_notice_seconds is the minimum notice.",
             "",
