@@ -233,14 +233,16 @@ public final class Planner {
     }
 
     /**
-     * Stages the transition. A leaving worker is kept waiting only if the handover can complete.
+     * Stages the transition. A leaving worker is kept waiting only if the handover can complete, or
+     * the plan relies on a disconnected worker and so will soon change.
      */
     private static void handOver(ModelAllocation model) {
         if (model.keepsInitialShards() && model.leavingShards().isEmpty()) {
             return; // No shard is removed.
         }
         Handover handover = new Handover(model);
-        if (!model.isCovered() || !handover.canComplete()) {
+        boolean settled = model.shards().stream().allMatch(shard -> shard.worker().isReporting());
+        if (!model.isCovered() || (settled && !handover.canComplete())) {
             model.releaseLeaving();
             handover = new Handover(model);
         }
