@@ -142,7 +142,7 @@ final class KvCacheSizer {
                 if (worker != null
                         && worker.reporting()
                         && freeBytes(worker, shards) < 0
-                        && (tryReload(worker, actual) || urgent)) {
+                        && (tryReload(worker, actual) || (urgent && isOnlyReplica(actual)))) {
                     shards.set(i, planned.get(i));
                 }
             }
@@ -172,6 +172,14 @@ final class KvCacheSizer {
             return false;
         }
         return true;
+    }
+
+    private boolean isOnlyReplica(AssignedShard shard) {
+        return plan.assignments().values().stream()
+                        .flatMap(List::stream)
+                        .filter(other -> other.withKvCells(shard.kvCells()).equals(shard))
+                        .count()
+                == 1;
     }
 
     private boolean isServed(String modelId) {

@@ -130,6 +130,23 @@ class KvCacheSizerTest {
     }
 
     @Test
+    void replicasGiveMemoryBackOneAtATime() {
+        List<PlanWorker> two = workers(3900, "a", "b");
+        settle(two, model("m", 0, 8192));
+        assertThat(cells(current)).containsExactly(32_768, 32_768);
+
+        settle(
+                two,
+                model("m", 0, 8192),
+                model("n", 0, 8192),
+                model("o", 2, 8192),
+                model("p", 2, 8192));
+
+        assertThat(cells(steps.getFirst())).containsOnlyOnce(32_768);
+        assertThat(cells(current)).doesNotContain(32_768);
+    }
+
+    @Test
     void aLongContextYieldsToAModelThatWouldNotFit() {
         List<PlanWorker> one = workers(3500, "a");
         settle(one, model("m", 0, 65_536));

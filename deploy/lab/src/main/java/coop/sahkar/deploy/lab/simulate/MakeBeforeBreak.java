@@ -13,6 +13,7 @@ import java.util.SortedMap;
 import java.util.SortedSet;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.function.Predicate;
 
 /**
  * Checks that a model which the coordinator knows to be usable stays usable while a new placement
@@ -128,7 +129,9 @@ final class MakeBeforeBreak {
         for (ShardStatus shard : worker.shards()) {
             Model model = models.get(shard.modelId());
             if (model != null && shard.serving() && contains(oldShards, shard)) {
-                count(model, shard.span(), worker.workerId(), draining, contains(newShards, shard));
+                boolean retained =
+                        contains(newShards, shard) || yieldsMemory(shard, oldShards, newShards);
+                count(model, shard.span(), worker.workerId(), draining, retained);
             }
         }
         boolean active = worker.state() != State.GONE && !draining;
@@ -138,6 +141,30 @@ final class MakeBeforeBreak {
                 model.assigned.add(shard.span(), worker.workerId());
             }
         }
+    }
+
+    /**
+     * True if a span's only replica reloads with a smaller KV cache, to make room for another
+     * model.
+     */
+    private boolean yieldsMemory(
+            ShardStatus shard, List<AssignedShard> oldShards, List<AssignedShard> newShards) {
+        Predicate<AssignedShard> sameSpan =
+                other ->
+                        other.modelId().equals(shard.modelId())
+                                && other.span().equals(shard.span());
+        return newShards.stream()
+                        .filter(sameSpan)
+                        .anyMatch(same -> same.kvCells() < shard.kvCells())
+                && newShards.stream()
+                        .anyMatch(other ->
+                                !other.modelId().equals(shard.modelId())
+                                        && !oldShards.contains(other))
+                && next.assignments().values().stream()
+                                .flatMap(List::stream)
+                                .filter(sameSpan)
+                                .count()
+                        == 1;
     }
 
     private static void count(
