@@ -13,8 +13,8 @@ import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.function.Predicate;
 import java.util.function.UnaryOperator;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -108,12 +108,11 @@ final class KvCacheSizer {
         var modes = input.kvModes();
         input.models().forEach(model -> models.put(model.id(), new ModelAllocation(model, modes)));
         input.workers().forEach(worker -> workers.put(worker.id(), worker));
-        for (PlanWorker worker :
-                Stream.concat(capped.workers().stream(), capped.leaving().stream()).toList()) {
-            plan.assignments().getOrDefault(worker.id(), List.of()).stream()
-                    .filter(shard -> worker.reporting() && worker.serves(shard))
-                    .forEach(shard -> servedSpans(shard.modelId()).add(shard.span()));
-        }
+        capped.workers().forEach(worker -> addServedSpans(worker, _ -> true));
+        // A leaving worker counts only for a model that depends on it.
+        Set<String> dependent = new TreeSet<>(models.keySet());
+        dependent.removeIf(this::isServed);
+        capped.leaving().forEach(worker -> addServedSpans(worker, dependent::contains));
         plan.assignments().forEach((id, shards) -> sized.put(id, sizeCaches(id, shards)));
         sized.values().removeIf(List::isEmpty);
         if (sized.equals(input.current().assignments())) {
@@ -172,6 +171,13 @@ final class KvCacheSizer {
             return false;
         }
         return true;
+    }
+
+    private void addServedSpans(PlanWorker worker, Predicate<String> ofModel) {
+        plan.assignments().getOrDefault(worker.id(), List.of()).stream()
+                .filter(shard ->
+                        ofModel.test(shard.modelId()) && worker.reporting() && worker.serves(shard))
+                .forEach(shard -> servedSpans(shard.modelId()).add(shard.span()));
     }
 
     private boolean isOnlyReplica(AssignedShard shard) {
