@@ -79,7 +79,8 @@ final class FakeWorker implements StreamObserver<CoordinatorMessage> {
         this(channel, id, 1_000_000_000, Limits.PROTOCOL_VERSION);
     }
 
-    void send(WorkerMessage message) {
+    /** A gRPC stream is not thread-safe, and tests send while an assignment is being answered. */
+    synchronized void send(WorkerMessage message) {
         out.onNext(message);
     }
 
@@ -90,7 +91,7 @@ final class FakeWorker implements StreamObserver<CoordinatorMessage> {
                         .build());
     }
 
-    void kill() {
+    synchronized void kill() {
         out.onError(new IllegalStateException("the worker was killed"));
     }
 
