@@ -22,6 +22,7 @@ groups:
         expr: |
           max by (model) (sahkar_model_holders) == 0
             and max by (model) (max_over_time(sahkar_model_holders[3d])) > 0
+            unless max by (model) (sahkar_model_on_demand) == 1
         for: 10m
         labels:
           severity: page

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator;
 
+import coop.sahkar.coordinator.common.AtomicFiles;
 import coop.sahkar.coordinator.common.CoordinatorException;
 import coop.sahkar.coordinator.common.FileTrees;
 import coop.sahkar.coordinator.log.LogFormatException;
@@ -15,11 +16,13 @@ import coop.sahkar.coordinator.state.rules.RecordRules;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Role;
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.security.SecureRandom;
 import java.util.List;
+import java.util.Map;
 import java.util.TreeMap;
 import java.util.stream.Stream;
 
@@ -38,9 +41,11 @@ public final class BackupRestorer {
      * @param target the data directory to create; must be absent or empty
      * @param id the new coordinator's id
      * @param backup the content of the old pool's backup file
+     * @param files the files to write besides the log, by name
      * @throws CoordinatorException with a user-facing message, if the restore fails
      */
-    public static void restore(Path target, String id, byte[] backup, Time time) {
+    public static void restore(
+            Path target, String id, byte[] backup, Map<String, String> files, Time time) {
         RaftNodeResolver.checkId(id);
         Path staging = target.resolveSibling(target.getFileName() + ".restoring");
         try {
@@ -50,6 +55,11 @@ public final class BackupRestorer {
             requireEmpty(target);
             FileTrees.delete(staging);
             populateOrCleanUp(staging, id, state, time);
+            for (Map.Entry<String, String> file : files.entrySet()) {
+                AtomicFiles.write(
+                        staging.resolve(file.getKey()),
+                        file.getValue().getBytes(StandardCharsets.UTF_8));
+            }
             Files.deleteIfExists(target);
             Files.move(staging, target, StandardCopyOption.ATOMIC_MOVE);
         } catch (IOException e) {

@@ -11,6 +11,7 @@ import coop.sahkar.coordinator.common.CoordinatorException;
 import coop.sahkar.coordinator.control.DirectLinksService;
 import coop.sahkar.coordinator.control.GatewayAddresses;
 import coop.sahkar.coordinator.control.LimitsManager;
+import coop.sahkar.coordinator.control.ModelDemandLoop;
 import coop.sahkar.coordinator.control.ModelsService;
 import coop.sahkar.coordinator.control.PoolService;
 import coop.sahkar.coordinator.control.PoolStatusView;
@@ -32,6 +33,9 @@ import coop.sahkar.coordinator.placement.PlacementLoop;
 import coop.sahkar.coordinator.raft.RaftMembers;
 import coop.sahkar.coordinator.raft.RaftNode;
 import coop.sahkar.coordinator.raft.RatisLog;
+import coop.sahkar.coordinator.routing.Availability;
+import coop.sahkar.coordinator.routing.ModelDemand;
+import coop.sahkar.coordinator.routing.OnDemandRoutes;
 import coop.sahkar.coordinator.routing.PoolRouteRepairer;
 import coop.sahkar.coordinator.routing.PoolRouteSelector;
 import coop.sahkar.coordinator.routing.RecentLosses;
@@ -58,6 +62,8 @@ import coop.sahkar.proto.record.Checkpoint;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.proto.v1.ModelCopy;
+import coop.sahkar.proto.v1.ModelState;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.SignedTicket;
@@ -66,14 +72,18 @@ import java.net.InetSocketAddress;
 import java.nio.file.Path;
 import java.security.SecureRandom;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalInt;
 import java.util.OptionalLong;
+import java.util.SortedMap;
+import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.IntSupplier;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -87,9 +97,10 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     private final DataDirectory directory;
     private final RatisLog log;
     private final PlacementLoop placement;
-    private final RouteSelector routes;
+    private final OnDemandRoutes routes;
+    private final ModelDemandLoop demand;
     private final RepairLog repairLog;
-    private final PoolRouteRepairer repairs;
+
     private final RoutesService routesService;
     private final AuditLoop audits;
     private final ModelFaults modelFaults;
@@ -143,17 +154,21 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         this.gateways = new GatewayAddresses(id, options.advertised(), log);
         this.relay = RelayComponents.of(id, gateways, log, liveness, random, unixMillis, time);
         this.placement = new PlacementLoop(log, liveness, relay.monitor(), latencies, time);
-        this.routes =
-                createRouter(
-                        log, liveness, latencies, losses, placement::reason, signer, random, clock);
+
         this.tickets = new TicketVerifier(log, unixMillis);
         this.sealer = signer;
         this.repairLog = new RepairLog(time::monotonicMillis);
-        this.repairs = repairs(log, latencies, losses, signer, clock);
+        PoolRouteRepairer repairs = repairs(log, latencies, losses, signer, clock);
+        RouteSelector selector =
+                createRouter(
+                        log, liveness, latencies, losses, placement::reason, signer, random, clock);
+        this.routes =
+                new OnDemandRoutes(log, liveness, placement, selector, repairs, time::unixMillis);
+        this.demand = new ModelDemandLoop(log, routes, time);
         this.routesService = new RoutesService(tickets, repairs, repairLog);
         this.audits = new AuditLoop(log, liveness, unixMillis, time);
         this.modelFaults = new ModelFaults(model -> log.state().models().containsKey(model), time);
-        this.statusView = createStatusView(log, liveness, latencies, repairLog, placement::reason);
+        this.statusView = createStatusView(latencies);
         this.members =
                 new MembershipService(identity, log, gateways::shared, unixMillis, random, time);
         this.workerControl =
@@ -178,12 +193,14 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         this.leaderMonitor =
                 new LeaderTransferMonitor(id, log, identity.transport(), leases::attached, time);
         this.ticketKeyId = signer.publicKey().keyId();
-        Consumer<Boolean> saveMembership =
-                alone -> StartupSteps.saveMembership(directory.path(), raftEndpoint(log), alone);
-        this.clusterMonitor = new ClusterMonitor(id, log, saveMembership, time);
+        this.clusterMonitor = new ClusterMonitor(id, log, this::saveMembership, time);
         this.limits = createLimits(log, signer, identity.transport(), gateways, unixMillis, time);
         this.accessControl = limits.createAccessControl(hostKeyHash, random);
         this.ledger = LedgerComponents.of(id, log, random.nextLong(), unixMillis, time);
+    }
+
+    private void saveMembership(boolean alone) {
+        StartupSteps.saveMembership(directory.path(), raftEndpoint(log), alone);
     }
 
     private static PoolRouteSelector createRouter(
@@ -222,22 +239,18 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
                 clock::latestUnixMillis);
     }
 
-    private PoolStatusView createStatusView(
-            RatisLog raftLog,
-            Liveness liveness,
-            LatencyTable latencies,
-            RepairLog repairs,
-            Function<String, String> shortfalls) {
+    private PoolStatusView createStatusView(LatencyTable latencies) {
         return new PoolStatusView(
                 id,
                 softwareVersion(),
-                raftLog,
+                log,
                 liveness,
                 latencies,
-                repairs,
+                repairLog,
                 audits.counts(),
                 modelFaults,
-                shortfalls,
+                placement,
+                time::unixMillis,
                 relay.manager()::relayedBytes);
     }
 
@@ -309,13 +322,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
                             time);
             identity.startRenewal(coordinator.gateways);
             coordinator.relay.onSourcesChanged(coordinator.workerControl::requestSend);
-            coordinator.placement.start();
-            coordinator.limits.start();
-            coordinator.ledger.loop().start();
-            coordinator.clusterMonitor.start();
-            coordinator.leaderMonitor.start();
-            coordinator.withdrawals.start();
-            coordinator.votes.start();
+            coordinator.startLoops();
             return coordinator;
         } catch (LogUnavailableException | CoordinatorException e) {
             if (log != null) {
@@ -326,6 +333,18 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
                     ? coordinatorFailure
                     : new CoordinatorException(String.valueOf(e.getMessage()), e);
         }
+    }
+
+    private void startLoops() {
+        workerControl.start(statusView::status, members::revocationOfWorker);
+        placement.start();
+        demand.start();
+        limits.start();
+        ledger.loop().start();
+        clusterMonitor.start();
+        leaderMonitor.start();
+        withdrawals.start();
+        votes.start();
     }
 
     /** Replaces this coordinator's certificate if it does not have exactly these host names. */
@@ -340,7 +359,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
      * @param gateway {@code host:port}
      */
     public void announce(String gateway) {
-        announce(gateway, false);
+        announce(gateway, false, new TreeMap<>());
     }
 
     /**
@@ -348,11 +367,13 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
      *
      * @param explicit whether to use exactly this address, even if it is only reachable locally and
      *     the pool knows a better one
+     * @param settings see {@link CoordinatorRecord#settings}
      */
-    public void announce(String gateway, boolean explicit) {
+    public void announce(String gateway, boolean explicit, SortedMap<String, String> settings) {
         gateways.setBoundAddress(gateway);
         clusterMonitor.announce(
-                new CoordinatorRecord(id, gateway, FeatureLevel.SUPPORTED, ticketKeyId), explicit);
+                new CoordinatorRecord(id, gateway, FeatureLevel.SUPPORTED, ticketKeyId, settings),
+                explicit);
     }
 
     /**
@@ -383,7 +404,36 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     /** Returns the service that selects replacement routes for running sessions. */
     @Override
     public RouteRepairer repairs() {
-        return repairs;
+        return routes;
+    }
+
+    @Override
+    public ModelDemand demand() {
+        return demand.demand();
+    }
+
+    @Override
+    public OptionalInt loadPercent(String modelId) {
+        return Stream.ofNullable(log.state().models().get(modelId))
+                .map(routes::availability)
+                .filter(now -> now.state() == ModelState.MODEL_STATE_LOADING)
+                .mapToInt(Availability::loadPercent)
+                .findFirst();
+    }
+
+    @Override
+    public Map<String, List<String>> aliases() {
+        return log.state().accounts().access().models().aliases();
+    }
+
+    /** Returns the sources from which this coordinator can download a model now. */
+    public List<String> sourcesOf(String modelId) {
+        return relay.localSources(modelId, log.state(), liveness.snapshot().values());
+    }
+
+    /** Supplies the status with the state of this coordinator's copy of each model, by id. */
+    public void setCopies(Function<String, Optional<ModelCopy>> copies) {
+        statusView.setCopies(copies);
     }
 
     /** The replicated state. */
@@ -633,6 +683,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         relay.manager().close();
         models.close();
         withdrawals.close();
+        demand.close();
         votes.close();
         cluster.close();
         clusterMonitor.close();

@@ -7,12 +7,20 @@ import coop.sahkar.coordinator.control.PublisherService;
 import coop.sahkar.coordinator.control.RelayService;
 import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.SourceMonitor;
+import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.raft.RatisLog;
 import coop.sahkar.coordinator.relay.RelayManager;
 import coop.sahkar.coordinator.relay.RelayTokens;
+import coop.sahkar.coordinator.state.ModelRecord;
+import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.proto.time.Time;
 import java.security.SecureRandom;
+import java.util.Collection;
+import java.util.List;
+import java.util.Optional;
 import java.util.function.LongSupplier;
+import java.util.stream.Stream;
 
 /** A coordinator's relay, and the download sources that depend on it. */
 record RelayComponents(
@@ -48,6 +56,28 @@ record RelayComponents(
                 publishers,
                 monitor,
                 new ModelSources(publishers, gateways::relays, monitor::isDown));
+    }
+
+    /** Returns the sources from which this coordinator itself can download a model. */
+    List<String> localSources(String modelId, PoolState state, Collection<WorkerPresence> workers) {
+        Stream<String> holders =
+                workers.stream()
+                        .filter(worker ->
+                                worker.onDisk().stream()
+                                        .anyMatch(held -> held.modelId().equals(modelId)))
+                        .limit(ModelRecord.MAX_SOURCES)
+                        .flatMap(worker ->
+                                manager
+                                        .proxyEndpoint(worker.workerId())
+                                        .or(() ->
+                                                Optional.ofNullable(
+                                                                state.workers()
+                                                                        .get(worker.workerId()))
+                                                        .map(WorkerRecord::endpoint))
+                                        .stream());
+        return Stream.concat(publishers.localEndpoints(modelId).stream(), holders)
+                .map(endpoint -> "sahkar://" + endpoint)
+                .toList();
     }
 
     /** Sets the listener that runs when the sources of a model may have changed. */

@@ -65,6 +65,7 @@ class AccessControlTest extends TlsCoordinatorTest {
         "Accounts/RevokeKey",
         "Accounts/SetContextLength",
         "Accounts/SetDraftModel",
+        "Accounts/SetPinned",
         "Accounts/SetPolicy",
         "Accounts/Usage",
         "Accounts/Vote",
@@ -107,7 +108,8 @@ class AccessControlTest extends TlsCoordinatorTest {
                                 "Relay/Attach",
                                 "Relay/Carry",
                                 "Routes/Repair",
-                                "WorkerControl/Attach"));
+                                "WorkerControl/Attach",
+                                "WorkerControl/Retire"));
         assertThat(allowedMethods(publisher))
                 .containsExactlyElementsOf(
                         publicMethodsPlus(

@@ -14,6 +14,7 @@ import java.util.function.Consumer;
  * @param openSignup whether anyone may create a guest account without an invitation
  * @param guestMachines how many machines a guest account may add
  * @param profile how the pool introduces itself
+ * @param models model aliases and the keep-alive limit
  * @param tiers by name; always includes {@link #ANONYMOUS} and {@link #MEMBER}
  */
 public record AccessPolicy(
@@ -22,6 +23,7 @@ public record AccessPolicy(
         boolean openSignup,
         int guestMachines,
         PoolProfile profile,
+        ModelPolicy models,
         SortedMap<String, Tier> tiers) {
     /** The tier of callers without an API key, who are identified by network address. */
     public static final String ANONYMOUS = "anonymous";
@@ -70,7 +72,14 @@ public record AccessPolicy(
 
     /** Creates a policy in which only operators may invite machines. */
     public AccessPolicy(boolean anonymous, SortedMap<String, Tier> tiers) {
-        this(anonymous, false, false, DEFAULT_GUEST_MACHINES, PoolProfile.EMPTY, tiers);
+        this(
+                anonymous,
+                false,
+                false,
+                DEFAULT_GUEST_MACHINES,
+                PoolProfile.EMPTY,
+                ModelPolicy.DEFAULT,
+                tiers);
     }
 
     /** The tier with this name, or the anonymous tier if there is none. */
@@ -99,6 +108,10 @@ public record AccessPolicy(
         return with(builder -> builder.profile = value);
     }
 
+    public AccessPolicy withModels(ModelPolicy value) {
+        return with(builder -> builder.models = value);
+    }
+
     public AccessPolicy withTiers(SortedMap<String, Tier> value) {
         return with(builder -> builder.tiers = value);
     }
@@ -116,6 +129,7 @@ public record AccessPolicy(
         boolean openSignup;
         int guestMachines;
         PoolProfile profile;
+        ModelPolicy models;
         SortedMap<String, Tier> tiers;
 
         Builder(AccessPolicy from) {
@@ -124,12 +138,13 @@ public record AccessPolicy(
             openSignup = from.openSignup();
             guestMachines = from.guestMachines();
             profile = from.profile();
+            models = from.models();
             tiers = from.tiers();
         }
 
         AccessPolicy build() {
             return new AccessPolicy(
-                    anonymous, membersInvite, openSignup, guestMachines, profile, tiers);
+                    anonymous, membersInvite, openSignup, guestMachines, profile, models, tiers);
         }
     }
 }

@@ -33,6 +33,8 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
     private static final String ABOUT_NAME = ABOUT + "name";
     private static final String ABOUT_DESCRIPTION = ABOUT + "description";
     private static final String ABOUT_CONTACT = ABOUT + "contact";
+    private static final String ALIASES = "aliases.";
+    private static final String MIN_KEEP_ALIVE = "models.min_keep_alive_seconds";
     private static final int MAX_GUEST_MACHINES = 32;
     private static final String NONE = "none";
     private static final Set<String> BOOLEAN_SETTINGS =
@@ -48,6 +50,10 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
         all.put(ABOUT_NAME, access.profile().name());
         all.put(ABOUT_DESCRIPTION, access.profile().description());
         all.put(ABOUT_CONTACT, access.profile().contact());
+        access.models()
+                .aliases()
+                .forEach((alias, models) -> all.put(ALIASES + alias, String.join(",", models)));
+        all.put(MIN_KEEP_ALIVE, Integer.toString(access.models().minKeepAliveSeconds()));
         access.tiers()
                 .values()
                 .forEach(tier ->
@@ -80,6 +86,11 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
         }
         if (value.equalsIgnoreCase(NONE)) {
             return NONE;
+        }
+        if (name.startsWith(ALIASES)) {
+            return value.isEmpty()
+                    ? NONE
+                    : value.replaceAll("[,;\\s]+", ",").replaceAll("^,|,$", "");
         }
         OptionalLong number = SettingParser.parseLong(value);
         if (number.isEmpty()) {
@@ -118,6 +129,14 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
         if (name.startsWith(TIERS)) {
             return new PolicySettings(policy, withTier(name, value), votes);
         }
+        if (name.startsWith(ALIASES)) {
+            ModelPolicy models =
+                    access.models()
+                            .withAlias(
+                                    name.substring(ALIASES.length()),
+                                    value.equals(NONE) ? "" : value);
+            return new PolicySettings(policy, access.withModels(models), votes);
+        }
         if (name.startsWith(VOTES)) {
             return new PolicySettings(policy, access, withVotes(name, value));
         }
@@ -132,6 +151,15 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
             case GUEST_MACHINES ->
                     access.withGuestMachines(
                             Math.toIntExact(parseNumber(name, value, MAX_GUEST_MACHINES)));
+            case MIN_KEEP_ALIVE ->
+                    access.withModels(
+                            new ModelPolicy(
+                                    access.models().aliases(),
+                                    Math.toIntExact(
+                                            parseNumber(
+                                                    name,
+                                                    value,
+                                                    ModelPolicy.MAX_KEEP_ALIVE_SECONDS))));
             case ABOUT_NAME -> access.withProfile(access.profile().withName(value));
             case ABOUT_DESCRIPTION -> access.withProfile(access.profile().withDescription(value));
             case ABOUT_CONTACT -> access.withProfile(access.profile().withContact(value));

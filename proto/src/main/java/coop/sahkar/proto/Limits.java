@@ -164,5 +164,11 @@ public final class Limits {
     /** Texts in one {@code TextBatch}. */
     public static final int MAX_BATCH_TEXTS = 32;
 
+    /**
+     * A machine's display name: one line of up to 40 characters, without bidirectional overrides.
+     */
+    public static final String MACHINE_NAME =
+            "[^\\x00-\\x1F\\x7F-\\x9F\\u2028-\\u202E\\u2066-\\u2069]{0,40}";
+
     private Limits() {}
 }

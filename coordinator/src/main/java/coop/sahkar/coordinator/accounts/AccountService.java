@@ -13,6 +13,7 @@ import coop.sahkar.coordinator.state.command.Command.ScheduleWithdrawal;
 import coop.sahkar.coordinator.state.command.Command.SetAccess;
 import coop.sahkar.coordinator.state.command.Command.SetContextLength;
 import coop.sahkar.coordinator.state.command.Command.SetDraftModel;
+import coop.sahkar.coordinator.state.command.Command.SetPinned;
 import coop.sahkar.coordinator.state.command.Command.SetPolicy;
 import coop.sahkar.coordinator.state.command.Command.Setting;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
@@ -355,6 +356,9 @@ public final class AccountService extends AdminServiceBase {
         if (FeatureLevel.requiredFor(after.policy()) > FeatureLevel.requiredFor(before.policy())) {
             requireFeatureLevel(FeatureLevel.requiredFor(after.policy()));
         }
+        if (!after.access().models().equals(before.access().models())) {
+            requireFeatureLevel(FeatureLevel.ON_DEMAND);
+        }
         if (!after.access().equals(before.access())) {
             propose(new SetAccess(after.access()));
         }
@@ -408,6 +412,15 @@ public final class AccountService extends AdminServiceBase {
         requireFeatureLevel(FeatureLevel.SHARING);
         String modelId = resolveModel(name).id();
         act(caller, new SetContextLength(modelId, tokens));
+        return modelId;
+    }
+
+    /** Pins a model or lets it be loaded on demand, and returns the model's id. */
+    public String setPinned(Caller caller, String name, boolean pinned) {
+        requireOperator(caller, "pins a model");
+        requireFeatureLevel(FeatureLevel.ON_DEMAND);
+        String modelId = resolveModel(name).id();
+        act(caller, new SetPinned(modelId, pinned));
         return modelId;
     }
 

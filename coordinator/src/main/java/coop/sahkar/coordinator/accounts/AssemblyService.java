@@ -2,19 +2,16 @@ package coop.sahkar.coordinator.accounts;
 
 import coop.sahkar.coordinator.accounts.AccountService.Reason;
 import coop.sahkar.coordinator.accounts.AccountService.RefusedException;
-import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Exclusion;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.ModelRecord;
-import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.PoolState;
-import coop.sahkar.coordinator.state.Refusal;
-import coop.sahkar.coordinator.state.command.Command.AdoptPlacement;
 import coop.sahkar.coordinator.state.command.Command.CastVote;
 import coop.sahkar.coordinator.state.command.Command.ExcludeWorker;
 import coop.sahkar.coordinator.state.command.Command.ForgetWorker;
 import coop.sahkar.coordinator.state.command.Command.OpenProposal;
 import coop.sahkar.coordinator.state.command.Command.ReadmitWorker;
+import coop.sahkar.coordinator.state.command.WorkerRemoval;
 import coop.sahkar.coordinator.state.rules.VoteRules;
 import coop.sahkar.governance.PolicySettings;
 import coop.sahkar.governance.vote.Motion;
@@ -25,7 +22,6 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.SortedMap;
 import java.util.SortedSet;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
@@ -36,9 +32,6 @@ import java.util.stream.Collectors;
  */
 public final class AssemblyService extends AdminServiceBase {
     private static final int PROPOSAL_ID_LENGTH = 6;
-
-    /** Retries are needed because the leader may adopt another placement concurrently. */
-    private static final int MAX_PLACEMENT_ATTEMPTS = 8;
 
     private final MemberService members;
 
@@ -77,21 +70,11 @@ public final class AssemblyService extends AdminServiceBase {
                     "Worker %s is online; stop it first ('sahkar drain' on its machine), or exclude it with 'sahkar workers exclude %s'."
                             .formatted(workerId, workerId));
         }
-        for (int i = 1; !log.state().placement().of(workerId).isEmpty(); i++) {
-            Placement current = log.state().placement();
-            SortedMap<String, List<AssignedShard>> others = new TreeMap<>(current.assignments());
-            others.remove(workerId);
-            Placement next = new Placement(current.generation() + 1, current.generation(), others);
-            Optional<Refusal> refusal = log.propose(new AdoptPlacement(next));
-            if (refusal.isPresent() && (i == MAX_PLACEMENT_ATTEMPTS || !isStale(refusal.get()))) {
-                throw new RefusedException(Reason.CONFLICT, refusal.get().message() + ".");
-            }
-        }
+        WorkerRemoval.unassign(log, workerId)
+                .ifPresent(refusal -> {
+                    throw new RefusedException(Reason.CONFLICT, refusal.message() + ".");
+                });
         act(caller, new ForgetWorker(workerId));
-    }
-
-    private static boolean isStale(Refusal refusal) {
-        return refusal.reason() == Refusal.Reason.STALE;
     }
 
     private void requireWorkerAdmin(Caller caller) {
@@ -114,6 +97,9 @@ public final class AssemblyService extends AdminServiceBase {
             Caller caller, String rationale, Motion motion, List<Change> requested) {
         requireFeatureLevel(
                 motion.equals(Motion.POLICY) ? FeatureLevel.VOTES : FeatureLevel.RECORD);
+        if (motion.kind() == Motion.Kind.REPLACE) {
+            requireFeatureLevel(FeatureLevel.ON_DEMAND);
+        }
         requireVoter(caller);
         requested.forEach(
                 change -> requireFeatureLevel(FeatureLevel.requiredForSetting(change.name())));
@@ -154,7 +140,8 @@ public final class AssemblyService extends AdminServiceBase {
                                     .map(this::accountName)
                                     .collect(Collectors.joining(","));
                     case EXPEL, APPOINT, RECALL -> accountName(subject);
-                    case PUBLISH, WITHDRAW -> models.size() == 1 ? models.getFirst().id() : subject;
+                    case PUBLISH, REPLACE, WITHDRAW ->
+                            models.size() == 1 ? models.getFirst().id() : subject;
                     case OVERTURN -> subject.replaceFirst("^#", "");
                     case POLICY -> subject;
                 });

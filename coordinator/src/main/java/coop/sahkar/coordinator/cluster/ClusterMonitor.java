@@ -5,6 +5,7 @@ import coop.sahkar.coordinator.raft.RaftMembers;
 import coop.sahkar.coordinator.raft.RatisLog;
 import coop.sahkar.coordinator.state.Cluster;
 import coop.sahkar.coordinator.state.CoordinatorRecord;
+import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.AnnounceCoordinator;
 import coop.sahkar.coordinator.state.command.Command.ForgetCoordinator;
@@ -127,6 +128,11 @@ public final class ClusterMonitor implements AutoCloseable {
         List<Command> commands = new ArrayList<>();
         Cluster cluster = log.state().cluster();
         CoordinatorRecord record = self;
+        if (record != null && cluster.level() < FeatureLevel.ON_DEMAND) {
+            record =
+                    new CoordinatorRecord(
+                            id, record.gateway(), record.supportedLevel(), record.ticketKeyId());
+        }
         CoordinatorRecord stored = cluster.coordinators().get(id);
         if (record != null) {
             CoordinatorRecord announced =
@@ -163,7 +169,11 @@ public final class ClusterMonitor implements AutoCloseable {
             return own;
         }
         return new CoordinatorRecord(
-                own.id(), stored.gateway(), own.supportedLevel(), own.ticketKeyId());
+                own.id(),
+                stored.gateway(),
+                own.supportedLevel(),
+                own.ticketKeyId(),
+                own.settings());
     }
 
     private void warnIfUnreachable(CoordinatorRecord own, CoordinatorRecord announced) {

@@ -83,7 +83,7 @@ final class AssignmentBuilder {
      * Returns the shards on a worker's disk with blocks that no other present worker has. Models
      * with a web source are ignored, since they can be fetched again.
      */
-    private List<coop.sahkar.proto.v1.HeldShard> lastCopies(String workerId) {
+    List<coop.sahkar.proto.v1.HeldShard> lastCopies(String workerId) {
         WorkerPresence self = presence.get(workerId);
         List<coop.sahkar.proto.v1.HeldShard> copies = new ArrayList<>();
         for (HeldShard held : self == null ? List.<HeldShard>of() : self.onDisk()) {

@@ -7,10 +7,12 @@ import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.proto.Span;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -78,6 +80,12 @@ final class ModelHolders {
     List<WorkerPresence> of(String modelId) {
         Holdings holdings = models.get(modelId);
         return holdings == null ? List.of() : holdings.workers;
+    }
+
+    /** Returns whether every layer of a model is on some worker's disk. */
+    boolean isOnDisks(String modelId) {
+        Holdings holdings = models.get(modelId);
+        return holdings != null && Arrays.stream(holdings.firstHolder).allMatch(Objects::nonNull);
     }
 
     /** Returns whether a shard on a worker's disk has blocks that are on no other disk. */

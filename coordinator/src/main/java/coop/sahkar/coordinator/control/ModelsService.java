@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.control;
 
 import coop.sahkar.coordinator.log.LogFormatException;
 import coop.sahkar.coordinator.log.ManifestReader;
+import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.NodeRecord;
@@ -10,6 +11,7 @@ import coop.sahkar.coordinator.state.Refusal;
 import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.PublishModel;
+import coop.sahkar.coordinator.state.command.Command.PublishModel.Naming;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.coordinator.state.rules.ManifestRules;
@@ -97,12 +99,35 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
                                         request.hasMinStages()
                                                 ? request.getMinStages()
                                                 : previousMinStages,
-                                        unixMillis.getAsLong()),
+                                        unixMillis.getAsLong(),
+                                        naming(request, manifest.id())),
                                 log.state()));
         return PublishReply.newBuilder()
                 .setModelId(manifest.id())
                 .setAlreadyPublished(existing != null)
                 .build();
+    }
+
+    /** A model that members have adopted replaces another exactly if their proposal says so. */
+    private Naming naming(PublishRequest request, String modelId) {
+        PoolState state = log.state();
+        if (state.cluster().level() < FeatureLevel.ON_DEMAND) {
+            if (request.getReplace()) {
+                throw failure(
+                        Status.FAILED_PRECONDITION,
+                        "a model can be replaced only once every coordinator has been upgraded");
+            }
+            return Naming.SHARED;
+        }
+        Optional<String> proposal =
+                adoptedBy
+                        .apply(modelId)
+                        .or(() ->
+                                Optional.ofNullable(
+                                        state.governance().approvedModels().get(modelId)));
+        return proposal.map(state::isAdoptedAsReplacement).orElse(request.getReplace())
+                ? Naming.REPLACE
+                : Naming.UNIQUE;
     }
 
     /**

@@ -2,12 +2,18 @@ package coop.sahkar.coordinator.control;
 
 import coop.sahkar.coordinator.audit.AuditCounts;
 import coop.sahkar.coordinator.audit.ModelFaults;
+import coop.sahkar.coordinator.capacity.ModelCard;
+import coop.sahkar.coordinator.capacity.ModelSize;
+import coop.sahkar.coordinator.liveness.DonorStatus;
 import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
+import coop.sahkar.coordinator.log.ManifestReader;
 import coop.sahkar.coordinator.placement.ContextLimits;
 import coop.sahkar.coordinator.placement.PlacedMemory;
+import coop.sahkar.coordinator.routing.Availability;
+import coop.sahkar.coordinator.routing.PlanOutcome;
 import coop.sahkar.coordinator.routing.Readiness;
 import coop.sahkar.coordinator.routing.RepairLog;
 import coop.sahkar.coordinator.state.Exclusion;
@@ -19,18 +25,24 @@ import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.AuditsStatus;
+import coop.sahkar.proto.v1.DonorTerms;
+import coop.sahkar.proto.v1.ModelCopy;
 import coop.sahkar.proto.v1.ModelCoverage;
+import coop.sahkar.proto.v1.ModelState;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.ReachState;
 import coop.sahkar.proto.v1.WorkerStatus;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeSet;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
 import java.util.function.IntSupplier;
+import java.util.function.LongSupplier;
 import java.util.function.ToLongFunction;
 
 /** Builds status snapshots for users from the replicated state and the workers' reports. */
@@ -47,7 +59,10 @@ public final class PoolStatusView {
     private final RepairLog repairs;
     private final AuditCounts audits;
     private final ModelFaults modelFaults;
-    private final Function<String, String> shortfalls;
+    private final PlanOutcome plan;
+    private final LongSupplier unixMillis;
+    private final Map<String, Facts> facts = new ConcurrentHashMap<>();
+    private volatile Function<String, Optional<ModelCopy>> copies = _ -> Optional.empty();
     private final ContextLimits sessionCapacity = new ContextLimits();
     private final ToLongFunction<String> relayedBytes;
     private volatile IntSupplier running = () -> 0;
@@ -57,7 +72,6 @@ public final class PoolStatusView {
      * Creates the view.
      *
      * @param softwareVersion this release's version
-     * @param shortfalls why a model, by id, cannot be fully placed; empty if it can
      * @param relayedBytes the bytes relayed by this coordinator to and from a worker, by id
      */
     public PoolStatusView(
@@ -69,7 +83,8 @@ public final class PoolStatusView {
             RepairLog repairs,
             AuditCounts audits,
             ModelFaults modelFaults,
-            Function<String, String> shortfalls,
+            PlanOutcome plan,
+            LongSupplier unixMillis,
             ToLongFunction<String> relayedBytes) {
         this.coordinatorId = coordinatorId;
         this.softwareVersion = softwareVersion;
@@ -79,7 +94,8 @@ public final class PoolStatusView {
         this.repairs = repairs;
         this.audits = audits;
         this.modelFaults = modelFaults;
-        this.shortfalls = shortfalls;
+        this.plan = plan;
+        this.unixMillis = unixMillis;
         this.relayedBytes = relayedBytes;
     }
 
@@ -90,6 +106,11 @@ public final class PoolStatusView {
     public void setLoadGauges(IntSupplier runningGauge, IntSupplier waitingGauge) {
         running = runningGauge;
         waiting = waitingGauge;
+    }
+
+    /** Sets the source of the state of this coordinator's copy of a model, by id. */
+    public void setCopies(Function<String, Optional<ModelCopy>> source) {
+        copies = source;
     }
 
     /** Returns the status of the whole pool. */
@@ -105,15 +126,19 @@ public final class PoolStatusView {
                         .setWaiting(waiting.getAsInt())
                         .setRepairs(RepairsAdapter.toWire(repairs.view()))
                         .setAudits(auditsStatus())
+                        .addAllAliases(state.accounts().access().models().aliases().keySet())
                         .setSoftware(softwareVersion);
         AssignmentBuilder assignments = new AssignmentBuilder(state, presence);
         for (WorkerRecord worker : state.workers().values()) {
             status.addWorkers(workerStatus(state, presence, assignments, worker));
         }
         Map<String, Long> memory = PlacedMemory.byModel(state);
+        ModelHolders holders = new ModelHolders(state, presence.values());
+        facts.keySet().retainAll(state.models().keySet());
         for (ModelRecord model : state.models().values()) {
             status.addModels(
-                    coverage(model, readiness(state, presence, model)).toBuilder()
+                    coverage(model, availability(state, presence, model))
+                            .setOnDisks(holders.isOnDisks(model.id()))
                             .setMemoryBytes(memory.getOrDefault(model.id(), 0L)));
         }
         return status.build();
@@ -133,11 +158,7 @@ public final class PoolStatusView {
         PoolState state = log.state();
         SortedMap<String, WorkerPresence> presence = liveness.snapshot();
         return state.models().values().stream()
-                .map(m ->
-                        modelStatus(
-                                m,
-                                readiness(state, presence, m),
-                                sessionCapacity.maxTokens(state, m)))
+                .map(m -> modelStatus(state, m, availability(state, presence, m)))
                 .toList();
     }
 
@@ -162,9 +183,27 @@ public final class PoolStatusView {
         return found.size() == 1 ? sessionCapacity.maxTokens(state, found.getFirst()) : 0;
     }
 
-    private Readiness readiness(
+    private Availability availability(
             PoolState state, SortedMap<String, WorkerPresence> presence, ModelRecord model) {
-        return Readiness.of(state, model, presence, shortfalls.apply(model.id()));
+        return Availability.of(state, model, presence, plan, unixMillis.getAsLong());
+    }
+
+    /** What never changes about a model. */
+    private record Facts(long neededBytes, ModelCard card) {}
+
+    private Facts facts(ModelRecord model) {
+        return facts.computeIfAbsent(
+                model.id(),
+                _ ->
+                        new Facts(
+                                ModelSize.of(model).neededBytes(),
+                                ModelCard.of(ManifestReader.metadata(model.manifest()))));
+    }
+
+    private ModelState state(ModelRecord model, Availability availability) {
+        return availability.readiness().ready() && !modelFaults.cause(model.id()).isEmpty()
+                ? ModelState.MODEL_STATE_UNAVAILABLE
+                : availability.state();
     }
 
     private WorkerStatus workerStatus(
@@ -184,6 +223,13 @@ public final class PoolStatusView {
         if (exclusion != null) {
             status.setExcluded(exclusion.reason());
         }
+        DonorStatus donor = liveness.leases().donor(worker.id());
+        status.setTerms(
+                        DonorTerms.newBuilder()
+                                .setOpenHours(donor.openHours())
+                                .setUnloadIdleSeconds(donor.unloadIdleSeconds()))
+                .setPaused(donor.paused())
+                .setResumesAtMillis(donor.resumesAtMillis());
         WorkerPresence live = presence.get(worker.id());
         if (live != null) {
             boolean hasReported = live.lastHeardMillis() > 0;
@@ -198,6 +244,8 @@ public final class PoolStatusView {
                             liveness.leases()
                                     .attachCountLastHour(worker.id(), liveness.clockMillis()))
                     .setCardBytes(live.gpus().bytes())
+                    .setCardBytesPerSecond(
+                            live.gpus().bytes() > 0 ? live.gpus().bytesPerSecond() : 0)
                     .setSilentMillis(
                             hasReported ? liveness.clockMillis() - live.lastHeardMillis() : 0)
                     .addAllLatencies(
@@ -207,18 +255,25 @@ public final class PoolStatusView {
         return status.build();
     }
 
-    private ModelCoverage coverage(ModelRecord model, Readiness readiness) {
-        return ModelCoverage.newBuilder()
-                .setModelId(model.id())
+    private ModelCoverage.Builder coverage(ModelRecord model, Availability availability) {
+        Readiness readiness = availability.readiness();
+        ModelCoverage.Builder coverage = ModelCoverage.newBuilder();
+        copies.apply(model.id()).ifPresent(coverage::setCopy);
+        return coverage.setModelId(model.id())
                 .setBlockCount(model.manifest().blockCount())
                 .addAllMissing(readiness.missing().stream().map(Wire::toWire).toList())
                 .setExplanation(readiness.explanation())
                 .setFault(modelFaults.cause(model.id()))
-                .build();
+                .setState(state(model, availability))
+                .setPinned(model.pinned())
+                .setNeededBytes(facts(model).neededBytes())
+                .setHasSpare(readiness.holders() > 1)
+                .setNameIsTaken(!model.phase().hasName());
     }
 
     /** A model is ready if it has a complete route and no fault. */
-    private ModelStatus modelStatus(ModelRecord model, Readiness readiness, int contextLength) {
+    private ModelStatus modelStatus(PoolState state, ModelRecord model, Availability availability) {
+        Readiness readiness = availability.readiness();
         boolean failing = readiness.ready() && !modelFaults.cause(model.id()).isEmpty();
         ModelManifest manifest = model.manifest();
         return ModelStatus.newBuilder()
@@ -228,7 +283,7 @@ public final class PoolStatusView {
                 .setQuantization(manifest.quantization())
                 .setFileBytes(manifest.fileBytes())
                 .setBlockCount(manifest.blockCount())
-                .setContextLength(contextLength)
+                .setContextLength(sessionCapacity.maxTokens(state, model))
                 .setReady(readiness.ready() && !failing)
                 .setHolders(readiness.holders())
                 .addAllMissing(readiness.missing().stream().map(Wire::toWire).toList())
@@ -237,6 +292,15 @@ public final class PoolStatusView {
                 .addAllSources(model.sources())
                 .setGoneAtMillis(model.withdrawnAtMillis())
                 .setDraftModel(model.draftModelId())
+                .setState(state(model, availability))
+                .setLoadPercent(availability.loadPercent())
+                .setPinned(model.pinned())
+                .setNameIsTaken(!model.phase().hasName())
+                .setLicence(facts(model).card().licence())
+                .putAllSampling(facts(model).card().sampling())
+                .setFirstLoad(model.phase().isIncomplete())
+                .setExpiresAtMillis(state.expiresAtMillis(model))
+                .setNeededBytes(facts(model).neededBytes())
                 .setEncoder(ModelTask.of(manifest) != ModelTask.GENERATION)
                 .build();
     }

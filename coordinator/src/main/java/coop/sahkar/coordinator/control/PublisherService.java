@@ -22,6 +22,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -199,5 +200,23 @@ public final class PublisherService extends PublishersGrpc.PublishersImplBase {
                 notifier.send(RelayCall.newBuilder().setAccepted(accepted).build());
             }
         }
+    }
+
+    /** Returns the addresses at which this coordinator reaches the publishers of a model. */
+    public List<String> localEndpoints(String modelId) {
+        List<PublisherOffer> offers;
+        synchronized (this) {
+            offers =
+                    streams.values().stream()
+                            .map(stream -> stream.offer)
+                            .filter(offer -> offer.modelId().equals(modelId))
+                            .toList();
+        }
+        return offers.stream()
+                .flatMap(offer ->
+                        offer.verifiedScope() == null
+                                ? relay.proxyEndpoint(offer.id()).stream()
+                                : Stream.of(offer.endpoint()))
+                .toList();
     }
 }

@@ -44,7 +44,8 @@ final class WorkerAdapter {
                 hello.getDecodeBytesPerSecond(),
                 hello.getThreads(),
                 nowMillis,
-                hello.getOwner());
+                hello.getOwner(),
+                hello.getName());
     }
 
     static WorkerHello hello(WorkerRecord worker) {
@@ -58,6 +59,7 @@ final class WorkerAdapter {
                 .setDecodeBytesPerSecond(worker.decodeBytesPerSecond())
                 .setThreads(worker.threads())
                 .setOwner(worker.owner())
+                .setName(worker.name())
                 .build();
     }
 

@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.control;
 
 import com.google.protobuf.ByteString;
+import coop.sahkar.coordinator.capacity.PoolCapacity;
 import coop.sahkar.coordinator.common.AddressScope;
 import coop.sahkar.coordinator.liveness.LeaseTable;
 import coop.sahkar.coordinator.liveness.ShardStatus;
@@ -16,14 +17,17 @@ import coop.sahkar.proto.tls.NodeName;
 import coop.sahkar.proto.v1.Assignment;
 import coop.sahkar.proto.v1.CoordinatorMessage;
 import coop.sahkar.proto.v1.Coordinators;
+import coop.sahkar.proto.v1.DonorTerms;
 import coop.sahkar.proto.v1.MeasurePeers;
 import coop.sahkar.proto.v1.PeerLatencies;
+import coop.sahkar.proto.v1.PoolNotice;
 import coop.sahkar.proto.v1.Reachability;
 import coop.sahkar.proto.v1.RelayWish;
 import coop.sahkar.proto.v1.RendezvousCall;
 import coop.sahkar.proto.v1.Revocations;
 import coop.sahkar.proto.v1.Welcome;
 import coop.sahkar.proto.v1.WorkerHello;
+import coop.sahkar.proto.v1.WorkerLeaving;
 import coop.sahkar.proto.v1.WorkerMessage;
 import coop.sahkar.proto.v1.WorkerReport;
 import io.grpc.stub.StreamObserver;
@@ -63,6 +67,7 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
     private ByteString tailKey = ByteString.EMPTY;
     private boolean flashAttention;
     private boolean encoders;
+    private PoolNotice sentNotice = PoolNotice.getDefaultInstance();
     private boolean directLinks;
     private long instance;
     private long lease;
@@ -110,7 +115,7 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
             switch (message.getMessageCase()) {
                 case HELLO -> onHello(message.getHello());
                 case REPORT -> onReport(message.getReport());
-                case LEAVING -> onLeaving(message.getLeaving().getReason());
+                case LEAVING -> onLeaving(message.getLeaving());
                 case LATENCIES -> onLatencies(message.getLatencies());
                 case MESSAGE_NOT_SET ->
                         throw new IllegalArgumentException("a worker sent an empty message");
@@ -280,6 +285,14 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
         List<ShardStatus> shards = WorkerAdapter.shards(report);
         leases().setDiskBytes(workerId, lease, Math.max(0, report.getDiskBytes()));
         leases().setGpuMemory(workerId, lease, WorkerAdapter.gpuMemory(report));
+        DonorTerms terms = report.getTerms();
+        if (terms.getOpenHours().size() > PoolCapacity.WEEK_HOURS / Byte.SIZE) {
+            throw new IllegalArgumentException("a worker reported more hours than a week has");
+        }
+        leases().updateDonor(
+                        workerId,
+                        lease,
+                        old -> old.withTerms(terms.getOpenHours(), terms.getUnloadIdleSeconds()));
         int stopsIn = report.getStopsInSeconds();
         leases().setTraits(
                         workerId,
@@ -288,7 +301,8 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
                                 flashAttention,
                                 stopsIn > 0 && stopsIn <= WorkerTraits.NOTICE_SECONDS,
                                 growingReservations,
-                                encoders));
+                                encoders,
+                                terms.getUnloadIdleSeconds()));
         boolean changed =
                 leases().onReport(
                                 workerId,
@@ -313,9 +327,13 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
         }
     }
 
-    private synchronized void onLeaving(String reason) {
-        LOG.info("worker {} is leaving: {}", workerId, reason);
+    private synchronized void onLeaving(WorkerLeaving leaving) {
+        LOG.info("worker {} is leaving: {}", workerId, leaving.getReason());
         if (phase == Phase.ADMITTED) {
+            long inMillis = 1_000L * leaving.getResumesInSeconds();
+            long resumesAt = inMillis > 0 ? service.unixMillis() + inMillis : 0;
+            leases().updateDonor(
+                            workerId, lease, old -> old.withPause(leaving.getPaused(), resumesAt));
             leases().onLeaving(workerId, lease);
         }
     }
@@ -366,6 +384,14 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
     /** The random number of the worker's process; 0 for an older worker. */
     synchronized long instance() {
         return instance;
+    }
+
+    /** Sends what the donor should know about the pool, unless unchanged. */
+    synchronized void sendNotice(PoolNotice notice) {
+        if (phase == Phase.ADMITTED && !notice.equals(sentNotice)) {
+            sentNotice = notice;
+            send(CoordinatorMessage.newBuilder().setNotice(notice).build());
+        }
     }
 
     /** Sends the coordinators' addresses, unless unchanged. */

@@ -9,12 +9,16 @@ import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.relay.RelayTokens;
 import coop.sahkar.coordinator.routing.LatencyProbePlan;
 import coop.sahkar.coordinator.state.Exclusion;
+import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal;
 import coop.sahkar.coordinator.state.WorkerRecord;
+import coop.sahkar.coordinator.state.command.Command;
+import coop.sahkar.coordinator.state.command.Command.ForgetWorker;
 import coop.sahkar.coordinator.state.command.Command.RegisterWorker;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
+import coop.sahkar.coordinator.state.command.WorkerRemoval;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.ProtocolVersions;
 import coop.sahkar.proto.Wire;
@@ -23,10 +27,14 @@ import coop.sahkar.proto.tls.PeerGate;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.Assignment;
 import coop.sahkar.proto.v1.CoordinatorMessage;
+import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.RendezvousCall;
+import coop.sahkar.proto.v1.RetireReply;
+import coop.sahkar.proto.v1.RetireRequest;
 import coop.sahkar.proto.v1.Welcome;
 import coop.sahkar.proto.v1.WorkerControlGrpc;
 import coop.sahkar.proto.v1.WorkerMessage;
+import io.grpc.Status;
 import io.grpc.stub.StreamObserver;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -48,6 +56,8 @@ import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
 import java.util.function.LongSupplier;
 import java.util.function.Predicate;
+import java.util.function.Supplier;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -60,6 +70,8 @@ import org.slf4j.LoggerFactory;
 public final class WorkerControlService extends WorkerControlGrpc.WorkerControlImplBase
         implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(WorkerControlService.class);
+
+    private static final long NOTICE_INTERVAL_MILLIS = 3_000;
 
     private final String coordinatorId;
     private final GatewayAddresses coordinators;
@@ -81,6 +93,7 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
     private final AtomicReference<AddressScope> poolScope =
             new AtomicReference<>(AddressScope.MACHINE);
 
+    private volatile @Nullable Function<String, Command> revocation;
     private long round;
     private long roundStartMillis;
 
@@ -119,6 +132,7 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
         this.placeable = placeable;
         this.sender = time.newScheduler("sahkar-assignments");
         log.onChange(this::requestSend);
+
         var _ =
                 sender.scheduleWithFixedDelay(
                         this::requestSend,
@@ -131,6 +145,61 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
     public StreamObserver<WorkerMessage> attach(StreamObserver<CoordinatorMessage> out) {
         return new WorkerConnection(
                 this, out, PeerGate.caller().orElse(null), PeerOrigin.ofCurrentCall());
+    }
+
+    /**
+     * Starts telling donors about the pool.
+     *
+     * @param revocations creates the command that revokes a worker's certificates
+     */
+    public void start(Supplier<PoolStatus> status, Function<String, Command> revocations) {
+        revocation = revocations;
+        var _ =
+                sender.scheduleWithFixedDelay(
+                        () -> sendNotices(status),
+                        NOTICE_INTERVAL_MILLIS,
+                        NOTICE_INTERVAL_MILLIS,
+                        TimeUnit.MILLISECONDS);
+    }
+
+    /** Removes an uninstalled worker. Its stream may take a moment to end. */
+    @Override
+    public void retire(RetireRequest request, StreamObserver<RetireReply> out) {
+        String id = request.getWorkerId();
+        Status result = Status.OK;
+        try {
+            if (PeerGate.caller().filter(caller -> !caller.id().equals(id)).isPresent()) {
+                result =
+                        Status.PERMISSION_DENIED.withDescription("a worker can remove only itself");
+            } else if (liveness.leases().isAttached(id)) {
+                result = Status.FAILED_PRECONDITION.withDescription("the worker is still running");
+            } else {
+                result =
+                        forget(id, request.getRevoke())
+                                .map(refusal -> Status.ABORTED.withDescription(refusal.message()))
+                                .orElse(Status.OK);
+            }
+        } catch (LogUnavailableException e) {
+            result = Status.UNAVAILABLE.withDescription(e.getMessage());
+        }
+        if (result.isOk()) {
+            out.onNext(RetireReply.getDefaultInstance());
+            out.onCompleted();
+        } else {
+            out.onError(result.asRuntimeException());
+        }
+    }
+
+    private Optional<Refusal> forget(String id, boolean revoke) {
+        Optional<Refusal> refusal =
+                log.state().workers().containsKey(id)
+                        ? WorkerRemoval.unassign(log, id)
+                                .or(() -> log.propose(new ForgetWorker(id)))
+                        : Optional.empty();
+        if (revoke && refusal.isEmpty() && PeerGate.caller().isPresent()) {
+            return log.propose(Objects.requireNonNull(revocation).apply(id));
+        }
+        return refusal;
     }
 
     Liveness liveness() {
@@ -155,7 +224,11 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
         return unixMillis.getAsLong();
     }
 
-    private void admit(WorkerConnection connection, WorkerRecord worker) {
+    private void admit(WorkerConnection connection, WorkerRecord announced) {
+        WorkerRecord worker =
+                log.state().cluster().level() < FeatureLevel.ON_DEMAND
+                        ? announced.withoutName()
+                        : announced;
         try {
             Exclusion exclusion = log.state().members().excluded().get(worker.id());
             if (exclusion != null) {
@@ -354,6 +427,32 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
                             state,
                             presence,
                             plan.peers(id, connection.wantsDirectLinks(), measureRound)));
+        }
+    }
+
+    /** A pool without a name goes by this coordinator's address. */
+    private String poolName(PoolState state) {
+        String name = state.accounts().access().profile().name();
+        return name.isEmpty() ? coordinators.own() : name;
+    }
+
+    /** The status of a large pool is costly, so this runs on its own, slower schedule. */
+    private void sendNotices(Supplier<PoolStatus> status) {
+        List<WorkerConnection> connections = connections();
+        PoolState state = log.state();
+        if (connections.isEmpty() || state.cluster().level() < FeatureLevel.ON_DEMAND) {
+            return;
+        }
+        PoolNotices notices = new PoolNotices(poolName(state), status.get());
+        AssignmentBuilder assignments = new AssignmentBuilder(state, liveness.snapshot());
+        for (WorkerConnection connection : connections) {
+            String id = connection.workerId();
+            connection.sendNotice(
+                    notices.of(
+                            id,
+                            assignments.lastCopies(id).stream()
+                                    .map(held -> held.getModelId())
+                                    .collect(Collectors.toSet())));
         }
     }
 

@@ -16,6 +16,7 @@ import coop.sahkar.coordinator.gateway.http.JsonService;
 import coop.sahkar.coordinator.gateway.http.OllamaErrors;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.coordinator.gateway.http.RequestIds;
+import coop.sahkar.coordinator.gateway.ollama.KeepAlive;
 import coop.sahkar.coordinator.gateway.ollama.OllamaModels;
 import coop.sahkar.coordinator.gateway.ollama.OllamaService;
 import coop.sahkar.coordinator.gateway.openai.EmbeddingRequest;
@@ -24,6 +25,7 @@ import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.util.Base64;
 import java.util.List;
+import java.util.OptionalLong;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.JsonNode;
@@ -88,7 +90,9 @@ final class EmbeddingService extends JsonService {
             if (ollama && isEmptyInput(fields.get("input"))) {
                 return ollamaResponse(new EmbeddingBatch.Result(List.of(), model, 0), name);
             }
-            EmbeddingRequest request = EmbeddingRequest.read(fields, model, RequestIds.of(context));
+            EmbeddingRequest request =
+                    withKeepAlive(
+                            EmbeddingRequest.read(fields, model, RequestIds.of(context)), fields);
             Function<EmbeddingBatch.Result, HttpResponse> formatter =
                     ollama
                             ? result -> ollamaResponse(result, name)
@@ -112,6 +116,19 @@ final class EmbeddingService extends JsonService {
                     ? OllamaErrors.response(refused.problem())
                     : OpenAiErrors.response(refused.problem());
         }
+    }
+
+    private EmbeddingRequest withKeepAlive(EmbeddingRequest request, JsonFields fields) {
+        OptionalLong millis = ollama ? KeepAlive.millis(fields) : OptionalLong.empty();
+        return millis.isEmpty()
+                ? request
+                : request.withTexts(
+                        request.texts().stream()
+                                .map(text ->
+                                        text.toBuilder()
+                                                .setKeepAliveMillis(millis.getAsLong())
+                                                .build())
+                                .toList());
     }
 
     /** An empty input only asks Ollama to make sure that the model is loaded. */

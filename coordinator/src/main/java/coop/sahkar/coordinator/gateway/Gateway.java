@@ -450,6 +450,7 @@ public final class Gateway implements AutoCloseable {
     private static void mountPool(ServerBuilder builder, PoolRoutes routes) {
         get(builder, ApiPaths.POOL, (context, _) -> routes.pool(context));
         get(builder, ApiPaths.MACHINES, (context, _) -> routes.machines(context));
+        get(builder, ApiPaths.CAPACITY, (context, _) -> routes.capacity(context));
         get(builder, ApiPaths.EVENTS, (context, _) -> routes.events(context));
     }
 

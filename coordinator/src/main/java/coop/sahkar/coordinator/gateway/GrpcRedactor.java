@@ -9,14 +9,9 @@ import coop.sahkar.proto.v1.ListModelsReply;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.RouteStageMessage;
 import java.util.List;
-import java.util.Set;
-import java.util.regex.Pattern;
 
 /** Removes worker names and addresses from the gRPC responses of visitors. */
 record GrpcRedactor(GatewayPool pool, WorkerPseudonyms names) {
-    private static final Pattern ADDRESS =
-            Pattern.compile("\\b\\w+://\\S*[\\w/]|(?:\\b[\\w.-]+|\\[[\\w:.%]+]):\\d{2,5}\\b");
-    private static final Pattern WORD = Pattern.compile("[\\w.-]*[\\w-]");
 
     /** Returns a message of the same type. */
     Object redact(Object message) {
@@ -81,11 +76,6 @@ record GrpcRedactor(GatewayPool pool, WorkerPseudonyms names) {
     }
 
     private String redactText(String text) {
-        Set<String> workers = pool.accessControl().accounts().localState().workers().keySet();
-        return WORD.matcher(ADDRESS.matcher(text).replaceAll("(address hidden)"))
-                .replaceAll(word ->
-                        workers.contains(word.group())
-                                ? names.pseudonym(word.group())
-                                : word.group());
+        return names.redact(text, pool.accessControl().accounts().localState().workers().keySet());
     }
 }

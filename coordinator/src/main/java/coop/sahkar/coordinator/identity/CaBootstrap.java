@@ -16,6 +16,9 @@ import java.util.List;
  * Creates a co-operative's certificate authority (CA) and the certificate of its first coordinator.
  */
 public final class CaBootstrap {
+    /** The name in the certificates of a co-operative whose founder chose none. */
+    public static final String DEFAULT_NAME = "pool";
+
     private CaBootstrap() {}
 
     /**

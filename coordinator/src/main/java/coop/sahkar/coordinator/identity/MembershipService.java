@@ -424,4 +424,10 @@ public final class MembershipService extends IdentityGrpc.IdentityImplBase {
     private static RuntimeException busy() {
         return statusError(Status.RESOURCE_EXHAUSTED, "too many concurrent requests; try again");
     }
+
+    /** Returns the command that revokes a worker's certificates. */
+    public Command revocationOfWorker(String workerId) {
+        long now = unixMillis.getAsLong();
+        return new RevokeNode(Role.WORKER, workerId, now, now + lifetimeMillis);
+    }
 }

@@ -17,6 +17,7 @@ import java.util.SortedMap;
 import java.util.SortedSet;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -55,6 +56,7 @@ public final class LeaseTable {
         long diskBytes;
         GpuMemory gpus = GpuMemory.NONE;
         WorkerTraits traits = WorkerTraits.NONE;
+        DonorStatus donor = DonorStatus.NONE;
         Reach probedReach = Reach.DIRECT;
         String relayEndpoint = "";
         final Reservations reservations = new Reservations();
@@ -102,6 +104,7 @@ public final class LeaseTable {
         lease.streamId = nextStreamId++;
         lease.open = true;
         lease.leaving = false;
+        lease.donor = lease.donor.withPause(false, 0);
         lease.multiStage = multiStage;
         lease.tailKey = ByteString.EMPTY;
         lease.lastHeardMillis = nowMillis;
@@ -212,6 +215,19 @@ public final class LeaseTable {
         if (lease != null) {
             lease.traits = traits;
         }
+    }
+
+    public synchronized void updateDonor(
+            String workerId, long streamId, UnaryOperator<DonorStatus> change) {
+        Lease lease = currentLease(workerId, streamId);
+        if (lease != null) {
+            lease.donor = change.apply(lease.donor);
+        }
+    }
+
+    public synchronized DonorStatus donor(String workerId) {
+        Lease lease = leases.get(workerId);
+        return lease == null ? DonorStatus.NONE : lease.donor;
     }
 
     public synchronized void setGpuMemory(String workerId, long streamId, GpuMemory gpus) {

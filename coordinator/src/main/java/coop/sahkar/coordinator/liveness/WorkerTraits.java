@@ -8,12 +8,27 @@ package coop.sahkar.coordinator.liveness;
  * @param stopsSoon whether the hours that its donor has set end within {@link #NOTICE_SECONDS}
  * @param growingReservations whether it reserves KV cells by a session's current length
  * @param encoders whether it can serve encoder models
+ * @param unloadIdleSeconds how long its donor lets an idle model hold memory; 0 for no limit
  */
 public record WorkerTraits(
-        boolean flashAttention, boolean stopsSoon, boolean growingReservations, boolean encoders) {
+        boolean flashAttention,
+        boolean stopsSoon,
+        boolean growingReservations,
+        boolean encoders,
+        int unloadIdleSeconds) {
+
     /** A worker of an older release. */
     public static final WorkerTraits NONE = new WorkerTraits(false, false, false, false);
 
     /** Long enough for another worker to download 4 GB at 20 Mbit/s. */
     public static final int NOTICE_SECONDS = 30 * 60;
+
+    /** Creates the traits of a worker that keeps idle models. */
+    public WorkerTraits(
+            boolean flashAttention,
+            boolean stopsSoon,
+            boolean growingReservations,
+            boolean encoders) {
+        this(flashAttention, stopsSoon, growingReservations, encoders, 0);
+    }
 }

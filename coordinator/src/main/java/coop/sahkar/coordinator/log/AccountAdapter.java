@@ -11,6 +11,7 @@ import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.DailyUsage;
 import coop.sahkar.governance.Invitation;
+import coop.sahkar.governance.ModelPolicy;
 import coop.sahkar.governance.PoolProfile;
 import coop.sahkar.governance.Role;
 import coop.sahkar.governance.Tier;
@@ -20,6 +21,7 @@ import coop.sahkar.proto.v1.AccountEntry;
 import coop.sahkar.proto.v1.AccountTokensEntry;
 import coop.sahkar.proto.v1.ApiKeyEntry;
 import coop.sahkar.proto.v1.DayUsageEntry;
+import coop.sahkar.proto.v1.NamedTextEntry;
 import coop.sahkar.proto.v1.PolicyChangeEntry;
 import coop.sahkar.proto.v1.PoolSnapshot;
 import coop.sahkar.proto.v1.RevocationEntry;
@@ -160,7 +162,12 @@ final class AccountAdapter {
                         .setOpenSignup(access.openSignup())
                         .setAboutName(access.profile().name())
                         .setAboutDescription(access.profile().description())
-                        .setAboutContact(access.profile().contact());
+                        .setAboutContact(access.profile().contact())
+                        .setMinKeepAliveSeconds(access.models().minKeepAliveSeconds());
+        access.models()
+                .aliases()
+                .forEach((alias, models) ->
+                        entry.addAliases(EntryAdapter.write(alias, String.join(",", models))));
         if (access.guestMachines() != AccessPolicy.DEFAULT_GUEST_MACHINES) {
             entry.setGuestMachines(access.guestMachines());
         }
@@ -191,7 +198,12 @@ final class AccountAdapter {
                             t.getConcurrentSessions(),
                             t.getContextTokens()));
         }
+        ModelPolicy models = new ModelPolicy(new TreeMap<>(), entry.getMinKeepAliveSeconds());
+        for (NamedTextEntry alias : entry.getAliasesList()) {
+            models = models.withAlias(alias.getName(), alias.getText());
+        }
         return new AccessPolicy(entry.getAnonymous(), tiers)
+                .withModels(models)
                 .withMembersInvite(entry.getMembersInvite())
                 .withOpenSignup(entry.getOpenSignup())
                 .withGuestMachines(

@@ -4,22 +4,31 @@ import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.CoordinatorRecord;
 import coop.sahkar.coordinator.state.Encoded;
+import coop.sahkar.coordinator.state.ModelUsage;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.TicketKeyRecord;
 import coop.sahkar.coordinator.state.WorkerRecord;
+import coop.sahkar.coordinator.state.command.Command.CompletePublication;
 import coop.sahkar.coordinator.state.command.Command.PublishModel;
+import coop.sahkar.coordinator.state.command.Command.PublishModel.Naming;
 import coop.sahkar.coordinator.state.command.Command.ScheduleWithdrawal;
 import coop.sahkar.coordinator.state.command.Command.SetContextLength;
 import coop.sahkar.coordinator.state.command.Command.SetDraftModel;
+import coop.sahkar.coordinator.state.command.Command.SetPinned;
+import coop.sahkar.coordinator.state.command.Command.UseModel;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.governance.ledger.LedgerPolicy;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.v1.ContextLengthEntry;
 import coop.sahkar.proto.v1.CoordinatorEntry;
 import coop.sahkar.proto.v1.DraftModelEntry;
+import coop.sahkar.proto.v1.ModelUseEntry;
+import coop.sahkar.proto.v1.NamedTextEntry;
 import coop.sahkar.proto.v1.NoticeEntry;
+import coop.sahkar.proto.v1.PinEntry;
 import coop.sahkar.proto.v1.PlacementEntry;
 import coop.sahkar.proto.v1.PolicyEntry;
+import coop.sahkar.proto.v1.PublicationEndEntry;
 import coop.sahkar.proto.v1.PublishEntry;
 import coop.sahkar.proto.v1.ShardEntry;
 import coop.sahkar.proto.v1.SpanMessage;
@@ -27,6 +36,7 @@ import coop.sahkar.proto.v1.TicketKeyEntry;
 import coop.sahkar.proto.v1.WorkerAssignment;
 import coop.sahkar.proto.v1.WorkerEntry;
 import java.util.List;
+import java.util.Locale;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
@@ -45,6 +55,7 @@ final class EntryAdapter {
                 .setThreads(w.threads())
                 .setRegisteredAtMillis(w.registeredAtMillis())
                 .setOwner(w.owner())
+                .setName(w.name())
                 .build();
     }
 
@@ -58,7 +69,8 @@ final class EntryAdapter {
                 w.getDecodeBytesPerSecond(),
                 w.getThreads(),
                 w.getRegisteredAtMillis(),
-                w.getOwner());
+                w.getOwner(),
+                w.getName());
     }
 
     static PublishEntry write(PublishModel p) {
@@ -67,6 +79,10 @@ final class EntryAdapter {
                 .addAllSources(p.sources())
                 .setMinStages(p.minStages())
                 .setAtMillis(p.atMillis())
+                .setNaming(
+                        p.naming() == Naming.SHARED
+                                ? ""
+                                : p.naming().name().toLowerCase(Locale.ROOT))
                 .build();
     }
 
@@ -75,7 +91,53 @@ final class EntryAdapter {
                 ManifestReader.read(p.getManifest().toByteArray()),
                 p.getSourcesList(),
                 p.getMinStages(),
-                p.getAtMillis());
+                p.getAtMillis(),
+                p.getNaming().isEmpty()
+                        ? Naming.SHARED
+                        : Naming.valueOf(p.getNaming().toUpperCase(Locale.ROOT)));
+    }
+
+    static ModelUseEntry write(UseModel u) {
+        ModelUseEntry.Builder entry =
+                ModelUseEntry.newBuilder()
+                        .setModelId(u.modelId())
+                        .setAtMillis(u.atMillis())
+                        .setWaiting(u.waiting());
+        if (u.keepAliveMillis() != ModelUsage.NO_KEEP_ALIVE) {
+            entry.setKeepAliveMillis(u.keepAliveMillis());
+        }
+        return entry.build();
+    }
+
+    static UseModel read(ModelUseEntry u) {
+        return new UseModel(
+                u.getModelId(),
+                u.getAtMillis(),
+                u.hasKeepAliveMillis() ? u.getKeepAliveMillis() : ModelUsage.NO_KEEP_ALIVE,
+                u.getWaiting());
+    }
+
+    static PinEntry write(SetPinned s) {
+        return PinEntry.newBuilder().setModelId(s.modelId()).setPinned(s.pinned()).build();
+    }
+
+    static SetPinned read(PinEntry s) {
+        return new SetPinned(s.getModelId(), s.getPinned());
+    }
+
+    static PublicationEndEntry write(CompletePublication c) {
+        return PublicationEndEntry.newBuilder()
+                .setModelId(c.modelId())
+                .setAtMillis(c.atMillis())
+                .build();
+    }
+
+    static CompletePublication read(PublicationEndEntry c) {
+        return new CompletePublication(c.getModelId(), c.getAtMillis());
+    }
+
+    static NamedTextEntry write(String name, String text) {
+        return NamedTextEntry.newBuilder().setName(name).setText(text).build();
     }
 
     static NoticeEntry write(ScheduleWithdrawal n) {
@@ -175,12 +237,18 @@ final class EntryAdapter {
                 .setGateway(c.gateway())
                 .setKnowsLevel(c.supportedLevel())
                 .setTicketKeyId(c.ticketKeyId())
+                .addAllSettings(
+                        c.settings().entrySet().stream()
+                                .map(s -> write(s.getKey(), s.getValue()))
+                                .toList())
                 .build();
     }
 
     static CoordinatorRecord read(CoordinatorEntry c) {
+        SortedMap<String, String> settings = new TreeMap<>();
+        c.getSettingsList().forEach(s -> settings.put(s.getName(), s.getText()));
         return new CoordinatorRecord(
-                c.getId(), c.getGateway(), c.getKnowsLevel(), c.getTicketKeyId());
+                c.getId(), c.getGateway(), c.getKnowsLevel(), c.getTicketKeyId(), settings);
     }
 
     static PolicyEntry write(Policy p) {

@@ -9,6 +9,7 @@ import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.memory.MemoryProfile;
 import coop.sahkar.proto.v1.Manifest;
 import coop.sahkar.proto.v1.TensorEntryMessage;
+import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.HexFormat;
 import java.util.List;
@@ -73,5 +74,16 @@ public final class ManifestReader {
                 m.getKeyValues().getBytes(),
                 tensors,
                 new Encoded(encoded));
+    }
+
+    /** Returns the GGUF key-value pairs of a manifest that has been read. */
+    public static ByteBuffer metadata(ModelManifest manifest) {
+        try {
+            return Manifest.parseFrom(manifest.encoded().bytes())
+                    .getMetadata()
+                    .asReadOnlyByteBuffer();
+        } catch (InvalidProtocolBufferException e) {
+            throw new LogFormatException("the manifest is garbled: " + e.getMessage());
+        }
     }
 }

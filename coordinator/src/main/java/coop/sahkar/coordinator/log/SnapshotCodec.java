@@ -7,10 +7,13 @@ import coop.sahkar.coordinator.state.CommandId;
 import coop.sahkar.coordinator.state.CoordinatorRecord;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.ModelRecord;
+import coop.sahkar.coordinator.state.ModelUsage;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.PublicationPhase;
 import coop.sahkar.coordinator.state.TicketKeyRecord;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.coordinator.state.command.Command.PublishModel;
+import coop.sahkar.coordinator.state.command.Command.UseModel;
 import coop.sahkar.proto.Sha256;
 import coop.sahkar.proto.v1.AppliedEntry;
 import coop.sahkar.proto.v1.PoolSnapshot;
@@ -21,6 +24,7 @@ import java.io.OutputStream;
 import java.security.DigestOutputStream;
 import java.security.MessageDigest;
 import java.util.List;
+import java.util.Locale;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
@@ -131,7 +135,24 @@ public final class SnapshotCodec {
                         model.sources(),
                         model.minStages(),
                         model.publishedAtMillis());
-        return EntryAdapter.write(published).toBuilder()
+        ModelUsage usage = model.usage();
+        PublishEntry.Builder entry = EntryAdapter.write(published).toBuilder();
+        if (!usage.equals(ModelUsage.NONE)) {
+            entry.setUsage(
+                            EntryAdapter.write(
+                                    new UseModel(
+                                            "",
+                                            usage.usedAtMillis(),
+                                            usage.keepAliveMillis(),
+                                            false)))
+                    .setWaitingSinceMillis(usage.waitingSinceMillis())
+                    .setWaitedAtMillis(usage.waitedAtMillis());
+        }
+        return entry.setOnDemand(!model.pinned())
+                .setPhase(
+                        model.phase() == PublicationPhase.CURRENT
+                                ? ""
+                                : model.phase().name().toLowerCase(Locale.ROOT))
                 .setGoneAtMillis(model.withdrawnAtMillis())
                 .setDraftModel(model.draftModelId())
                 .setContextTokens(model.contextTokens())
@@ -140,10 +161,23 @@ public final class SnapshotCodec {
 
     private static ModelRecord readModel(PublishEntry entry) {
         PublishModel p = EntryAdapter.read(entry);
+        UseModel use = EntryAdapter.read(entry.getUsage());
         return new ModelRecord(p.manifest(), p.sources(), p.minStages(), p.atMillis())
                 .withWithdrawalAt(entry.getGoneAtMillis())
                 .withDraftModel(entry.getDraftModel())
-                .withContextTokens(entry.getContextTokens());
+                .withContextTokens(entry.getContextTokens())
+                .withPinned(!entry.getOnDemand())
+                .withPhase(
+                        entry.getPhase().isEmpty()
+                                ? PublicationPhase.CURRENT
+                                : PublicationPhase.valueOf(
+                                        entry.getPhase().toUpperCase(Locale.ROOT)))
+                .withUsage(
+                        new ModelUsage(
+                                use.atMillis(),
+                                use.keepAliveMillis(),
+                                entry.getWaitingSinceMillis(),
+                                entry.getWaitedAtMillis()));
     }
 
     private static AppliedEntry write(AppliedCommand applied) {

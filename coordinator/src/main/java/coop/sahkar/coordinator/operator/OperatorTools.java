@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.operator;
 
+import coop.sahkar.coordinator.capacity.Candidate;
 import java.io.IOException;
 import java.util.List;
 import java.util.Map;
@@ -23,7 +24,8 @@ public interface OperatorTools {
                 }
 
                 @Override
-                public PublishedModel publish(String model, ProgressListener listener)
+                public PublishedModel publish(
+                        String model, boolean replace, ProgressListener listener)
                         throws IOException {
                     throw new IOException(
                             "This coordinator cannot publish models itself; use 'sahkar publish'.");
@@ -43,10 +45,21 @@ public interface OperatorTools {
      * Publishes a model to the pool. Reads the whole file once; an interrupt cancels that.
      *
      * @param model one of {@link #publishableFiles}, or a model hub reference
+     * @param replace whether it takes its name from a published model
      * @throws IOException with a message for the user, if the model cannot be fetched or served
      */
-    PublishedModel publish(String model, ProgressListener listener)
+    PublishedModel publish(String model, boolean replace, ProgressListener listener)
             throws IOException, InterruptedException;
+
+    /**
+     * Reads a model's header, without its weights. May take seconds.
+     *
+     * @param model as for {@link #publish}
+     * @throws IOException with a message for the user
+     */
+    default Candidate inspect(String model) throws IOException, InterruptedException {
+        throw new IOException("This coordinator cannot read models; use 'sahkar models fit'.");
+    }
 
     /** Receives the progress of a publication. May be called concurrently. */
     interface ProgressListener {

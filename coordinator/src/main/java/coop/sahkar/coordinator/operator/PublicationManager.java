@@ -63,14 +63,19 @@ public final class PublicationManager implements AutoCloseable {
      *
      * @throws IllegalArgumentException if too many publications are in progress
      */
-    public synchronized Publication start(String model) {
+    public Publication start(String model) {
+        return start(model, false);
+    }
+
+    /** Like {@link #start(String)}; with {@code replace}, the model takes its name from another. */
+    public synchronized Publication start(String model, boolean replace) {
         if (jobs.stream().filter(job -> !job.status().isFinished()).count() >= MAX_ACTIVE) {
             throw new IllegalArgumentException(
                     "%d models are being published already; wait for one of them."
                             .formatted(MAX_ACTIVE));
         }
         lastId++;
-        Job job = new Job(Integer.toString(lastId), model);
+        Job job = new Job(Integer.toString(lastId), model, replace);
         jobs.addFirst(job);
         Iterator<Job> oldest = jobs.descendingIterator();
         while (jobs.size() > MAX_HISTORY && oldest.hasNext()) {
@@ -108,9 +113,11 @@ public final class PublicationManager implements AutoCloseable {
     /** One publication and the thread that runs it. */
     private final class Job implements ProgressListener {
         private final Thread thread;
+        private final boolean replace;
         private Publication status;
 
-        Job(String id, String model) {
+        Job(String id, String model, boolean replace) {
+            this.replace = replace;
             status = new Publication(id, model, Step.WAITING, 0, 0, List.of(), "", "");
             thread = Thread.ofVirtual().name("publish-" + id).unstarted(this::publish);
         }
@@ -147,7 +154,7 @@ public final class PublicationManager implements AutoCloseable {
             readPermit.acquire();
             try {
                 advanceTo(Step.READING);
-                return tools.publish(status().model(), this);
+                return tools.publish(status().model(), replace, this);
             } finally {
                 readPermit.release();
             }

@@ -44,6 +44,7 @@ public final class PageFiles {
         "about.js",
         "api.js",
         "app.js",
+        "capacity.js",
         "chart.js",
         "chat.js",
         "chats.js",
@@ -76,6 +77,7 @@ public final class PageFiles {
     /** The modules of the pages that app.js imports on first use. They are not preloaded. */
     private static final String[] LAZY_FILES = {
         "account.js",
+        "checklist.js",
         "contributors.js",
         "devices.js",
         "findings.js",
@@ -91,6 +93,7 @@ public final class PageFiles {
         "record-entry.js",
         "record.js",
         "snippets.js",
+        "tabs.js",
     };
 
     private static final String NPM = "org.webjars.npm";

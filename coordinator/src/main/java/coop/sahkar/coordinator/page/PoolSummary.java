@@ -1,5 +1,8 @@
 package coop.sahkar.coordinator.page;
 
+import coop.sahkar.coordinator.capacity.ModelStates;
+import coop.sahkar.coordinator.capacity.Outages;
+import coop.sahkar.coordinator.capacity.PoolCapacity;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.ReachState;
@@ -13,6 +16,8 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.function.UnaryOperator;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -37,7 +42,7 @@ public final class PoolSummary {
             leaving += worker.getLeaving() ? 1 : 0;
             excluded += worker.getExcluded().isEmpty() ? 0 : 1;
             relayed += WorkerListing.isRelayed(worker) ? 1 : 0;
-            contributedBytes += worker.getPresent() ? WorkerListing.contributedBytes(worker) : 0;
+            contributedBytes += worker.getPresent() ? PoolCapacity.lentBytes(worker) : 0;
         }
         Map<String, Object> fields = new LinkedHashMap<>();
         fields.put("known", status.getWorkersCount());
@@ -54,8 +59,34 @@ public final class PoolSummary {
         return fields;
     }
 
+    /** Returns the accounts that {@code served_by} can name, each with its number of machines. */
+    public static Map<String, Long> owners(PoolStatus status) {
+        return status.getWorkersList().stream()
+                .filter(WorkerStatus::getOwnerVerified)
+                .collect(
+                        Collectors.groupingBy(
+                                worker -> worker.getHello().getOwner(),
+                                TreeMap::new,
+                                Collectors.counting()));
+    }
+
+    /** Returns the offline workers that may explain an outage. */
+    public static List<Map<String, Object>> absentWorkers(PoolStatus status, boolean named) {
+        return Outages.absentWorkers(status).stream()
+                .map(worker -> {
+                    Map<String, Object> fields = new LinkedHashMap<>();
+                    fields.put("name", named ? Outages.label(worker) : "");
+                    fields.put("memory_bytes", PoolCapacity.lentBytes(worker));
+                    fields.put("paused", worker.getPaused());
+                    fields.put("resumes_at", worker.getResumesAtMillis() / 1_000);
+                    return fields;
+                })
+                .toList();
+    }
+
     /** Returns every model with the number of workers that serve each layer. */
-    public static List<Map<String, Object>> models(PoolStatus status, List<ModelStatus> models) {
+    public static List<Map<String, Object>> models(
+            PoolStatus status, List<ModelStatus> models, UnaryOperator<String> redact) {
         Map<String, int[]> deltas = new TreeMap<>();
         models.forEach(model -> deltas.put(model.getModelId(), new int[model.getBlockCount() + 1]));
         for (WorkerStatus worker : status.getWorkersList()) {
@@ -67,7 +98,7 @@ public final class PoolSummary {
         List<Map<String, Object>> result = new ArrayList<>();
         for (ModelStatus model : models) {
             int[] modelDeltas = deltas.getOrDefault(model.getModelId(), new int[1]);
-            result.add(modelJson(model, modelDeltas));
+            result.add(modelJson(model, modelDeltas, redact));
         }
         return result;
     }
@@ -90,17 +121,23 @@ public final class PoolSummary {
         }
     }
 
-    private static Map<String, Object> modelJson(ModelStatus model, int[] deltas) {
+    private static Map<String, Object> modelJson(
+            ModelStatus model, int[] deltas, UnaryOperator<String> redact) {
         Map<String, Object> fields = new LinkedHashMap<>();
         fields.put("id", model.getModelId());
         fields.put("name", model.getName());
         fields.put("ready", model.getReady());
+        fields.put("state", ModelStates.label(model));
+        fields.put("load_percent", model.getLoadPercent());
+        fields.put("pinned", model.getPinned());
+        fields.put("name_is_taken", model.getNameIsTaken());
+        fields.put("needed_bytes", model.getNeededBytes());
         fields.put("quantization", model.getQuantization());
         fields.put("file_bytes", model.getFileBytes());
         fields.put("context_length", model.getContextLength());
         fields.put("block_count", model.getBlockCount());
         fields.put("holders", coverageRuns(deltas));
-        fields.put("explanation", model.getExplanation());
+        fields.put("explanation", redact.apply(model.getExplanation()));
         fields.put("withdrawn_at", model.getGoneAtMillis() / 1_000);
         return fields;
     }

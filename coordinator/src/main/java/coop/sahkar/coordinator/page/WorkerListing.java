@@ -1,6 +1,8 @@
 package coop.sahkar.coordinator.page;
 
+import coop.sahkar.coordinator.capacity.PoolCapacity;
 import coop.sahkar.proto.LinkKinds;
+import coop.sahkar.proto.v1.LinkKind;
 import coop.sahkar.proto.v1.PeerLatency;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.ReachState;
@@ -27,6 +29,7 @@ public final class WorkerListing {
 
     private List<WorkerStatus> ordered = List.of();
     private final UnaryOperator<String> displayNames;
+    private final UnaryOperator<String> labels;
     private final ToLongFunction<String> sinceMillis;
 
     /** What a worker is doing, or why it is idle, in display order. The names appear in JSON. */
@@ -57,13 +60,16 @@ public final class WorkerListing {
      * Creates a listing from a pool status.
      *
      * @param displayNames maps a worker id to the name that the viewer may see
+     * @param labels like {@code displayNames}, but to the machine's own name and its owner
      * @param sinceMillis maps a worker id to the Unix time of its last state change; 0 if unknown
      */
     public WorkerListing(
             PoolStatus status,
             UnaryOperator<String> displayNames,
+            UnaryOperator<String> labels,
             ToLongFunction<String> sinceMillis) {
         this.displayNames = displayNames;
+        this.labels = labels;
         this.sinceMillis = sinceMillis;
         this.status = status;
         this.coverageIncomplete =
@@ -88,15 +94,23 @@ public final class WorkerListing {
         return ordered;
     }
 
-    /** Returns the host and GPU memory that a worker contributes. */
-    public static long contributedBytes(WorkerStatus worker) {
-        return worker.getHello().getMemoryBytes() + worker.getCardBytes();
-    }
-
-    /** Whether other nodes currently reach the worker through a coordinator. */
+    /**
+     * Whether tokens to or from the worker pass a coordinator, because a link has not become
+     * direct.
+     */
     static boolean isRelayed(WorkerStatus worker) {
         return (worker.getPresent() || worker.getLeaving())
-                && worker.getReach() == ReachState.REACH_STATE_RELAYED;
+                && worker.getReach() == ReachState.REACH_STATE_RELAYED
+                && !hasOnlyDirectLinks(worker);
+    }
+
+    private static boolean hasOnlyDirectLinks(WorkerStatus worker) {
+        List<PeerLatency> links =
+                worker.getLatenciesList().stream().filter(link -> link.getMicros() > 0).toList();
+        // A link to an advertised endpoint says nothing about the opposite direction.
+        return links.stream().noneMatch(link -> link.getKind() == LinkKind.LINK_KIND_RELAYED)
+                && links.stream()
+                        .anyMatch(link -> link.getKind() != LinkKind.LINK_KIND_UNSPECIFIED);
     }
 
     static WorkerActivity activity(WorkerStatus worker) {
@@ -161,7 +175,8 @@ public final class WorkerListing {
     }
 
     private String searchName(WorkerStatus worker) {
-        return displayNames.apply(worker.getHello().getWorkerId()).toLowerCase(Locale.ROOT);
+        String id = worker.getHello().getWorkerId();
+        return (displayNames.apply(id) + " " + labels.apply(id)).toLowerCase(Locale.ROOT);
     }
 
     private String activityLabel(WorkerStatus worker) {
@@ -185,9 +200,12 @@ public final class WorkerListing {
         }
         Map<String, Object> fields = new LinkedHashMap<>();
         fields.put("machine", displayNames.apply(hello.getWorkerId()));
+        fields.put("name", labels.apply(hello.getWorkerId()));
+        fields.put("paused", worker.getPaused());
+        fields.put("resumes_at", worker.getResumesAtMillis() / 1_000);
         fields.put("doing", activityLabel(worker));
         fields.put("since", sinceMillis.applyAsLong(hello.getWorkerId()) / 1_000);
-        fields.put("memory_bytes", contributedBytes(worker));
+        fields.put("memory_bytes", PoolCapacity.lentBytes(worker));
         fields.put("card_bytes", worker.getCardBytes());
         fields.put("threads", hello.getThreads());
         fields.put("library", hello.getLibrary());
@@ -208,6 +226,7 @@ public final class WorkerListing {
     private Map<String, Object> linkJson(PeerLatency link) {
         Map<String, Object> fields = new LinkedHashMap<>();
         fields.put("to", displayNames.apply(link.getWorkerId()));
+        fields.put("name", labels.apply(link.getWorkerId()));
         fields.put("kind", LinkKinds.name(link.getKind()));
         fields.put("one_way_micros", link.getMicros());
         return fields;

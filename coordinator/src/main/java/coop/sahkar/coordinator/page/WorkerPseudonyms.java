@@ -6,6 +6,8 @@ import coop.sahkar.proto.v1.RepairStatus;
 import coop.sahkar.proto.v1.WorkerStatus;
 import java.nio.charset.StandardCharsets;
 import java.util.HexFormat;
+import java.util.Set;
+import java.util.regex.Pattern;
 
 /**
  * Replaces worker names with opaque pseudonyms. A pseudonym is stable while this coordinator runs,
@@ -13,6 +15,11 @@ import java.util.HexFormat;
  */
 public final class WorkerPseudonyms {
     private static final int PSEUDONYM_BYTES = 4;
+
+    private static final Pattern ADDRESS =
+            Pattern.compile(
+                    "\\b\\w+://\\S*[\\w/]|(?:\\b[\\w.-]+|\\[[\\w:.%]+]):\\d{2,5}\\b(?! UTC)");
+    private static final Pattern WORD = Pattern.compile("[\\w.-]*[\\w-]");
 
     private final HmacSecret secret;
 
@@ -36,12 +43,23 @@ public final class WorkerPseudonyms {
         return visibility == PageVisibility.NAMES ? workerId : pseudonym(workerId);
     }
 
+    /** Returns a message without addresses and without the ids of these workers. */
+    public String redact(String text, Set<String> workerIds) {
+        return WORD.matcher(ADDRESS.matcher(text).replaceAll("(address hidden)"))
+                .replaceAll(word ->
+                        workerIds.contains(word.group()) ? pseudonym(word.group()) : word.group());
+    }
+
     /** Returns the status without worker names, addresses, or messages that may contain them. */
     public PoolStatus redact(PoolStatus status) {
         PoolStatus.Builder redacted = status.toBuilder();
         for (WorkerStatus.Builder worker : redacted.getWorkersBuilderList()) {
             var hello = worker.getHelloBuilder();
-            hello.setWorkerId(pseudonym(hello.getWorkerId())).clearEndpoint().clearOwner();
+            hello.setWorkerId(pseudonym(hello.getWorkerId()))
+                    .clearEndpoint()
+                    .clearOwner()
+                    .clearName();
+            worker.clearTerms();
             worker.getLatenciesBuilderList()
                     .forEach(peer -> peer.setWorkerId(pseudonym(peer.getWorkerId())));
             worker.getShardsBuilderList()
@@ -56,6 +74,11 @@ public final class WorkerPseudonyms {
         for (RepairStatus.Builder repair : redacted.getRepairsBuilder().getLastBuilderList()) {
             var lost = repair.getLostWorkersList().stream().map(this::pseudonym).toList();
             repair.clearLostWorkers().addAllLostWorkers(lost).clearCause();
+        }
+        for (var model : redacted.getModelsBuilderList()) {
+            if (!model.getCopy().getProblem().isEmpty()) {
+                model.getCopyBuilder().setProblem("the coordinator's log has the reason");
+            }
         }
         redacted.getAuditsBuilder().clearLastOpen();
         return redacted.build();

@@ -35,7 +35,29 @@ final class CoveragePlanner {
 
     /** Returns true if the model is now covered; otherwise its shards are unchanged. */
     boolean cover(ModelAllocation model) {
-        return model.isCovered() || fillGaps(model) || buildChain(model) || replaceReplicas(model);
+        return model.isCovered()
+                || fillGaps(model)
+                || loadFromDisk(model)
+                || buildChain(model)
+                || replaceReplicas(model);
+    }
+
+    /** Requests wait for an on-demand model, so a layout that needs no download comes first. */
+    private boolean loadFromDisk(ModelAllocation model) {
+        if (!model.spec().onDemand() || !model.shards().isEmpty()) {
+            return false;
+        }
+        DiskChainFinder finder = new DiskChainFinder(model, workers, minStagesFor(model));
+        int minCells =
+                Math.max(view.minKvPositions(), model.spec().usefulPositions(view.kvPositions()));
+        for (boolean evict : List.of(false, true)) {
+            for (int cells = desiredCells(model); cells >= minCells; cells /= 2) {
+                if (finder.assign(cells, evict)) {
+                    return true;
+                }
+            }
+        }
+        return false;
     }
 
     /** Builds a new chain, with any number of stages, by evicting replicas of other models. */
@@ -174,7 +196,7 @@ final class CoveragePlanner {
         boolean tooFewStages = model.stages() < minStagesFor(model);
         int maxCells = desiredCells(model);
         boolean cacheTooSmall = model.kvCells() < maxCells / REBUILD_KV_FACTOR;
-        if (!tooFewStages && !cacheTooSmall) {
+        if ((!tooFewStages && !cacheTooSmall) || model.startsFromDisk()) {
             return;
         }
         int minCells = tooFewStages ? model.kvCells() : model.kvCells() * REBUILD_KV_FACTOR + 1;

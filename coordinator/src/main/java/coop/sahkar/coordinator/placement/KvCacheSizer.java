@@ -75,7 +75,8 @@ final class KvCacheSizer {
         return best.sizeCaches(withOwnContext);
     }
 
-    private static PlanInput cap(PlanInput input, int maxSessionPositions) {
+    /** Returns the input with no session, and no KV cache, larger than needed for this length. */
+    static PlanInput cap(PlanInput input, int maxSessionPositions) {
         List<PlanModel> shortened =
                 input.models().stream()
                         .map(model -> model.withMaxSessionPositions(maxSessionPositions))

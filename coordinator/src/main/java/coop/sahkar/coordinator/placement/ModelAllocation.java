@@ -243,4 +243,18 @@ final class ModelAllocation {
                 ? chainCells
                 : cellsBySpan.values().stream().min(Integer::compare).orElse(0);
     }
+
+    /** True if an on-demand model is about to be loaded without a download. */
+    boolean startsFromDisk() {
+        return spec.onDemand()
+                && !isServed(new Span(0, blockCount()))
+                && Chains.minStages(
+                                blockCount(),
+                                shards.stream()
+                                        .filter(shard ->
+                                                shard.worker().hasOnDisk(id(), shard.span()))
+                                        .map(PlannedShard::span)
+                                        .toList())
+                        > 0;
+    }
 }

@@ -12,6 +12,7 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
@@ -48,6 +49,9 @@ public final class PlacementController {
 
     private final ReportHistory history = new ReportHistory();
     private final PlanInputBuilder viewBuilder = new PlanInputBuilder();
+    private final LoadOrderBuilder orderBuilder = new LoadOrderBuilder();
+    private LoadOrder lastOrder = LoadOrder.EMPTY;
+    private Set<String> draining = Set.of();
     private @Nullable PlanInput lastSeen;
     private @Nullable PlanInput lastPlanned;
     private @Nullable Plan plan;
@@ -70,8 +74,9 @@ public final class PlacementController {
         observeGone(snapshot, workers);
         PlanInput view = viewBuilder.build(snapshot, workers, history);
         List<Command> proposals = new ArrayList<>();
+        LoadOrder order = orderBuilder.build(snapshot, workers, draining);
         if (isSettled(view, snapshot.nowMillis())) {
-            Plan target = planFor(view, snapshot);
+            Plan target = planFor(view, order, snapshot);
             if (snapshot.isLeader()) {
                 proposeIfChanged(snapshot, target, proposals);
             }
@@ -97,6 +102,13 @@ public final class PlacementController {
         return reasons;
     }
 
+    /**
+     * Returns the ids of the models that accept no new requests, because others wait for memory.
+     */
+    public Set<String> draining() {
+        return draining;
+    }
+
     /** Returns the number of plans made so far. */
     public long plansMade() {
         return plansMade;
@@ -114,15 +126,22 @@ public final class PlacementController {
                 || now - unsettledSinceMillis >= MAX_DEBOUNCE_MILLIS;
     }
 
-    private Plan planFor(PlanInput view, PlacementSnapshot snapshot) {
+    private Plan planFor(PlanInput view, LoadOrder order, PlacementSnapshot snapshot) {
         Plan target = plan;
-        if (target == null || !view.equals(lastPlanned)) {
+        if (target == null || !view.equals(lastPlanned) || !order.isEquivalent(lastOrder)) {
             List<String> withOwnContext =
                     snapshot.state().models().values().stream()
                             .filter(model -> model.contextTokens() > 0)
                             .map(ModelRecord::id)
                             .toList();
-            target = KvCacheSizer.plan(view.withDistances(snapshot.distances()), withOwnContext);
+            Residency.Result result =
+                    Residency.plan(
+                            view.withDistances(snapshot.distances()),
+                            order,
+                            input -> KvCacheSizer.plan(input, withOwnContext));
+            target = result.plan();
+            draining = result.draining();
+            lastOrder = order;
             plan = target;
             unavailableReasons = ShortfallMessages.explainUnavailable(view);
             plansMade++;

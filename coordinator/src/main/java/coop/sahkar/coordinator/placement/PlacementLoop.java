@@ -5,6 +5,7 @@ import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.SourceMonitor;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
+import coop.sahkar.coordinator.routing.PlanOutcome;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal;
 import coop.sahkar.coordinator.state.command.Command;
@@ -13,6 +14,7 @@ import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.proto.time.Time;
 import java.util.Optional;
+import java.util.Set;
 import java.util.SortedMap;
 import java.util.SortedSet;
 import java.util.TreeMap;
@@ -26,7 +28,7 @@ import org.slf4j.LoggerFactory;
  * Periodically passes a pool snapshot to {@link PlacementController} and proposes the commands it
  * returns. Confined to one thread.
  */
-public final class PlacementLoop implements AutoCloseable {
+public final class PlacementLoop implements PlanOutcome, AutoCloseable {
     private static final int TICK_MILLIS = 100;
     private static final Logger LOG = LoggerFactory.getLogger(PlacementLoop.class);
 
@@ -37,7 +39,9 @@ public final class PlacementLoop implements AutoCloseable {
     private final ScheduledExecutorService scheduler;
 
     private final PlacementController controller = new PlacementController();
+    private final Time time;
     private boolean wasLeader;
+    private volatile Set<String> draining = Set.of();
     private volatile boolean frozen;
     private SortedSet<String> liveWorkers = new TreeSet<>();
     private volatile SortedMap<String, String> shortfalls = new TreeMap<>();
@@ -51,6 +55,7 @@ public final class PlacementLoop implements AutoCloseable {
             Time time) {
         this.distances = (from, to) -> latencies.between(from, to, liveness.clockMillis()).micros();
         this.log = log;
+        this.time = time;
         this.liveness = liveness;
         this.sources = sources;
         this.scheduler = time.newScheduler("sahkar-placement");
@@ -74,12 +79,19 @@ public final class PlacementLoop implements AutoCloseable {
         return shortfalls.getOrDefault(modelId, "");
     }
 
-    /**
-     * Returns the problem that keeps a model from being served and needs human action; empty if
-     * none.
-     */
+    @Override
     public String reason(String modelId) {
         return reasons.getOrDefault(modelId, "");
+    }
+
+    @Override
+    public boolean isDraining(String modelId) {
+        return draining.contains(modelId);
+    }
+
+    @Override
+    public boolean isFrozen() {
+        return frozen;
     }
 
     private void tick() {
@@ -99,10 +111,12 @@ public final class PlacementLoop implements AutoCloseable {
                             sources.modelsWithoutSource(),
                             isLeader,
                             liveness.clockMillis(),
-                            distances);
+                            distances,
+                            time.unixMillis());
             var proposals = controller.decide(snapshot);
             shortfalls = controller.shortfalls();
             reasons = controller.reasons();
+            draining = frozen ? Set.of() : controller.draining();
             proposals.forEach(this::propose);
         } catch (LogUnavailableException e) {
             LOG.warn(

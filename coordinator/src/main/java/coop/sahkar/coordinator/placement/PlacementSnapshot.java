@@ -15,6 +15,7 @@ import java.util.SortedSet;
  * @param isLeader whether this coordinator may propose
  * @param nowMillis the monotonic time, on the same clock as {@code presence}
  * @param distances the latencies between workers; their changes cause no new plan
+ * @param unixMillis the time on the clock of the replicated state
  */
 public record PlacementSnapshot(
         PoolState state,
@@ -22,14 +23,15 @@ public record PlacementSnapshot(
         SortedSet<String> modelsWithoutSource,
         boolean isLeader,
         long nowMillis,
-        Distances distances) {
-    /** Creates a snapshot without latencies. */
+        Distances distances,
+        long unixMillis) {
+    /** Creates a snapshot without latencies, for a pool with a single clock. */
     public PlacementSnapshot(
             PoolState state,
             SortedMap<String, WorkerPresence> presence,
             SortedSet<String> modelsWithoutSource,
             boolean isLeader,
             long nowMillis) {
-        this(state, presence, modelsWithoutSource, isLeader, nowMillis, Distances.NONE);
+        this(state, presence, modelsWithoutSource, isLeader, nowMillis, Distances.NONE, nowMillis);
     }
 }

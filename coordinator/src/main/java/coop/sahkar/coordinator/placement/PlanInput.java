@@ -87,9 +87,7 @@ public record PlanInput(
     }
 
     PlanInput withoutDrafts() {
-        List<PlanModel> plainModels = models.stream().map(PlanModel::withoutDraft).toList();
-        return new PlanInput(
-                workers, leaving, plainModels, current, kvPositions, minKvPositions, distances);
+        return withModels(models.stream().map(PlanModel::withoutDraft).toList());
     }
 
     /** Returns a copy without the workers' recent failures. */
@@ -126,5 +124,10 @@ public record PlanInput(
                 kvPositions,
                 minKvPositions,
                 distances);
+    }
+
+    PlanInput withModels(List<PlanModel> newModels) {
+        return new PlanInput(
+                workers, leaving, newModels, current, kvPositions, minKvPositions, distances);
     }
 }

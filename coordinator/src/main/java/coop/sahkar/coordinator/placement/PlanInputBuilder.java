@@ -186,6 +186,7 @@ final class PlanInputBuilder {
                                 .memoryBytes(
                                         new Span(0, draft.manifest().blockCount()),
                                         draftPositions,
-                                        KvMode.F16));
+                                        KvMode.F16),
+                !model.pinned());
     }
 }

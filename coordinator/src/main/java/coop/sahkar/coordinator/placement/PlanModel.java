@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.placement;
 
+import coop.sahkar.coordinator.capacity.ModelSize;
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.memory.ModelFootprint;
@@ -18,6 +19,7 @@ import coop.sahkar.proto.memory.ModelFootprint;
  * @param demand approximate recent demand in tokens per second; at least 1
  * @param sessionPositions the maximum positions of one session
  * @param draftBytes the memory for a draft model at each head; 0 without one
+ * @param onDemand whether requests wait for it to load, so that shards on disk are preferred
  */
 public record PlanModel(
         String id,
@@ -29,13 +31,40 @@ public record PlanModel(
         boolean hasSource,
         long demand,
         int sessionPositions,
-        long draftBytes) {
+        long draftBytes,
+        boolean onDemand) {
 
     /** Session length is limited only by the KV cache size. */
     private static final int UNLIMITED = Integer.MAX_VALUE;
 
     public PlanModel {
         minStages = Math.min(minStages, cuts.units());
+    }
+
+    /** Creates a pinned model. */
+    public PlanModel(
+            String id,
+            String name,
+            ModelFootprint footprint,
+            Cuts cuts,
+            LlamaRelease oldestRelease,
+            int minStages,
+            boolean hasSource,
+            long demand,
+            int sessionPositions,
+            long draftBytes) {
+        this(
+                id,
+                name,
+                footprint,
+                cuts,
+                oldestRelease,
+                minStages,
+                hasSource,
+                demand,
+                sessionPositions,
+                draftBytes,
+                false);
     }
 
     /** Creates a model without a draft model or a session length limit. */
@@ -63,6 +92,11 @@ public record PlanModel(
         return positions;
     }
 
+    /** Returns the KV cache size below which an idle model should give way to this one. */
+    int usefulPositions(int policyPositions) {
+        return Math.min(ModelSize.USEFUL_POSITIONS, Math.min(sessionPositions, policyPositions));
+    }
+
     PlanModel withoutDraft() {
         return withDraft(0);
     }
@@ -88,6 +122,7 @@ public record PlanModel(
                 hasSource,
                 demand,
                 positions,
-                bytes);
+                bytes,
+                onDemand);
     }
 }

@@ -25,7 +25,7 @@ import org.jspecify.annotations.Nullable;
  * <p>Goals, by priority:
  *
  * <ol>
- *   <li>every layer of every model is covered, older models first;
+ *   <li>every layer of every model is covered, in the order of the input;
  *   <li>existing shards stay: gaps are filled by idle workers, then by others with free memory,
  *       then by evicting replicas; a model is rebuilt only if that fails;
  *   <li>KV caches have the size that the policy asks for, or half, or a quarter, and so on;
@@ -140,6 +140,20 @@ public final class Planner {
         return planner.models.stream().mapToDouble(Planner::throughput).sum();
     }
 
+    /** Covers the models once, without replicas or a handover, and returns them by id. */
+    static Map<String, ModelAllocation> cover(PlanInput input) {
+        Planner planner = new Planner(input.withoutDrafts().ignoringFailures(), false);
+        planner.cover();
+        return planner.byId;
+    }
+
+    private CoveragePlanner cover() {
+        new PlacementSeeder(input, roster, byId).seed();
+        CoveragePlanner coverage = new CoveragePlanner(input, roster.all());
+        models.forEach(coverage::cover);
+        return coverage;
+    }
+
     private static double throughput(ModelAllocation model) {
         double[][] rates = new double[model.blockCount() + 1][model.blockCount() + 1];
         for (PlannedShard shard : model.shards()) {
@@ -203,9 +217,7 @@ public final class Planner {
     }
 
     private Plan plan() {
-        new PlacementSeeder(input, roster, byId).seed();
-        CoveragePlanner coverage = new CoveragePlanner(input, roster.all());
-        models.forEach(coverage::cover);
+        CoveragePlanner coverage = cover();
         for (int round = 0; round < MAX_ROUNDS; round++) {
             List<ModelAllocation> covered =
                     models.stream().filter(ModelAllocation::isCovered).toList();
@@ -227,7 +239,9 @@ public final class Planner {
 
     private boolean refine(int round) {
         List<ModelAllocation> refinable =
-                models.stream().filter(m -> m.isCovered() || m.shards().isEmpty()).toList();
+                models.stream()
+                        .filter(m -> (m.isCovered() || m.shards().isEmpty()) && !m.startsFromDisk())
+                        .toList();
         return new PlanRefiner(refinable, roster.all(), input.minKvPositions(), input.kvPositions())
                 .refine(round == 0);
     }
@@ -265,9 +279,7 @@ public final class Planner {
     private Plan toPlan(List<ModelAllocation> uncovered) {
         SortedMap<String, List<AssignedShard>> assignments = assignments();
         for (ModelAllocation model : uncovered) {
-            shortfalls.put(
-                    model.id(),
-                    ShortfallMessages.explain(model, roster.all(), input.minKvPositions()));
+            shortfalls.put(model.id(), ShortfallMessages.explain(model, roster.all()));
         }
         keepOfflineAssignments(assignments);
         return new Plan(assignments, shortfalls);

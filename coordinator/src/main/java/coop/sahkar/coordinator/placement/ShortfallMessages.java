@@ -1,10 +1,12 @@
 package coop.sahkar.coordinator.placement;
 
+import coop.sahkar.coordinator.capacity.ModelSize;
 import coop.sahkar.coordinator.routing.Coverage;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Span;
 import java.util.List;
+import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
@@ -13,8 +15,8 @@ import java.util.stream.Collectors;
 final class ShortfallMessages {
     private static final int MAX_LISTED_WORKERS = 3;
 
-    private static final String WITHDRAW_HINT =
-            " Or remove another model with \"sahkar models withdraw NAME\", which takes effect after the pool's notice period.";
+    private static final String UNPIN_HINT =
+            " Or let a pinned model give way, with \"sahkar models unpin NAME\".";
 
     private ShortfallMessages() {}
 
@@ -22,9 +24,8 @@ final class ShortfallMessages {
      * Explains why one model is not covered.
      *
      * @param workers the live workers, with the memory that other models leave free
-     * @param kvCells the smallest useful KV cache size
      */
-    static String explain(ModelAllocation draft, List<WorkerAllocation> workers, int kvCells) {
+    static String explain(ModelAllocation draft, List<WorkerAllocation> workers) {
         PlanModel model = draft.spec();
         if (workers.isEmpty()) {
             return "%s waits for workers: none is online. Start one with \"sahkar worker\", or invite donors with \"sahkar invite\"."
@@ -43,13 +44,15 @@ final class ShortfallMessages {
         }
         List<Span> unavailable = draft.unobtainableSpans();
         if (!unavailable.isEmpty()) {
-            return unavailableMessage(model, unavailable);
+            return memoryMessage(draft, capable).map(memory -> memory + " ").orElse("")
+                    + unavailableMessage(model, unavailable);
         }
         if (capable.stream().allMatch(WorkerAllocation::atShardLimit)) {
             return "%s cannot be placed: every worker holds the maximum of %d shards. Start another worker.%s"
-                    .formatted(model.name(), Limits.MAX_ASSIGNED_SHARDS, WITHDRAW_HINT);
+                    .formatted(model.name(), Limits.MAX_ASSIGNED_SHARDS, UNPIN_HINT);
         }
-        String shortfall = capacityMessage(draft, capable, kvCells);
+        String shortfall =
+                memoryMessage(draft, capable).orElseGet(() -> layoutMessage(draft, capable));
         return capable.size() == workers.size()
                 ? shortfall
                 : "%s Of %d workers, %d %s and cannot load it."
@@ -93,28 +96,38 @@ final class ShortfallMessages {
                 .formatted(model.name(), Coverage.describe(blocks));
     }
 
-    private static String capacityMessage(
-            ModelAllocation draft, List<WorkerAllocation> workers, int kvCells) {
+    private static long neededBytes(PlanModel model) {
+        return ModelSize.of(model.footprint(), model.cuts(), model.sessionPositions(), 1)
+                .neededBytes();
+    }
+
+    /** Empty if the workers have enough memory in all. */
+    private static Optional<String> memoryMessage(
+            ModelAllocation draft, List<WorkerAllocation> workers) {
         PlanModel model = draft.spec();
-        Span all = new Span(0, draft.blockCount());
-        int stages = Math.min(workers.size(), model.cuts().units());
-        long needed =
-                draft.costs().memoryBytes(all, kvCells)
-                        + (stages - 1) * draft.costs().stageOverheadBytes(kvCells);
+        long needed = neededBytes(model);
         long free = workers.stream().mapToLong(worker -> availableBytes(worker, draft)).sum();
         if (free < needed) {
             boolean holdsOtherModels =
                     workers.stream()
                             .anyMatch(worker -> worker.shards().size() > worker.shardCount(draft));
-            return "%s needs %s more memory: it takes %s, and %s. Lend more, or start another worker.%s"
-                    .formatted(
-                            model.name(),
-                            ByteSizes.formatRoundedUp(needed - free),
-                            ByteSizes.formatRoundedUp(needed),
-                            describeMemory(workers, free),
-                            holdsOtherModels ? WITHDRAW_HINT : "");
+            return Optional.of(
+                    "%s needs %s more memory: it takes %s, and %s. Lend more, or start another worker.%s"
+                            .formatted(
+                                    model.name(),
+                                    ByteSizes.formatRoundedUp(needed - free),
+                                    ByteSizes.formatRoundedUp(needed),
+                                    describeMemory(workers, free),
+                                    holdsOtherModels ? UNPIN_HINT : ""));
         }
-        long weights = draft.costs().weightBytes(all);
+        return Optional.empty();
+    }
+
+    private static String layoutMessage(ModelAllocation draft, List<WorkerAllocation> workers) {
+        PlanModel model = draft.spec();
+        long needed = neededBytes(model);
+        long free = workers.stream().mapToLong(worker -> availableBytes(worker, draft)).sum();
+        long weights = draft.costs().weightBytes(new Span(0, draft.blockCount()));
         List<WorkerAllocation> lowOnDisk =
                 workers.stream().filter(worker -> worker.freeDiskBytes() < weights).toList();
         if (lowOnDisk.size() == workers.size()) {

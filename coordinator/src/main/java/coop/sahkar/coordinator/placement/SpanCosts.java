@@ -1,6 +1,5 @@
 package coop.sahkar.coordinator.placement;
 
-import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.ModelFootprint;
@@ -66,13 +65,6 @@ final class SpanCosts {
 
     private long memoryBytes(Span span, int kvCells, KvMode mode) {
         return footprint.memoryBytes(span, kvCells, mode) + (span.isHead() ? draftBytes : 0);
-    }
-
-    /** Returns the memory that each further stage adds to a chain. */
-    long stageOverheadBytes(int kvCells) {
-        return modes.contains(KvMode.LEGACY)
-                ? footprint.buffers().bytes(false, kvCells)
-                : footprint.computeBytes(new Span(0, 1), kvCells, ShardBuffers.MAX_ROWS);
     }
 
     /**

@@ -184,6 +184,14 @@ final class WorkerAllocation {
         return Math.max(0, disk - used);
     }
 
+    /** Returns the spans of a model that are on its disk. */
+    List<Span> spansOnDisk(String modelId) {
+        return worker.onDisk().stream()
+                .filter(held -> held.modelId().equals(modelId))
+                .map(HeldShard::span)
+                .toList();
+    }
+
     boolean hasOnDisk(String modelId, Span span) {
         return worker.onDisk().contains(new HeldShard(modelId, span));
     }

@@ -4,6 +4,7 @@ import coop.sahkar.coordinator.liveness.LeaseTable;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RelayEndpoint;
 import coop.sahkar.proto.time.Time;
+import io.netty.util.NetUtil;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.util.ArrayList;
@@ -247,6 +248,11 @@ public final class RelayManager implements AutoCloseable {
             }
             return Optional.of(proxy.address());
         }
+    }
+
+    /** Returns the {@link #proxyAddress} as {@code host:port}. */
+    public Optional<String> proxyEndpoint(String workerId) {
+        return proxyAddress(workerId).map(NetUtil::toSocketAddressString);
     }
 
     private void closeIdleTunnels() {

@@ -6,6 +6,15 @@ public enum RouteOutlook {
     NONE,
     /** The placement is changing, or about to change, so that the model is served again. */
     HEALING,
+    /**
+     * Like {@link #HEALING}; a repair that runs out of time should then wait as for {@link
+     * #LOADING}.
+     */
+    RELOADING,
+
+    /** The model is not loaded. A route will exist if the request waits, and asks for the model. */
+    LOADING,
+
     /** No route keeps the session's head, but there is one with a different head. */
     ANOTHER_HEAD
 }

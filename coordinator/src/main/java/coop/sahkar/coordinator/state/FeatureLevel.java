@@ -65,8 +65,11 @@ public final class FeatureLevel {
     /** Adds prefix cache lifetimes above ten minutes, and a context length per model. */
     public static final int SHARING = 15;
 
+    /** Adds models on demand, replacing a model, aliases, machine names and saved addresses. */
+    public static final int ON_DEMAND = 16;
+
     /** The highest level that this release supports. */
-    public static final int SUPPORTED = SHARING;
+    public static final int SUPPORTED = ON_DEMAND;
 
     /** The longest prefix cache lifetime that releases before {@link #SHARING} can read. */
     private static final int SHORT_PREFIX_CACHE_MILLIS = 10 * 60 * 1000;
@@ -80,6 +83,9 @@ public final class FeatureLevel {
 
     /** Returns the level that the pool needs before a policy setting can be changed. */
     public static int requiredForSetting(String name) {
+        if (name.startsWith("aliases.") || name.startsWith("models.")) {
+            return ON_DEMAND;
+        }
         if (name.startsWith("votes.")) {
             return name.equals("votes.quorum_scale") ? RECORD : VOTES;
         }

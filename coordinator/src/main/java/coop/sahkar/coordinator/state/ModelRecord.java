@@ -15,6 +15,9 @@ import java.util.stream.Stream;
  * @param withdrawnAtMillis the Unix time of its withdrawal; 0 if none is scheduled
  * @param draftModelId the published draft model for speculative decoding; empty for none
  * @param contextTokens the context length that an operator has set; 0 for the policy's
+ * @param pinned whether it stays loaded when another model needs its memory
+ * @param phase whether it has been served, and whether its name refers to it
+ * @param usage its recent requests, which are not recorded while it is pinned
  */
 public record ModelRecord(
         ModelManifest manifest,
@@ -24,7 +27,10 @@ public record ModelRecord(
         long publishedAtMillis,
         long withdrawnAtMillis,
         String draftModelId,
-        int contextTokens) {
+        int contextTokens,
+        boolean pinned,
+        PublicationPhase phase,
+        ModelUsage usage) {
     /** The maximum number of sources per model. */
     public static final int MAX_SOURCES = 64;
 
@@ -32,10 +38,21 @@ public record ModelRecord(
         sources = List.copyOf(sources);
     }
 
-    /** Creates a newly published model. */
+    /** Creates a pinned model, as every publication before {@link FeatureLevel#ON_DEMAND} did. */
     public ModelRecord(
             ModelManifest manifest, List<String> sources, int minStages, long publishedAtMillis) {
-        this(manifest, Footprints.of(manifest), sources, minStages, publishedAtMillis, 0, "", 0);
+        this(
+                manifest,
+                Footprints.of(manifest),
+                sources,
+                minStages,
+                publishedAtMillis,
+                0,
+                "",
+                0,
+                true,
+                PublicationPhase.CURRENT,
+                ModelUsage.NONE);
     }
 
     /** Returns a copy with another withdrawal time; 0 cancels the withdrawal. */
@@ -48,7 +65,10 @@ public record ModelRecord(
                 publishedAtMillis,
                 unixMillis,
                 draftModelId,
-                contextTokens);
+                contextTokens,
+                pinned,
+                phase,
+                usage);
     }
 
     /** Returns a copy with another draft model; empty for none. */
@@ -61,7 +81,10 @@ public record ModelRecord(
                 publishedAtMillis,
                 withdrawnAtMillis,
                 modelId,
-                contextTokens);
+                contextTokens,
+                pinned,
+                phase,
+                usage);
     }
 
     /** Returns a copy with another context length; 0 for the policy's. */
@@ -74,7 +97,10 @@ public record ModelRecord(
                 publishedAtMillis,
                 withdrawnAtMillis,
                 draftModelId,
-                tokens);
+                tokens,
+                pinned,
+                phase,
+                usage);
     }
 
     /** True if the model is withdrawn. Generations in progress may still finish. */
@@ -115,6 +141,36 @@ public record ModelRecord(
                 publishedAtMillis,
                 withdrawnAtMillis,
                 draftModelId,
-                contextTokens);
+                contextTokens,
+                pinned,
+                phase,
+                usage);
+    }
+
+    public ModelRecord withPinned(boolean newPinned) {
+        return with(newPinned, phase, usage);
+    }
+
+    public ModelRecord withPhase(PublicationPhase newPhase) {
+        return with(pinned, newPhase, usage);
+    }
+
+    public ModelRecord withUsage(ModelUsage newUsage) {
+        return with(pinned, phase, newUsage);
+    }
+
+    private ModelRecord with(boolean newPinned, PublicationPhase newPhase, ModelUsage newUsage) {
+        return new ModelRecord(
+                manifest,
+                footprint,
+                sources,
+                minStages,
+                publishedAtMillis,
+                withdrawnAtMillis,
+                draftModelId,
+                contextTokens,
+                newPinned,
+                newPhase,
+                newUsage);
     }
 }

@@ -7,6 +7,8 @@ import coop.sahkar.governance.Policy;
 import coop.sahkar.governance.PolicySettings;
 import coop.sahkar.governance.ledger.AccountName;
 import coop.sahkar.governance.ledger.Ledger;
+import coop.sahkar.governance.vote.Motion;
+import coop.sahkar.governance.vote.Proposal;
 import coop.sahkar.governance.vote.ProposalRegistry;
 import coop.sahkar.proto.Tickets;
 import coop.sahkar.proto.tls.Role;
@@ -158,7 +160,34 @@ public record PoolState(
         if (exact != null) {
             return List.of(exact);
         }
-        String name = ModelNames.stripLatestTag(idOrName);
-        return models.values().stream().filter(m -> m.manifest().name().equals(name)).toList();
+        return ModelNames.match(
+                idOrName, models.values(), ModelRecord::id, model -> model.phase().hasName());
+    }
+
+    /**
+     * Returns the Unix time at which a model's keep-alive ends, within the policy's limit; 0 if it
+     * has none.
+     */
+    public long expiresAtMillis(ModelRecord model) {
+        ModelUsage usage = model.usage();
+        long minMillis = 1_000L * accounts.access().models().minKeepAliveSeconds();
+        return model.pinned() || usage.keepAliveMillis() == ModelUsage.NO_KEEP_ALIVE
+                ? 0
+                : usage.usedAtMillis() + Math.max(minMillis, usage.keepAliveMillis());
+    }
+
+    /** True if this proposal lets its model take the name of another. */
+    public boolean isAdoptedAsReplacement(String proposalId) {
+        Proposal proposal = assembly.proposals().get(proposalId);
+        return proposal != null && proposal.motion().kind() == Motion.Kind.REPLACE;
+    }
+
+    /** True if another model is about to take this one's name. */
+    public boolean isBeingReplaced(ModelRecord model) {
+        return model.phase().hasName()
+                && models.values().stream()
+                        .anyMatch(other ->
+                                other.phase() == PublicationPhase.REPLACING
+                                        && other.manifest().name().equals(model.manifest().name()));
     }
 }

@@ -16,6 +16,7 @@ import coop.sahkar.proto.LlamaRelease;
  * @param threads its compute threads
  * @param registeredAtMillis the Unix time of this registration
  * @param owner the self-declared ledger account that it earns for; empty for an account of its own
+ * @param name the machine's display name; empty for none
  */
 public record WorkerRecord(
         String id,
@@ -26,7 +27,8 @@ public record WorkerRecord(
         long decodeBytesPerSecond,
         int threads,
         long registeredAtMillis,
-        String owner) {
+        String owner,
+        String name) {
 
     private static final int MAX_TEXT_CHARS = 256;
 
@@ -44,7 +46,32 @@ public record WorkerRecord(
         require(memoryBytes >= 0, "memory_bytes", memoryBytes);
         require(decodeBytesPerSecond >= 0, "decode_bytes_per_second", decodeBytesPerSecond);
         require(AccountName.isValidOwner(owner), "owner", owner);
+        require(name.matches(Limits.MACHINE_NAME), "name", name);
         require(threads >= 1 && threads <= 4096, "threads", threads);
+    }
+
+    /** Creates a worker without a name. */
+    public WorkerRecord(
+            String id,
+            String endpoint,
+            String software,
+            String library,
+            long memoryBytes,
+            long decodeBytesPerSecond,
+            int threads,
+            long registeredAtMillis,
+            String owner) {
+        this(
+                id,
+                endpoint,
+                software,
+                library,
+                memoryBytes,
+                decodeBytesPerSecond,
+                threads,
+                registeredAtMillis,
+                owner,
+                "");
     }
 
     /** Creates a worker without an owner. */
@@ -66,6 +93,7 @@ public record WorkerRecord(
                 decodeBytesPerSecond,
                 threads,
                 registeredAtMillis,
+                "",
                 "");
     }
 
@@ -89,7 +117,23 @@ public record WorkerRecord(
                 decodeBytesPerSecond,
                 threads,
                 millis,
-                owner);
+                owner,
+                name);
+    }
+
+    /** Returns a copy that coordinators below {@link FeatureLevel#ON_DEMAND} store the same way. */
+    public WorkerRecord withoutName() {
+        return new WorkerRecord(
+                id,
+                endpoint,
+                software,
+                library,
+                memoryBytes,
+                decodeBytesPerSecond,
+                threads,
+                registeredAtMillis,
+                owner,
+                "");
     }
 
     private static void require(boolean condition, String field, Object value) {

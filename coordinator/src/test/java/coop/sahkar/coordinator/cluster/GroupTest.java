@@ -36,6 +36,7 @@ import java.net.InetAddress;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
@@ -151,7 +152,7 @@ class GroupTest {
         Coordinator coordinator = node(id).coordinator();
         coordinator.announce("10.0.0.7:7311");
         await().until(() -> gateway(id).equals("10.0.0.7:7311"));
-        coordinator.announce(node(id).address(), true);
+        coordinator.announce(node(id).address(), true, new TreeMap<>());
         await().until(() -> gateway(id).equals(node(id).address()));
     }
 
@@ -174,13 +175,14 @@ class GroupTest {
     private void assertBackupRestores(String source) {
         byte[] backup = PoolBackup.write(node(source).coordinator().pool().state());
         Path target = directory.resolve("restored");
-        BackupRestorer.restore(target, "r", backup, time);
-        assertThatThrownBy(() -> BackupRestorer.restore(target, "r", backup, time))
+        BackupRestorer.restore(target, "r", backup, Map.of(), time);
+        assertThatThrownBy(() -> BackupRestorer.restore(target, "r", backup, Map.of(), time))
                 .hasMessageContaining("is not empty");
         byte[] corrupt = backup.clone();
         corrupt[corrupt.length - 1]++;
-        assertThatThrownBy(
-                        () -> BackupRestorer.restore(directory.resolve("torn"), "r", corrupt, time))
+        assertThatThrownBy(() ->
+                        BackupRestorer.restore(
+                                directory.resolve("torn"), "r", corrupt, Map.of(), time))
                 .hasMessageContaining("damaged");
         try (Node restored = open("r", target, "")) {
             var before = node(source).coordinator().pool().state();

@@ -13,6 +13,7 @@ import coop.sahkar.governance.Tier;
 import coop.sahkar.testing.TestDefaults;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Map;
 
 /**
  * Programs for {@link CrashRunner} that cover a coordinator's file operations other than the log.
@@ -73,6 +74,7 @@ final class CoordinatorScenarios {
                 folder.resolve("data"),
                 "c1",
                 PoolBackup.write(stateWithWorkers(2)),
+                Map.of(),
                 TestDefaults.TIME);
     }
 

@@ -39,7 +39,7 @@ class PublicationManagerTest {
         }
 
         @Override
-        public PublishedModel publish(String model, ProgressListener progress)
+        public PublishedModel publish(String model, boolean replace, ProgressListener progress)
                 throws IOException, InterruptedException {
             if (model.equals("nonsense")) {
                 throw new IOException("There is no such model.");

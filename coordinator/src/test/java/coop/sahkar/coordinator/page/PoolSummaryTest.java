@@ -68,7 +68,7 @@ class PoolSummaryTest {
         assertThat(activities(status.toBuilder().addModels(model).build())).contains("spare");
         model.addMissing(SpanMessage.newBuilder().setFirst(4).setEnd(8));
         assertThat(activities(status.toBuilder().addModels(model).build())).contains("waiting");
-        WorkerListing listing = new WorkerListing(status, id -> id, _ -> 0);
+        WorkerListing listing = new WorkerListing(status, id -> id, id -> id, _ -> 0);
         assertThat(listing.page(0, 10, "Z").get("total")).isEqualTo(1);
         assertThat(listing.page(0, 10, "excluded").toString()).contains("machine=w,");
     }
@@ -79,7 +79,7 @@ class PoolSummaryTest {
         worker.getHelloBuilder().setMemoryBytes(4_000);
         PoolStatus status = PoolStatus.newBuilder().addWorkers(worker.setCardBytes(24_000)).build();
         assertThat(PoolSummary.workerTotals(status)).containsEntry("lent_bytes", 28_000L);
-        assertThat(new WorkerListing(status, id -> id, _ -> 0).page(0, 1, "").toString())
+        assertThat(new WorkerListing(status, id -> id, id -> id, _ -> 0).page(0, 1, "").toString())
                 .contains("memory_bytes=28000, card_bytes=24000");
         assertThat(StatusFields.of(status).toString())
                 .contains("memory_bytes=28000, card_bytes=24000");
@@ -100,13 +100,13 @@ class PoolSummaryTest {
                         .build();
         assertThat(PoolSummary.workerTotals(status)).containsEntry("relayed", 1);
         Map<String, Object> found =
-                new WorkerListing(status, id -> id, _ -> 0).page(0, 10, "relayed");
+                new WorkerListing(status, id -> id, id -> id, _ -> 0).page(0, 10, "relayed");
         assertThat(found).containsEntry("total", 1);
         assertThat(found.toString()).contains("machine=b,", "relayed=true");
     }
 
     private static List<Object> activities(PoolStatus status) {
-        WorkerListing listing = new WorkerListing(status, id -> id, _ -> 0);
+        WorkerListing listing = new WorkerListing(status, id -> id, id -> id, _ -> 0);
         List<Object> activities = new ArrayList<>();
         for (Object machine : (List<?>) listing.page(0, 10, "").getOrDefault("data", List.of())) {
             activities.add(((Map<?, ?>) machine).get("doing"));
@@ -115,7 +115,9 @@ class PoolSummaryTest {
     }
 
     private static Object coverage(PoolStatus status) {
-        return PoolSummary.models(status, List.of(MODEL)).getFirst().getOrDefault("holders", "");
+        return PoolSummary.models(status, List.of(MODEL), text -> text)
+                .getFirst()
+                .getOrDefault("holders", "");
     }
 
     private static WorkerStatus worker(String id, int first, int end, ShardState state) {

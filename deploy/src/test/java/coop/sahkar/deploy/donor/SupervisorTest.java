@@ -2,6 +2,8 @@ package coop.sahkar.deploy.donor;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.proto.v1.DonorTerms;
+import coop.sahkar.proto.v1.PoolNotice;
 import coop.sahkar.testing.ManualTime;
 import coop.sahkar.worker.agent.config.WorkerException;
 import java.nio.file.Files;
@@ -12,6 +14,7 @@ import java.time.Instant;
 import java.time.LocalDate;
 import java.time.ZoneOffset;
 import java.util.ArrayList;
+import java.util.BitSet;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
@@ -38,6 +41,9 @@ class SupervisorTest {
         @Nullable Controls runningWith;
         int starts;
         long stopsInSeconds;
+        long resumesInSeconds = -1;
+        DonorTerms terms = DonorTerms.getDefaultInstance();
+        PoolNotice notice = PoolNotice.getDefaultInstance();
         long tokens;
         long bytes;
         boolean moved;
@@ -70,6 +76,26 @@ class SupervisorTest {
         @Override
         public void announceStop(long inSeconds) {
             stopsInSeconds = inSeconds;
+        }
+
+        @Override
+        public void announceTerms(DonorTerms announced) {
+            terms = announced;
+        }
+
+        @Override
+        public void announcePause(long inSeconds) {
+            resumesInSeconds = inSeconds;
+        }
+
+        @Override
+        public PoolNotice notice() {
+            return notice;
+        }
+
+        @Override
+        public String layers() {
+            return "";
         }
 
         @Override
@@ -343,5 +369,29 @@ class SupervisorTest {
         supervisor.tick();
         assertThat(worker.runningWith).isNull();
         assertThat(worker.starts).isOne();
+    }
+
+    @Test
+    void thePoolLearnsItsHoursAndWhenItReturns() throws Exception {
+        set(Limit.HOURS, "11am-1pm");
+        set(Limit.UNLOAD_IDLE, "10m");
+
+        BitSet open = BitSet.valueOf(worker.terms.getOpenHours().toByteArray());
+        assertThat(open.cardinality()).isEqualTo(14);
+        assertThat(open.get(0, 24).stream()).containsExactly(11, 12);
+        assertThat(worker.terms.getUnloadIdleSeconds()).isEqualTo(600);
+        assertThat(after(Duration.ofHours(1))).startsWith("Paused");
+        assertThat(worker.resumesInSeconds).isEqualTo(22 * 3600);
+    }
+
+    @Test
+    void aPauseNamesTheModelsThatItTakesDown() throws Exception {
+        worker.notice = PoolNotice.newBuilder().addDependentModels("tiny").build();
+
+        change(controls -> controls.withPauseUntil(Controls.FOREVER));
+
+        assertThat(worker.resumesInSeconds).isZero();
+        assertThat(WorkerState.read(folder).orElseThrow().pauseWarning())
+                .isEqualTo("Without this machine, the pool cannot serve tiny.");
     }
 }

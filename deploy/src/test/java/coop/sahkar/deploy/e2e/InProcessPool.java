@@ -57,6 +57,8 @@ final class InProcessPool extends Pool {
         }
     }
 
+    private long workerMemoryBytes = WORKER_MEMORY_BYTES;
+
     private InProcessPool(Path scratch, Member first, ManualTime time) {
         super(scratch, LOOPBACK, first.gateway().port());
         this.time = time;
@@ -82,6 +84,16 @@ final class InProcessPool extends Pool {
     private static CoordinatorOptions options(Path scratch, String id) {
         return CoordinatorOptions.single(id, scratch.resolve(id).resolve("coordinator"))
                 .withStartTimeout((int) TestDefaults.HANG.toMillis());
+    }
+
+    /** Sets the memory that workers lend from now on. */
+    void lend(long bytes) {
+        workerMemoryBytes = bytes;
+    }
+
+    /** The workers, in the order in which they started. */
+    List<WorkerNode> workers() {
+        return workers;
     }
 
     /** Restarts the only coordinator on its port. */
@@ -139,7 +151,7 @@ final class InProcessPool extends Pool {
                         .home(Distribution.folder())
                         .codecs(codecs)
                         .threads(1)
-                        .memoryBytes(WORKER_MEMORY_BYTES)
+                        .memoryBytes(workerMemoryBytes)
                         .decodeBytesPerSecond(WORKER_SPEED)
                         .build();
         return WorkerNode.start(options, WorkerListener.NONE, time);

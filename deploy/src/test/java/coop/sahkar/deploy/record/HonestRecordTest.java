@@ -134,7 +134,7 @@ class HonestRecordTest {
         Motion.Kind kind = pick(List.of(Motion.Kind.values()));
         return switch (kind) {
             case POLICY, OVERTURN -> Motion.POLICY;
-            case PUBLISH, WITHDRAW -> new Motion(kind, model.id());
+            case PUBLISH, REPLACE, WITHDRAW -> new Motion(kind, model.id());
             case ADMIT -> new Motion(kind, name + "," + pick(NAMES));
             case EXPEL, APPOINT, RECALL -> new Motion(kind, name);
         };

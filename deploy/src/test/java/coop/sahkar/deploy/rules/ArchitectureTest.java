@@ -35,6 +35,8 @@ class ArchitectureTest {
         "coop.sahkar.proto..",
         "coop.sahkar.client..",
         "coop.sahkar.coordinator",
+        "coop.sahkar.coordinator.alerts..",
+        "coop.sahkar.coordinator.capacity..",
         "coop.sahkar.coordinator.cluster..",
         "coop.sahkar.coordinator.control..",
         "coop.sahkar.coordinator.gateway..",

@@ -82,15 +82,18 @@ class CopyMethodsTest {
     /** Valid instances of classes that reject random fields. */
     private static final Map<String, RandomValues.Example> EXAMPLES =
             Map.of(
-                    "Layout", CopyMethodsTest::layout,
-                    "MerkleLog", random -> MerkleLog.EMPTY.append(random.text()),
-                    "RandomModel", _ -> RandomModel.small(Architecture.LLAMA, TensorType.F32, 1),
+                    "Layout",
+                    CopyMethodsTest::layout,
+                    "MerkleLog",
+                    random -> MerkleLog.EMPTY.append(random.text()),
+                    "RandomModel",
+                    _ -> RandomModel.small(Architecture.LLAMA, TensorType.F32, 1),
                     "SigningKey",
-                            random ->
-                                    new SigningKey(
-                                            P256_PREFIX + "%085dA".formatted(random.number())),
-                    "Ticket", CopyMethodsTest::ticket,
-                    "WorkerRecord", _ -> new WorkerRecord("w", "host:1", "", "", 1, 1, 1, 1, ""));
+                    random -> new SigningKey(P256_PREFIX + "%085dA".formatted(random.number())),
+                    "Ticket",
+                    CopyMethodsTest::ticket,
+                    "WorkerRecord",
+                    CopyMethodsTest::worker);
 
     /** Arguments for methods that reject random ones, given the instance. */
     private static final Map<String, BiFunction<RandomValues, Object, List<Object>>> ARGUMENTS =
@@ -106,6 +109,12 @@ class CopyMethodsTest {
                                     route(random, ((Ticket) ticket).blockCount())));
 
     private final RandomValues random = new RandomValues(EXAMPLES);
+
+    private static WorkerRecord worker(RandomValues random) {
+        int n = 1 + (int) (random.number() % 4000);
+        return new WorkerRecord(
+                "w" + n, "host:" + n, "s" + n, "l" + n, n, n, n, n, "o" + n, "m" + n);
+    }
 
     /** Its constructor asks each model for the size of its weights. */
     private static Object layout(RandomValues random) throws ReflectiveOperationException {

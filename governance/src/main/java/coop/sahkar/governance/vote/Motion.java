@@ -34,7 +34,10 @@ public record Motion(Kind kind, String subject) {
         /** An operator's name. */
         RECALL,
         /** The index of an operator's action, or of a key replacement request, in the record. */
-        OVERTURN;
+        OVERTURN,
+
+        /** Like {@link #PUBLISH}, for a model that takes its name from a published one. */
+        REPLACE;
 
         /** The lower-case name in the API, the log and the record. */
         public String label() {

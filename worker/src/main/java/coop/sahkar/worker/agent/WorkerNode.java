@@ -7,11 +7,14 @@ import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.Assignment;
+import coop.sahkar.proto.v1.DonorTerms;
 import coop.sahkar.proto.v1.HeldShard;
 import coop.sahkar.proto.v1.MeasurePeers;
+import coop.sahkar.proto.v1.PoolNotice;
 import coop.sahkar.proto.v1.RendezvousCall;
 import coop.sahkar.proto.v1.Revocations;
 import coop.sahkar.proto.v1.Welcome;
+import coop.sahkar.proto.v1.WorkerLeaving;
 import coop.sahkar.proto.v1.WorkerReport;
 import coop.sahkar.worker.agent.config.Backoff;
 import coop.sahkar.worker.agent.config.DetachCause;
@@ -90,7 +93,6 @@ public final class WorkerNode implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(WorkerNode.class);
     private static final long DRAIN_MILLIS = 60_000;
     private static final long CLOSING_DRAIN_MILLIS = 3_000;
-    private static final String STOP_REASON = "the donor has stopped the worker";
 
     private static final int ALL_LAYERS = 999;
     private static final Backoff RETRY = new Backoff(5_000, 300_000);
@@ -121,6 +123,10 @@ public final class WorkerNode implements AutoCloseable {
     private final Ring ring;
     private final WorkerDrain drain;
     private volatile long stopsInSeconds;
+    private volatile DonorTerms terms = DonorTerms.getDefaultInstance();
+    private volatile PoolNotice notice = PoolNotice.getDefaultInstance();
+    private volatile WorkerLeaving farewell =
+            WorkerLeaving.newBuilder().setReason("the donor has stopped the worker").build();
 
     /**
      * Starts a worker. Returns once it listens; it connects to coordinators and loads shards in the
@@ -234,6 +240,7 @@ public final class WorkerNode implements AutoCloseable {
     private ControlLinks newControlLinks(LlamaLibrary library, RandomGenerator random) {
         return new ControlLinks(
                 self.hello(library.hasFlashAttention()).toBuilder()
+                        .setName(options.machineName())
                         .setTailKey(ring.directory().tailKey().publicKey())
                         .setEncoders(LlamaEncoder.isSupportedBy(library))
                         .build(),
@@ -401,6 +408,30 @@ public final class WorkerNode implements AutoCloseable {
         stopsInSeconds = inSeconds;
     }
 
+    /** Tells the coordinators, with the next report, when the donor lends this machine. */
+    public void announceTerms(DonorTerms newTerms) {
+        terms = newTerms;
+    }
+
+    /**
+     * Marks the coming {@link #leave} as a pause.
+     *
+     * @param resumesInSeconds 0 if that is not known
+     */
+    public void announcePause(long resumesInSeconds) {
+        farewell =
+                WorkerLeaving.newBuilder()
+                        .setReason("the worker is paused")
+                        .setPaused(true)
+                        .setResumesInSeconds(Math.clamp(resumesInSeconds, 0, Integer.MAX_VALUE))
+                        .build();
+    }
+
+    /** What a coordinator last said about the pool. */
+    public PoolNotice notice() {
+        return notice;
+    }
+
     private WorkerReport.Builder report() {
         WorkerReport.Builder report =
                 WorkerReport.newBuilder()
@@ -408,6 +439,7 @@ public final class WorkerNode implements AutoCloseable {
                         .setDiskBytes(store.capacityBytes())
                         .setCardBytes(gpus.lentBytes())
                         .setCardBytesPerSecond(gpuBytesPerSecond)
+                        .setTerms(terms)
                         .setStopsInSeconds(Math.clamp(stopsInSeconds, 0, Integer.MAX_VALUE));
         host.shards().forEach(shard -> report.addShards(shard.toReport()));
         store.shards().stream()
@@ -487,6 +519,11 @@ public final class WorkerNode implements AutoCloseable {
         }
 
         @Override
+        public void onNotice(PoolNotice newNotice) {
+            notice = newNotice;
+        }
+
+        @Override
         public void onClock(String coordinator, long unixMillis) {
             time.synchronize(coordinator, unixMillis);
         }
@@ -520,7 +557,7 @@ public final class WorkerNode implements AutoCloseable {
      */
     public boolean leave(long timeoutMillis, Consumer<List<ShardKey>> onStillServing)
             throws InterruptedException {
-        links.announceLeaving(STOP_REASON);
+        links.announceLeaving(farewell);
         return drain.drain(timeoutMillis, onStillServing);
     }
 
@@ -541,7 +578,7 @@ public final class WorkerNode implements AutoCloseable {
                 stopped.await();
                 return;
             }
-            links.announceLeaving(STOP_REASON);
+            links.announceLeaving(farewell);
             if (!drain.drainImmediately(CLOSING_DRAIN_MILLIS)) {
                 LOG.info("aborting the sessions that are still running");
             }
@@ -549,7 +586,7 @@ public final class WorkerNode implements AutoCloseable {
             Thread.currentThread().interrupt();
         }
         if (first) {
-            links.leave(STOP_REASON);
+            links.leave(farewell);
             closeAll(opened);
             stopped.countDown();
         }

@@ -31,6 +31,7 @@ import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.LongConsumer;
+import java.util.stream.Stream;
 
 /** Downloads shards of published models to local disk. Thread-safe. */
 public final class ShardStore {
@@ -120,6 +121,14 @@ public final class ShardStore {
     public static Piece keyValues(ModelManifest manifest) {
         KeyValueSection section = manifest.keyValues();
         return new Piece(Piece.KEY_VALUES, section.offset(), section.bytes(), section.sha256());
+    }
+
+    /** Returns every piece of a model. */
+    public static List<Piece> pieces(ModelManifest manifest) {
+        return Stream.concat(
+                        Stream.of(keyValues(manifest)),
+                        manifest.tensors().stream().map(ShardStore::piece))
+                .toList();
     }
 
     public static Piece piece(TensorEntry tensor) {

@@ -15,6 +15,7 @@ import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.coordinator.state.NodeRecord;
+import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.coordinator.state.rules.ClaimRules;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.proto.tls.Role;
@@ -114,8 +115,13 @@ public final class AccountRoutes {
         ObjectNode json = Json.object().put("object", "list");
         ArrayNode data = json.putArray("data");
         for (NodeRecord node : nodes) {
+            WorkerRecord worker = accounts.localState().workers().get(node.id());
             data.addObject()
                     .put("id", node.id())
+                    .put(
+                            "name",
+                            worker == null || worker.name().isEmpty() ? node.id() : worker.name())
+                    .put("memory_bytes", worker == null ? 0 : worker.memoryBytes())
                     .put("joined_at", node.joinedAtMillis() / 1_000)
                     .put(
                             "unclaimed_micros",

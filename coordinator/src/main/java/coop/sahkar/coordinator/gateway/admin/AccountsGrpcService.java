@@ -43,6 +43,8 @@ import coop.sahkar.proto.v1.SetContextLengthReply;
 import coop.sahkar.proto.v1.SetContextLengthRequest;
 import coop.sahkar.proto.v1.SetDraftModelReply;
 import coop.sahkar.proto.v1.SetDraftModelRequest;
+import coop.sahkar.proto.v1.SetPinnedReply;
+import coop.sahkar.proto.v1.SetPinnedRequest;
 import coop.sahkar.proto.v1.SetPolicyRequest;
 import coop.sahkar.proto.v1.UsageReply;
 import coop.sahkar.proto.v1.UsageRequest;
@@ -247,6 +249,19 @@ public final class AccountsGrpcService extends AccountsGrpc.AccountsImplBase {
                             .setTokens(r.getTokens())
                             .build();
                 });
+    }
+
+    @Override
+    public void setPinned(SetPinnedRequest r, StreamObserver<SetPinnedReply> out) {
+        respond(
+                out,
+                caller ->
+                        SetPinnedReply.newBuilder()
+                                .setModelId(
+                                        accessControl
+                                                .accounts()
+                                                .setPinned(caller, r.getModel(), r.getPinned()))
+                                .build());
     }
 
     @Override

@@ -16,13 +16,16 @@ import coop.sahkar.coordinator.gateway.core.GatewayPool;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
+import coop.sahkar.coordinator.gateway.core.PublicAddress;
 import coop.sahkar.coordinator.gateway.http.ApiPaths;
+import coop.sahkar.coordinator.identity.CaBootstrap;
 import coop.sahkar.coordinator.state.rules.SignupRules;
 import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Invitation;
 import coop.sahkar.governance.Role;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Optional;
 import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
@@ -69,13 +72,10 @@ public final class InvitationRoutes {
 
     private HttpResponse about() {
         AccessPolicy access = pool.accessControl().accounts().policy().access();
-        String name = access.profile().name();
+
         ObjectNode json = Json.object().put("object", "about");
-        json.put(
-                "name",
-                name.isEmpty()
-                        ? pool.transport().tls().map(tls -> tls.self().coop()).orElse("")
-                        : name);
+        json.put("name", displayName(access));
+        json.put("named", !access.profile().name().isEmpty());
         json.put("description", access.profile().description());
         json.put("contact", access.profile().contact());
         json.put("base_url", options.baseUrl(pool));
@@ -86,6 +86,19 @@ public final class InvitationRoutes {
                 "ca_certificate",
                 pool.transport().tls().map(tls -> tls.credentials().authorityPem()).orElse(null));
         return Json.response(200, json);
+    }
+
+    /** A co-operative whose founder chose no name goes by its public address, if it has one. */
+    private String displayName(AccessPolicy access) {
+        return Optional.of(access.profile().name())
+                .filter(name -> !name.isEmpty())
+                .or(() ->
+                        pool.transport()
+                                .tls()
+                                .map(tls -> tls.self().coop())
+                                .filter(name -> !name.equals(CaBootstrap.DEFAULT_NAME)))
+                .or(() -> Optional.ofNullable(options.publicAddress()).map(PublicAddress::host))
+                .orElse("");
     }
 
     private HttpResponse create(AdminRequest request) {

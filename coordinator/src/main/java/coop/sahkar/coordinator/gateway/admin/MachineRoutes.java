@@ -4,6 +4,7 @@ import com.linecorp.armeria.common.HttpMethod;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.HttpService;
 import coop.sahkar.coordinator.accounts.AccountService;
+import coop.sahkar.coordinator.capacity.ModelStates;
 import coop.sahkar.coordinator.control.LeaderLoop;
 import coop.sahkar.coordinator.gateway.admin.AdminEndpoint.AdminRequest;
 import coop.sahkar.coordinator.gateway.core.GatewayPool;
@@ -15,6 +16,7 @@ import coop.sahkar.coordinator.operator.OperatorTools;
 import coop.sahkar.coordinator.operator.Publication;
 import coop.sahkar.coordinator.operator.PublicationManager;
 import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.v1.ModelState;
 import java.util.LinkedHashMap;
 import java.util.Locale;
 import java.util.Map;
@@ -29,12 +31,14 @@ public final class MachineRoutes implements AutoCloseable {
 
     private final Time time;
     private final OperatorTools tools;
+    private final FitRoute fit;
     private final PublicationManager publications;
     private final Optional<LeaderLoop> adoptions;
 
     public MachineRoutes(GatewayPool pool, OperatorTools tools) {
         this.time = pool.time();
         this.tools = tools;
+        this.fit = new FitRoute(pool, tools);
         this.publications = new PublicationManager(tools, id -> isServed(pool, id), time);
         this.adoptions = pool.adoptedModels().map(models -> models.loop(publications));
     }
@@ -49,12 +53,23 @@ public final class MachineRoutes implements AutoCloseable {
         return pool.models().stream()
                 .filter(model -> model.getModelId().equals(modelId))
                 .findFirst()
-                .map(model -> model.getHolders() > 0);
+                .map(model ->
+                        (model.getHolders() > 0
+                                        || model.getState() == ModelState.MODEL_STATE_ON_DEMAND)
+                                && !isBeingCopied(pool, modelId));
+    }
+
+    private static boolean isBeingCopied(GatewayPool pool, String modelId) {
+        return pool.status().getModelsList().stream()
+                .anyMatch(model ->
+                        model.getModelId().equals(modelId) && ModelStates.isBeingCopied(model));
     }
 
     /** Returns the services by path. */
     public Map<String, HttpService> services() {
         return Map.of(
+                "/v1/fit",
+                new AdminEndpoint(Map.of(HttpMethod.GET, fit::get)),
                 "/v1/findings",
                 new AdminEndpoint(Map.of(HttpMethod.GET, this::findings)),
                 "/v1/publications",
@@ -94,7 +109,7 @@ public final class MachineRoutes implements AutoCloseable {
             throw new InvalidRequestException(
                     "model", "model must be a file on this machine, or hf.co/USER/REPO:Q4_K_M.");
         }
-        return Json.response(200, json(publications.start(model)));
+        return Json.response(200, json(publications.start(model, request.body().flag("replace"))));
     }
 
     private HttpResponse stop(AdminRequest request) {

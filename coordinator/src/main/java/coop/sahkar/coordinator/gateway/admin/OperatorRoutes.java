@@ -66,6 +66,13 @@ public final class OperatorRoutes {
                                 this::withdraw,
                                 HttpMethod.DELETE,
                                 this::cancelWithdrawal)),
+                "/v1/models/{id}/pin",
+                new AdminEndpoint(
+                        Map.of(
+                                HttpMethod.POST,
+                                request -> pin(request, true),
+                                HttpMethod.DELETE,
+                                request -> pin(request, false))),
                 "/v1/workers/{id}",
                 new AdminEndpoint(Map.of(HttpMethod.DELETE, this::forget)),
                 "/v1/workers/{id}/exclusion",
@@ -147,6 +154,11 @@ public final class OperatorRoutes {
                         : OptionalLong.empty();
         return withdrawalResponse(
                 accounts.scheduleWithdrawal(request.caller(), request.pathParam("id"), millis));
+    }
+
+    private HttpResponse pin(AdminRequest request, boolean pinned) {
+        String id = accounts.setPinned(request.caller(), request.pathParam("id"), pinned);
+        return Json.response(200, Json.object().put("id", id).put("pinned", pinned));
     }
 
     private HttpResponse cancelWithdrawal(AdminRequest request) {

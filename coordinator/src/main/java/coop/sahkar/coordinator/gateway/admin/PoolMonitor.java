@@ -6,6 +6,10 @@ import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.HttpResponseWriter;
 import com.linecorp.armeria.common.MediaType;
 import com.linecorp.armeria.common.ResponseHeaders;
+import coop.sahkar.coordinator.capacity.ModelSize;
+import coop.sahkar.coordinator.capacity.Outages;
+import coop.sahkar.coordinator.capacity.PoolCapacity;
+import coop.sahkar.coordinator.capacity.WellKnownModels;
 import coop.sahkar.coordinator.gateway.completion.ApiFormat;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.GatewayPool;
@@ -21,10 +25,13 @@ import coop.sahkar.coordinator.page.PoolEventLog;
 import coop.sahkar.coordinator.page.PoolSummary;
 import coop.sahkar.coordinator.page.WorkerListing;
 import coop.sahkar.coordinator.page.WorkerPseudonyms;
+import coop.sahkar.coordinator.state.ModelNames;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.PoolStatus;
+import coop.sahkar.proto.v1.WorkerStatus;
 import java.util.ArrayList;
 import java.util.EnumMap;
+import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
@@ -37,6 +44,7 @@ import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Supplier;
+import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -129,6 +137,38 @@ public final class PoolMonitor implements AutoCloseable {
                 HttpData.wrap(
                         Json.bytes(
                                 freshSnapshot(visibility).machines().page(first, count, search))));
+    }
+
+    /** {@code GET /v1/pool/capacity}. */
+    HttpResponse capacity(PageVisibility visibility) {
+        return respondAsync(() -> {
+            Snapshot _ = freshSnapshot(visibility);
+            PoolCapacity capacity = new PoolCapacity(status);
+            Map<String, Object> fields = new LinkedHashMap<>();
+            fields.put("object", "list");
+            fields.put("lent_bytes", capacity.lentBytes());
+            fields.put(
+                    "unavailable",
+                    Outages.unavailable(status).stream()
+                            .map(model -> {
+                                String name = ModelNames.of(model.getModelId());
+                                return Map.of(
+                                        "name",
+                                        name,
+                                        "missing_bytes",
+                                        capacity.fit(
+                                                        name,
+                                                        new ModelSize(model.getNeededBytes(), 0, 1))
+                                                .missingBytes());
+                            })
+                            .toList());
+            fields.put(
+                    "data",
+                    WellKnownModels.ALL.stream()
+                            .map(model -> capacity.fit(model.name(), model.size()).fields(model))
+                            .toList());
+            return HttpData.wrap(Json.bytes(fields));
+        });
     }
 
     private HttpResponse respondAsync(Supplier<HttpData> body) {
@@ -233,26 +273,47 @@ public final class PoolMonitor implements AutoCloseable {
         fields.put("running", status.getRunning());
         fields.put("waiting", status.getWaiting());
         fields.put("machines", PoolSummary.workerTotals(status));
-        fields.put("models", PoolSummary.models(status, pool.models()));
+        boolean named = visibility == PageVisibility.NAMES;
+        Map<String, WorkerStatus> workers = new HashMap<>();
+        status.getWorkersList()
+                .forEach(worker -> workers.put(worker.getHello().getWorkerId(), worker));
+        UnaryOperator<String> labels =
+                id ->
+                        named && workers.containsKey(id)
+                                ? Outages.label(workers.get(id))
+                                : names.displayName(id, visibility);
+        fields.put(
+                "models",
+                PoolSummary.models(
+                        status,
+                        pool.models(),
+                        text -> named ? text : names.redact(text, workers.keySet())));
+        fields.put("owners", named ? PoolSummary.owners(status) : null);
+        fields.put("absent", PoolSummary.absentWorkers(status, named));
         List<Map<String, Object>> events = new ArrayList<>();
-        eventLog.events().forEach(event -> events.add(eventFields(event, visibility)));
+        eventLog.events().forEach(event -> events.add(eventFields(event, visibility, labels)));
         fields.put("events", events);
         fields.put("hour", activity.lastHour().stream().map(PoolMonitor::toRow).toList());
         fields.put("day", activity.lastDay().stream().map(PoolMonitor::toRow).toList());
         WorkerListing machines =
                 new WorkerListing(
-                        status, id -> names.displayName(id, visibility), eventLog::sinceMillis);
+                        status,
+                        id -> names.displayName(id, visibility),
+                        labels,
+                        eventLog::sinceMillis);
         byte[] json = Json.bytes(fields);
         return new Snapshot(HttpData.wrap(json), ServerSentEvents.event(json), machines);
     }
 
-    private Map<String, Object> eventFields(PoolEventLog.Event event, PageVisibility visibility) {
+    private Map<String, Object> eventFields(
+            PoolEventLog.Event event, PageVisibility visibility, UnaryOperator<String> labels) {
         Map<String, Object> fields = new LinkedHashMap<>();
         fields.put("at", event.atMillis() / 1_000);
         fields.put("what", event.type().name().toLowerCase(Locale.ROOT));
         fields.put(
                 "machines",
                 event.machines().stream().map(id -> names.displayName(id, visibility)).toList());
+        fields.put("names", event.machines().stream().map(labels).toList());
         fields.put("count", event.count());
         return fields;
     }

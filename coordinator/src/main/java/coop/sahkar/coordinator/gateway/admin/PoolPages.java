@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.gateway.admin;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.MediaType;
 import com.linecorp.armeria.server.ServiceRequestContext;
+import coop.sahkar.coordinator.capacity.ModelStates;
 import coop.sahkar.coordinator.gateway.core.GatewayPool;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.ModelResolver;
@@ -18,6 +19,7 @@ import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.PoolStatus;
 import java.time.Instant;
 import java.util.List;
+import java.util.TreeMap;
 import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
@@ -42,6 +44,15 @@ public final class PoolPages {
         pool.models().stream()
                 .filter(model -> !Sunset.isPast(model, pool.time().unixMillis()))
                 .forEach(model -> data.add(json(model)));
+        pool.aliases()
+                .forEach((alias, models) ->
+                        finder.choose(alias)
+                                .ifPresent(model -> {
+                                    ObjectNode entry =
+                                            json(model).put("id", alias).put("display_name", alias);
+                                    models.forEach(entry.putArray("alias_for")::add);
+                                    data.add(entry);
+                                }));
         return Json.response(200, list);
     }
 
@@ -77,6 +88,12 @@ public final class PoolPages {
         json.put("quantization", model.getQuantization());
         json.put("context_length", model.getContextLength());
         json.put("ready", model.getReady());
+        json.put("state", ModelStates.label(model));
+        json.put("load_percent", model.getLoadPercent());
+        json.put("pinned", model.getPinned());
+        json.put("licence", model.getLicence());
+        ObjectNode sampling = json.putObject("sampling");
+        new TreeMap<>(model.getSamplingMap()).forEach(sampling::put);
         json.put("explanation", model.getExplanation().isEmpty() ? null : model.getExplanation());
         if (model.getGoneAtMillis() == 0) {
             json.putNull("withdrawn_at");

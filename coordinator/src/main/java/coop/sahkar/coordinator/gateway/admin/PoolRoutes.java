@@ -25,6 +25,11 @@ public final class PoolRoutes {
         return withVisibility(context, monitor::snapshot);
     }
 
+    /** Returns how well-known models would fit into the pool. */
+    public HttpResponse capacity(ServiceRequestContext context) {
+        return withVisibility(context, monitor::capacity);
+    }
+
     /** Streams the snapshot whenever it changes. */
     public HttpResponse events(ServiceRequestContext context) {
         return withVisibility(

@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.gateway.admin;
 
-import coop.sahkar.coordinator.page.WorkerListing;
+import coop.sahkar.coordinator.capacity.ModelStates;
+import coop.sahkar.coordinator.capacity.PoolCapacity;
 import coop.sahkar.proto.LinkKinds;
 import coop.sahkar.proto.v1.AssignedShard;
 import coop.sahkar.proto.v1.AuditsStatus;
@@ -44,10 +45,11 @@ public final class StatusFields {
         var hello = worker.getHello();
         Map<String, Object> fields = new LinkedHashMap<>();
         fields.put("id", hello.getWorkerId());
+        fields.put("name", hello.getName());
         fields.put("endpoint", hello.getEndpoint());
         fields.put("software", hello.getSoftware());
         fields.put("library", hello.getLibrary());
-        fields.put("memory_bytes", WorkerListing.contributedBytes(worker));
+        fields.put("memory_bytes", PoolCapacity.lentBytes(worker));
         fields.put("card_bytes", worker.getCardBytes());
         fields.put("threads", hello.getThreads());
         fields.put("owner", hello.getOwner());
@@ -115,6 +117,13 @@ public final class StatusFields {
                 "missing_blocks", model.getMissingList().stream().map(StatusFields::pair).toList());
         fields.put("explanation", model.getExplanation());
         fields.put("fault", model.getFault());
+        fields.put(
+                "state",
+                ModelStates.label(
+                        model.getState(),
+                        model.getExplanation().isEmpty() && model.getFault().isEmpty()));
+        fields.put("pinned", model.getPinned());
+        fields.put("coordinator_has_copy", model.getCopy().getComplete());
         return fields;
     }
 

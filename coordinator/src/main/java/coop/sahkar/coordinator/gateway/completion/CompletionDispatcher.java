@@ -15,6 +15,7 @@ import coop.sahkar.coordinator.gateway.request.InfillPrompter;
 import coop.sahkar.coordinator.gateway.request.OpenAiRequest;
 import coop.sahkar.coordinator.limits.Workload;
 import coop.sahkar.coordinator.page.PageVisibility;
+import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.v1.GenerateRequest;
 import java.util.List;
@@ -61,6 +62,25 @@ public final class CompletionDispatcher {
     public @Nullable UnaryOperator<String> workerNames(Caller caller) {
         PageVisibility visibility = viewers.visibility(caller);
         return exposeRoutes ? id -> viewers.names().displayName(id, visibility) : null;
+    }
+
+    /** Like {@link #workerNames}, but to a machine's own name if the caller may see it. */
+    public UnaryOperator<String> machineNames(Caller caller) {
+        PageVisibility visibility = viewers.visibility(caller);
+        return id -> {
+            WorkerRecord worker =
+                    visibility == PageVisibility.NAMES
+                            ? runner.pool()
+                                    .accessControl()
+                                    .accounts()
+                                    .localState()
+                                    .workers()
+                                    .get(id)
+                            : null;
+            return worker == null || worker.name().isEmpty()
+                    ? viewers.names().displayName(id, visibility)
+                    : worker.name();
+        };
     }
 
     public RateLimiter rateLimiter() {

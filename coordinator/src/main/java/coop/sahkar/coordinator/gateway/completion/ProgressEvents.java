@@ -8,15 +8,16 @@ import coop.sahkar.coordinator.gateway.http.ServerSentEvents;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.RouteStageMessage;
 import java.util.List;
+import java.util.OptionalInt;
 import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
 /**
- * Progress events for a client that asked for them: queue position, prefill progress, the route,
- * and route repairs. Each is an ordinary stream event with {@code "object": "sahkar.progress"} and
- * no choices. Guarded by the response that owns this object.
+ * Progress events for a client that asked for them: queue position, model loading, prefill
+ * progress, the route, and route repairs. Each is an ordinary stream event with {@code "object":
+ * "sahkar.progress"} and no choices. Guarded by the response that owns this object.
  */
 public final class ProgressEvents {
     /** The request header that enables progress events. */
@@ -26,6 +27,7 @@ public final class ProgressEvents {
     private static final int HEADERS_MILLIS = 300;
 
     private final @Nullable UnaryOperator<String> workerNames;
+    private final UnaryOperator<String> machineNames;
     private @Nullable GenerationRun run;
     private int promptTokens;
 
@@ -34,9 +36,12 @@ public final class ProgressEvents {
      *
      * @param workerNames maps a worker id to the name shown to the client; null if routes are
      *     hidden
+     * @param machineNames maps a worker id to its machine's display name
      */
-    public ProgressEvents(@Nullable UnaryOperator<String> workerNames) {
+    public ProgressEvents(
+            @Nullable UnaryOperator<String> workerNames, UnaryOperator<String> machineNames) {
         this.workerNames = workerNames;
+        this.machineNames = machineNames;
     }
 
     /** Shortens the ping and header delays so that progress arrives promptly. */
@@ -76,7 +81,9 @@ public final class ProgressEvents {
         ArrayNode route = json.putArray("route");
         for (RouteStageMessage stage : stages) {
             ObjectNode stageJson =
-                    route.addObject().put("machine", displayName.apply(stage.getWorkerId()));
+                    route.addObject()
+                            .put("machine", displayName.apply(stage.getWorkerId()))
+                            .put("name", machineNames.apply(stage.getWorkerId()));
             stageJson
                     .putArray("blocks")
                     .add(stage.getSpan().getFirst())
@@ -93,6 +100,11 @@ public final class ProgressEvents {
     public HttpData waitingEvent(String reason) {
         int inAccount = run == null ? 0 : run.accountQueuePosition();
         int inPool = run == null ? 0 : run.poolQueuePosition();
+        OptionalInt percent = run == null || inPool == 0 ? OptionalInt.empty() : run.loadPercent();
+        if (percent.isPresent()) {
+            return ServerSentEvents.event(
+                    Json.bytes(progress("loading").put("percent", percent.getAsInt())));
+        }
         if (inAccount > 0 || inPool > 0) {
             ObjectNode json = progress("waiting").put("place", inPool > 0 ? inPool : inAccount);
             return ServerSentEvents.event(

@@ -153,4 +153,7 @@ public final class GatewayLimits {
     public static final int MAX_WATCHERS = 4_000;
 
     private GatewayLimits() {}
+
+    /** How long a request waits for its model to load, which may include a download. */
+    public static final long MAX_LOAD_WAIT_MILLIS = 30 * 60_000;
 }

@@ -4,6 +4,7 @@ import coop.sahkar.coordinator.accounts.AccessControl;
 import coop.sahkar.coordinator.accounts.InvitationService;
 import coop.sahkar.coordinator.audit.AuditCounts;
 import coop.sahkar.coordinator.operator.AdoptedModels;
+import coop.sahkar.coordinator.routing.ModelDemand;
 import coop.sahkar.coordinator.routing.RepairTracker;
 import coop.sahkar.coordinator.routing.RouteRepairer;
 import coop.sahkar.coordinator.routing.RouteSelector;
@@ -23,7 +24,9 @@ import coop.sahkar.proto.v1.SignedTicket;
 import io.grpc.BindableService;
 import java.net.InetSocketAddress;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalInt;
 import java.util.OptionalLong;
 import org.jspecify.annotations.Nullable;
 
@@ -61,21 +64,31 @@ public interface GatewayPool {
     /** Reports that a model completed a response. */
     default void modelResponded(String modelId) {}
 
+    /** Collects the requests that decide which models are loaded. */
+    default ModelDemand demand() {
+        return new ModelDemand(time()::unixMillis);
+    }
+
+    /** How far a model, by id, has been loaded; empty unless it is loading. */
+    default OptionalInt loadPercent(String modelId) {
+        return OptionalInt.empty();
+    }
+
+    /** The policy's aliases, each with its models in the order of preference. */
+    default Map<String, List<String>> aliases() {
+        return Map.of();
+    }
+
     /** Every published model, by name. */
     List<ModelStatus> models();
 
     /**
-     * Returns the models that match {@code idOrName}: none, one, or several with the same name. A
-     * tag appended by Ollama clients is ignored.
+     * Returns the models that match {@code idOrName}: none, one, or several with the same name. See
+     * {@link ModelNames#match}.
      */
     default List<ModelStatus> modelsNamed(String idOrName) {
-        List<ModelStatus> all = models();
-        List<ModelStatus> exact =
-                all.stream().filter(model -> model.getModelId().equals(idOrName)).toList();
-        String name = ModelNames.stripLatestTag(idOrName);
-        return exact.isEmpty()
-                ? all.stream().filter(model -> model.getName().equals(name)).toList()
-                : exact;
+        return ModelNames.match(
+                idOrName, models(), ModelStatus::getModelId, model -> !model.getNameIsTaken());
     }
 
     /** What the model with this id computes; generation if there is no such model. */

@@ -1,6 +1,8 @@
 package coop.sahkar.coordinator.gateway.core;
 
+import coop.sahkar.coordinator.state.ModelNames;
 import coop.sahkar.coordinator.state.ModelTask;
+import coop.sahkar.proto.v1.ModelState;
 import coop.sahkar.proto.v1.ModelStatus;
 import java.util.List;
 import java.util.Locale;
@@ -9,14 +11,15 @@ import java.util.Optional;
 import java.util.regex.Pattern;
 
 /**
- * Resolves a requested model by id, id prefix, case-insensitive name or operator-defined alias. The
- * pool's own names take precedence over aliases. Thread-safe.
+ * Resolves a requested model: by the forms of {@link ModelNames#match}, then by the policy's
+ * aliases, then by this coordinator's alias patterns. Thread-safe.
  */
 public final class ModelResolver {
     /** Hash digits in the short id of a model whose name is ambiguous. */
     private static final int SHORT_HASH_CHARS = 12;
 
-    private static final int MIN_HASH_CHARS = 8;
+    /** The alias for requests that name no model. */
+    public static final String DEFAULT_ALIAS = "default";
 
     /** The maximum number of models listed in an error message. */
     private static final int MAX_LISTED_MODELS = 10;
@@ -48,17 +51,27 @@ public final class ModelResolver {
     }
 
     /**
-     * Parses a request body. If it names no model, fills in the pool's only one, as clients of
-     * single-model servers expect.
+     * Parses a request body. An alias of the policy is replaced with its model, so that the
+     * response names that. If the body names no model, it gets the alias {@code default} or the
+     * pool's only model, as clients of single-model servers expect.
      *
      * @throws InvalidRequestException if no model is named and the pool does not have exactly one
      */
     public JsonFields parseWithDefaultModel(byte[] body) {
         JsonFields fields = RequestBody.parse(body);
-        if (fields.text("model", "").isEmpty()) {
+        String requested = fields.text("model", "");
+        String name = requested.isEmpty() ? DEFAULT_ALIAS : requested;
+        Optional<ModelStatus> chosen =
+                pool.aliases().isEmpty() || !pool.modelsNamed(name).isEmpty()
+                        ? Optional.empty()
+                        : choose(name);
+        if (chosen.isPresent()) {
+            fields.object().put("model", shortId(chosen.get()));
+        } else if (requested.isEmpty()) {
             List<String> ids =
                     pool.models().stream()
                             .filter(model -> !Sunset.isPast(model, pool.time().unixMillis()))
+                            .filter(model -> !model.getNameIsTaken())
                             .map(this::shortId)
                             .toList();
             if (ids.size() != 1) {
@@ -81,20 +94,28 @@ public final class ModelResolver {
 
     private List<ModelStatus> findInPool(String name) {
         List<ModelStatus> found = pool.modelsNamed(name);
-        if (!found.isEmpty()) {
-            return found;
-        }
-        String lower = name.toLowerCase(Locale.ROOT);
-        List<ModelStatus> ignoringCase =
-                pool.models().stream()
-                        .filter(model -> lower.equals(model.getName().toLowerCase(Locale.ROOT)))
+        return found.isEmpty() ? choose(name).stream().toList() : found;
+    }
+
+    /** Returns an alias's first model that can run now; if none can, its first one, to say why. */
+    public Optional<ModelStatus> choose(String alias) {
+        String key = ModelNames.stripLatestTag(alias).toLowerCase(Locale.ROOT);
+        List<ModelStatus> listed =
+                pool.aliases().getOrDefault(key, List.of()).stream()
+                        .flatMap(name -> pool.modelsNamed(name).stream())
+                        .filter(model -> !Sunset.isPast(model, pool.time().unixMillis()))
                         .toList();
-        int hashStart = name.indexOf('@') + 1;
-        return hashStart > 0 && name.length() - hashStart >= MIN_HASH_CHARS
-                ? pool.models().stream()
-                        .filter(model -> model.getModelId().startsWith(name))
-                        .toList()
-                : ignoringCase;
+        return listed.stream()
+                .filter(ModelResolver::canRun)
+                .findFirst()
+                .or(() -> listed.stream().findFirst());
+    }
+
+    /** True if a request for the model is served, at once or after a load. */
+    public static boolean canRun(ModelStatus model) {
+        return model.getReady()
+                || model.getState() == ModelState.MODEL_STATE_ON_DEMAND
+                || (model.getState() == ModelState.MODEL_STATE_LOADING && !model.getFirstLoad());
     }
 
     private static boolean matches(String pattern, String name) {
@@ -125,7 +146,7 @@ public final class ModelResolver {
     public String shortId(ModelStatus model) {
         String id = model.getModelId();
         int end = Math.min(id.length(), id.indexOf('@') + 1 + SHORT_HASH_CHARS);
-        return pool.modelsNamed(model.getName()).size() == 1
+        return !model.getNameIsTaken() && pool.modelsNamed(model.getName()).size() == 1
                 ? model.getName()
                 : id.substring(0, end);
     }

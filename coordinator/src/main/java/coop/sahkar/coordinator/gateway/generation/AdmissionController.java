@@ -1,9 +1,11 @@
 package coop.sahkar.coordinator.gateway.generation;
 
+import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.GatewayPool;
 import coop.sahkar.coordinator.gateway.core.Problems;
 import coop.sahkar.coordinator.gateway.generation.AdmissionQueue.Flow;
 import coop.sahkar.coordinator.gateway.generation.AdmissionQueue.Waiter;
+import coop.sahkar.coordinator.routing.RouteOutlook;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
 import coop.sahkar.coordinator.routing.RouteSelector;
@@ -24,7 +26,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Admits a generation when a route has capacity for it. Other requests wait in a fair queue of
- * limited length. They time out only while the queue does not move.
+ * limited length. They time out only while the queue does not move and their model is not loading.
  *
  * <p>Capacity is checked when a generation ends, and also periodically, because workers and other
  * coordinators free capacity too. Thread-safe; callbacks never run under the lock.
@@ -278,11 +280,18 @@ public final class AdmissionController {
                             .formatted(maxRunning));
         }
         RouteResult result = selectRoute(pool.routes(), entry.request());
-        if (result instanceof RouteResult.NoRoute(var problem, var _)
-                && shouldWait(entry, problem)) {
-            return problem;
-        }
         long now = clockMillis.getAsLong();
+        if (result instanceof RouteResult.NoRoute(var problem, var outlook)) {
+            if (outlook == RouteOutlook.LOADING
+                    && now - entry.sinceMillis() < GatewayLimits.MAX_LOAD_WAIT_MILLIS) {
+                pool.demand().onWaiting(entry.request().model());
+                movedMillis.put(entry.lane(), now);
+                return problem;
+            }
+            if (shouldWait(entry, problem)) {
+                return problem;
+            }
+        }
         queue.markServed(waiter, now);
         // A requeued request is no progress: its workers may turn out to be full again.
         if (entry.preempted() || !admitted.containsKey(entry.applicant())) {

@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.gateway.generation;
 
 import coop.sahkar.coordinator.accounts.Caller;
+import coop.sahkar.coordinator.capacity.Outages;
 import coop.sahkar.coordinator.gateway.core.GatewayPool;
 import coop.sahkar.coordinator.gateway.core.Problems;
 import coop.sahkar.coordinator.gateway.generation.AdmissionQueue.Flow;
@@ -21,7 +22,9 @@ import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
+import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Ticket;
+import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.ResumePoint;
@@ -33,6 +36,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.OptionalInt;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -129,6 +133,13 @@ public final class GenerationRun implements AdmissionController.Applicant {
     /** Returns the 1-based position in the admission queue; 0 if not queued there. Thread-safe. */
     public int poolQueuePosition() {
         return runner.admission().queuePosition(this);
+    }
+
+    /**
+     * Returns how far the request's model has been loaded; empty unless it is loading. Thread-safe.
+     */
+    public OptionalInt loadPercent() {
+        return pool.loadPercent(request.getModel());
     }
 
     /** Requests one event. Thread-safe. */
@@ -361,23 +372,48 @@ public final class GenerationRun implements AdmissionController.Applicant {
                                 : ResumePoints.addToRerouted(event, point));
             }
             case ClientAction.NotifyWaiting(long millis, var session) ->
-                    listener.onWaiting(
-                            millis, session == null ? "" : pool.repairLog().noRouteReason(session));
+                    listener.onWaiting(millis, waitReason(session));
             case ClientAction.End(var finalEvent) -> {
                 if (ticker != null) {
                     ticker.cancel();
                 }
-                runner.onRunEnded(this);
+                runner.onRunEnded(this, request.getModel());
                 if (slot != null) {
                     slot.release();
                 }
                 if (finalEvent == null) {
                     listener.onAbandoned();
                 } else {
-                    listener.onEvent(finalEvent);
+                    listener.onEvent(withAbsences(finalEvent));
                 }
             }
         }
+    }
+
+    private String waitReason(@Nullable SessionId session) {
+        OptionalInt percent =
+                machine.state() == GenerationStateMachine.State.QUEUED
+                        ? loadPercent()
+                        : OptionalInt.empty();
+        if (percent.isPresent()) {
+            return "loading the model, %d %%".formatted(percent.getAsInt());
+        }
+        return session == null ? "" : pool.repairLog().noRouteReason(session);
+    }
+
+    /** Adds whose machines are missing to the error for a model that is down. */
+    private GenerationEvent withAbsences(GenerationEvent event) {
+        if (!event.hasFailed()
+                || Wire.fromWire(event.getFailed().getProblem()).kind()
+                        != Problem.Kind.MODEL_INCOMPLETE
+                || !request.getServedByList().isEmpty()) {
+            return event;
+        }
+        GenerationEvent.Builder explained = event.toBuilder();
+        var problem = explained.getFailedBuilder().getProblemBuilder();
+        problem.setMessage(
+                problem.getMessage() + Outages.absences(pool.status(), caller.authenticated()));
+        return explained.build();
     }
 
     private void deliver(GenerationEvent event) {

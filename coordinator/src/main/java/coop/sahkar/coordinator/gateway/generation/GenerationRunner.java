@@ -13,6 +13,7 @@ import coop.sahkar.coordinator.gateway.prefix.PrefixHasher;
 import coop.sahkar.coordinator.gateway.prefix.PrefixReuse;
 import coop.sahkar.coordinator.gateway.prefix.SharedPrefix;
 import coop.sahkar.coordinator.limits.Workload;
+import coop.sahkar.coordinator.state.ModelUsage;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RelayEndpoint;
 import coop.sahkar.proto.RouteStage;
@@ -91,6 +92,12 @@ public final class GenerationRunner implements AutoCloseable {
         Problem rejection = validate(request);
         if (rejection == null) {
             running.add(run);
+            pool.demand()
+                    .onStart(
+                            request.getModel(),
+                            request.hasKeepAliveMillis()
+                                    ? request.getKeepAliveMillis()
+                                    : ModelUsage.NO_KEEP_ALIVE);
             run.start();
         } else {
             listener.onBegin(run);
@@ -138,8 +145,10 @@ public final class GenerationRunner implements AutoCloseable {
         return closing ? Problems.coordinatorStopping() : null;
     }
 
-    void onRunEnded(GenerationRun run) {
-        running.remove(run);
+    void onRunEnded(GenerationRun run, String modelId) {
+        if (running.remove(run)) {
+            pool.demand().onEnd(modelId);
+        }
         admission.release(run);
         signalIfDrained();
     }

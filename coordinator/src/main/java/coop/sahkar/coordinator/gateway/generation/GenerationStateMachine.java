@@ -54,7 +54,7 @@ import org.jspecify.annotations.Nullable;
  *               BACKOFF       a worker was lost while the generation was preempted
  * ROUTING       STREAMING     a route is found
  *               BACKOFF       there is no route, but one may appear in time
- *               QUEUED        all workers are full
+ *               QUEUED        all workers are full, or the model has been unloaded
  * STREAMING     HEAD_LEAVING  the head announces that it is leaving
  *               BACKOFF       a worker fails, times out or violates the protocol
  *               QUEUED        workers keep reporting that they are full and no token exists yet,
@@ -485,10 +485,14 @@ public final class GenerationStateMachine {
 
     private void onNoRoute(RouteResult.NoRoute noRoute) {
         Problem problem = noRoute.problem();
-        if (state != State.QUEUED) {
-            boolean recovering = noRoute.outlook() == RouteOutlook.HEALING;
+        if (state != State.QUEUED && noRoute.outlook() == RouteOutlook.LOADING) {
+            awaitCapacity();
+        } else if (state != State.QUEUED) {
+            boolean reloading = noRoute.outlook() == RouteOutlook.RELOADING;
+            boolean recovering = reloading || noRoute.outlook() == RouteOutlook.HEALING;
             ResumePlan.Decision decision = plan.onNoRoute(problem, recovering, nowMillis);
-            if (decision instanceof ResumePlan.Decision.GiveUp && plan.waitsForCapacity(problem)) {
+            if (decision instanceof ResumePlan.Decision.GiveUp
+                    && (reloading || plan.waitsForCapacity(problem))) {
                 awaitCapacity();
             } else {
                 retryOrGiveUp(decision, "");
@@ -505,7 +509,10 @@ public final class GenerationStateMachine {
         transitionTo(State.QUEUED);
         releaseRoute();
         RouteQuery query = routeQuery(plan.workersToAvoid(nowMillis));
-        emit(new RoutingAction.AwaitCapacity(query.withPositions(currentTicket().maxPositions())));
+        Ticket last = plan.ticket();
+        emit(
+                new RoutingAction.AwaitCapacity(
+                        last == null ? query : query.withPositions(last.maxPositions())));
     }
 
     private void openCall(SealedTicket sealed) {

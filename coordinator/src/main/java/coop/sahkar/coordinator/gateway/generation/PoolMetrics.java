@@ -1,7 +1,8 @@
 package coop.sahkar.coordinator.gateway.generation;
 
+import coop.sahkar.coordinator.capacity.PoolCapacity;
 import coop.sahkar.coordinator.gateway.core.GatewayPool;
-import coop.sahkar.coordinator.page.WorkerListing;
+import coop.sahkar.proto.v1.ModelState;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.RepairsStatus;
@@ -88,7 +89,7 @@ public final class PoolMetrics {
                 "Total memory lent by connected workers",
                 status.getWorkersList().stream()
                         .filter(WorkerStatus::getPresent)
-                        .mapToLong(WorkerListing::contributedBytes)
+                        .mapToLong(PoolCapacity::lentBytes)
                         .sum());
     }
 
@@ -108,6 +109,18 @@ public final class PoolMetrics {
                             .build());
         }
         metrics.metricSnapshot(holders.build());
+        GaugeSnapshot.Builder onDemand =
+                GaugeSnapshot.builder()
+                        .name("sahkar_model_on_demand")
+                        .help("1 if the model is not loaded and a request would load it; else 0");
+        for (ModelStatus model : models) {
+            onDemand.dataPoint(
+                    GaugeDataPointSnapshot.builder()
+                            .labels(Labels.of("model", model.getModelId()))
+                            .value(model.getState() == ModelState.MODEL_STATE_ON_DEMAND ? 1 : 0)
+                            .build());
+        }
+        metrics.metricSnapshot(onDemand.build());
     }
 
     private void addRepairs(RepairsStatus repairs) {

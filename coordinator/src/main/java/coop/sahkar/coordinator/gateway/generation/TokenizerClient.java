@@ -5,6 +5,7 @@ import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.Problems;
 import coop.sahkar.coordinator.gateway.generation.AdmissionQueue.Flow;
 import coop.sahkar.coordinator.limits.Workload;
+import coop.sahkar.coordinator.routing.RouteOutlook;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
 import coop.sahkar.proto.Limits;
@@ -22,6 +23,7 @@ import io.grpc.Status;
 import io.grpc.stub.StreamObserver;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BiConsumer;
 import java.util.function.Function;
@@ -50,7 +52,7 @@ public final class TokenizerClient {
 
     public CompletableFuture<TokenizeReply> tokenize(
             String model, List<String> servedBy, TokenizeRequest.Builder request) {
-        return tokenize(selectRoute(model, servedBy), request);
+        return awaitLoaded(model, servedBy).thenCompose(route -> tokenize(route, request));
     }
 
     /** Tokenizes at the head of a route from {@link #awaitRoute}. */
@@ -65,20 +67,29 @@ public final class TokenizerClient {
 
     public CompletableFuture<DetokenizeReply> detokenize(
             String model, List<String> servedBy, DetokenizeRequest.Builder request) {
-        return call(
-                selectRoute(model, servedBy),
-                problem -> DetokenizeReply.newBuilder().setProblem(Wire.toWire(problem)).build(),
-                (head, future) ->
-                        head.stub().detokenize(request.setTicket(head.ticket()).build(), future));
+        return awaitLoaded(model, servedBy)
+                .thenCompose(route ->
+                        call(
+                                route,
+                                problem ->
+                                        DetokenizeReply.newBuilder()
+                                                .setProblem(Wire.toWire(problem))
+                                                .build(),
+                                (head, future) ->
+                                        head.stub()
+                                                .detokenize(
+                                                        request.setTicket(head.ticket()).build(),
+                                                        future)));
     }
 
     /**
-     * Returns a route for any number of calls; waits in the admission queue while the pool is full.
+     * Returns a route for any number of calls; waits in the admission queue while the pool is full
+     * or loads the model.
      */
     public CompletableFuture<RouteResult> awaitRoute(String model, Caller caller) {
         RouteResult immediate = selectRoute(model, caller.servedBy());
-        if (!(immediate instanceof RouteResult.NoRoute(Problem problem, var _))
-                || problem.kind() != Problem.Kind.OVERLOADED) {
+        if (!(immediate instanceof RouteResult.NoRoute(Problem problem, var outlook))
+                || (problem.kind() != Problem.Kind.OVERLOADED && outlook != RouteOutlook.LOADING)) {
             return CompletableFuture.completedFuture(immediate);
         }
         CompletableFuture<RouteResult> admitted = new CompletableFuture<>();
@@ -93,6 +104,45 @@ public final class TokenizerClient {
             runner.admission().release(applicant);
             return route;
         });
+    }
+
+    /** Like {@link #selectRoute}, but first has the model loaded if that is possible. */
+    public CompletableFuture<RouteResult> awaitLoaded(String model, List<String> servedBy) {
+        CompletableFuture<RouteResult> result = new CompletableFuture<>();
+        pollUntilLoaded(
+                modelId(model),
+                servedBy,
+                runner.time().monotonicMillis() + GatewayLimits.MAX_LOAD_WAIT_MILLIS,
+                result);
+        return result;
+    }
+
+    private void pollUntilLoaded(
+            String modelId,
+            List<String> servedBy,
+            long deadlineMillis,
+            CompletableFuture<RouteResult> result) {
+        RouteResult route = selectRoute(modelId, servedBy);
+        boolean loading =
+                route instanceof RouteResult.NoRoute(var _, var outlook)
+                        && outlook == RouteOutlook.LOADING;
+        if (!loading || runner.time().monotonicMillis() >= deadlineMillis) {
+            result.complete(route);
+            return;
+        }
+        runner.pool().demand().onWaiting(modelId);
+        try {
+            var _ =
+                    runner.timer()
+                            .schedule(
+                                    () ->
+                                            pollUntilLoaded(
+                                                    modelId, servedBy, deadlineMillis, result),
+                                    AdmissionController.POLL_MILLIS,
+                                    TimeUnit.MILLISECONDS);
+        } catch (RejectedExecutionException _) {
+            result.complete(new RouteResult.NoRoute(Problems.coordinatorStopping()));
+        }
     }
 
     /** A route for any number of questions, or why there is none right now. */

@@ -14,6 +14,7 @@ public final class ApiPaths {
     public static final String POOL = "/v1/pool";
     public static final String MACHINES = "/v1/pool/machines";
     public static final String EVENTS = "/v1/pool/events";
+    public static final String CAPACITY = "/v1/pool/capacity";
     public static final String ABOUT = "/v1/about";
     public static final String SIGNUP = "/v1/signup";
     public static final String SIGNUP_CHECK = "/v1/signup/check";

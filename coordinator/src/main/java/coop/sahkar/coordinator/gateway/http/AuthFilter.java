@@ -23,6 +23,7 @@ public final class AuthFilter extends SimpleDecoratingHttpService {
                     ApiPaths.POOL,
                     ApiPaths.MACHINES,
                     ApiPaths.EVENTS,
+                    ApiPaths.CAPACITY,
                     ApiPaths.ABOUT,
                     ApiPaths.SIGNUP,
                     ApiPaths.SIGNUP_CHECK,

@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.gateway.ollama;
 
 import com.linecorp.armeria.common.HttpResponse;
+import coop.sahkar.coordinator.capacity.ModelStates;
 import coop.sahkar.coordinator.gateway.core.GatewayPool;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
@@ -12,6 +13,8 @@ import coop.sahkar.proto.v1.ModelStatus;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
+import java.util.Map;
+import java.util.stream.Stream;
 import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
@@ -20,28 +23,55 @@ public final class OllamaModels {
     /** The Ollama version to report; some clients require a recent one. */
     private static final String VERSION = "0.12.0";
 
-    /** The reported time until an idle model is unloaded; the pool keeps serving it. */
+    /**
+     * The reported time until a model without a keep-alive is unloaded; it stays while memory
+     * allows.
+     */
     private static final Duration REPORTED_EXPIRY = Duration.ofHours(1);
 
     private OllamaModels() {}
 
-    /** {@code GET /api/tags}. */
+    /** {@code GET /api/tags}: the models and aliases that a request can use now. */
     public static HttpResponse tags(GatewayPool pool) {
         ObjectNode json = Json.object();
         ArrayNode models = json.putArray("models");
-        for (ModelStatus model : servedModels(pool)) {
+        for (ModelStatus model : named(pool).filter(ModelResolver::canRun).toList()) {
             models.add(describe(model).put("modified_at", modifiedAt(model)));
+        }
+        ModelResolver resolver = new ModelResolver(pool, Map.of());
+        for (String alias : pool.aliases().keySet()) {
+            String name = ModelNames.withLatestTag(alias);
+            resolver.choose(alias)
+                    .filter(ModelResolver::canRun)
+                    .ifPresent(model ->
+                            models.add(
+                                    describe(model)
+                                            .put("name", name)
+                                            .put("model", name)
+                                            .put("modified_at", modifiedAt(model))));
         }
         return Json.response(200, json);
     }
 
-    /** {@code GET /api/ps}: the same models, since workers have in memory what they serve. */
+    /**
+     * {@code GET /api/ps}: the loaded models, as in Ollama, and the others under {@code
+     * not_loaded}.
+     */
     public static HttpResponse running(GatewayPool pool) {
         ObjectNode json = Json.object();
         ArrayNode models = json.putArray("models");
-        for (ModelStatus model : servedModels(pool)) {
+        ArrayNode others = json.putArray("not_loaded");
+        for (ModelStatus model : named(pool).toList()) {
             ObjectNode entry = describe(model);
-            entry.put("expires_at", pool.time().now().plus(REPORTED_EXPIRY).toString());
+            if (!model.getReady()) {
+                others.add(entry.put("load_percent", model.getLoadPercent()));
+                continue;
+            }
+            Instant expiry =
+                    model.getExpiresAtMillis() == 0
+                            ? pool.time().now().plus(REPORTED_EXPIRY)
+                            : Instant.ofEpochMilli(model.getExpiresAtMillis());
+            entry.put("expires_at", expiry.toString());
             entry.put("size_vram", 0);
             entry.put("context_length", model.getContextLength());
             models.add(entry);
@@ -49,11 +79,10 @@ public final class OllamaModels {
         return Json.response(200, json);
     }
 
-    private static List<ModelStatus> servedModels(GatewayPool pool) {
+    private static Stream<ModelStatus> named(GatewayPool pool) {
         return pool.models().stream()
                 .filter(model ->
-                        model.getReady() && !Sunset.isPast(model, pool.time().unixMillis()))
-                .toList();
+                        !model.getNameIsTaken() && !Sunset.isPast(model, pool.time().unixMillis()));
     }
 
     private static ObjectNode describe(ModelStatus model) {
@@ -63,6 +92,7 @@ public final class OllamaModels {
         entry.put("model", name);
         entry.put("size", model.getFileBytes());
         entry.put("digest", digest(model));
+        entry.put("state", ModelStates.label(model));
         entry.set("details", details(model));
         return entry;
     }

@@ -12,7 +12,6 @@ import coop.sahkar.coordinator.gateway.request.SamplingReader;
 import coop.sahkar.coordinator.gateway.request.UnsupportedParameters;
 import java.util.List;
 import java.util.Map;
-import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.node.ArrayNode;
@@ -31,19 +30,7 @@ final class OllamaRequests {
                     "top_k", 40.0,
                     "top_p", 0.9);
 
-    /** Zero in the syntax of Go's durations: "0", "0s", "0h0m0s". */
-    private static final Pattern ZERO_DURATION =
-            Pattern.compile("[+-]?(?:0|(?:(?:0++\\.?0*+|\\.0++)(?:[nuµμm]?s|m|h))++)");
-
     private OllamaRequests() {}
-
-    /** True if {@code keep_alive} is zero. The pool keeps the model loaded all the same. */
-    static boolean isUnload(JsonFields fields) {
-        JsonNode keepAlive = fields.object().path("keep_alive");
-        return keepAlive.isNumber()
-                ? keepAlive.asDouble(1) == 0
-                : ZERO_DURATION.matcher(keepAlive.asString("")).matches();
-    }
 
     /** True if the client allows truncation of a prompt that is too long. */
     static boolean allowsTruncation(JsonFields fields) {
@@ -97,6 +84,7 @@ final class OllamaRequests {
                         requestId,
                         randomSeed,
                         allowsTruncation(fields))
+                .withKeepAlive(KeepAlive.millis(fields))
                 .withAdjusted(fields.repaired())
                 .withAdjusted(repairs.anyRepaired() ? List.of("messages") : List.of());
     }

@@ -9,14 +9,20 @@ import coop.sahkar.coordinator.gateway.completion.CompletionDispatcher;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.coordinator.gateway.core.RequestBody;
+import coop.sahkar.coordinator.gateway.generation.GenerationRunner;
+import coop.sahkar.coordinator.gateway.generation.TokenizerClient;
 import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.gateway.http.JsonService;
 import coop.sahkar.coordinator.gateway.http.OllamaErrors;
 import coop.sahkar.coordinator.gateway.http.RequestIds;
 import coop.sahkar.coordinator.gateway.request.OpenAiRequest;
+import coop.sahkar.coordinator.routing.ModelDemand;
+import coop.sahkar.coordinator.routing.RouteResult;
+import coop.sahkar.coordinator.state.ModelUsage;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.ModelStatus;
 import java.security.SecureRandom;
+import java.util.concurrent.CompletableFuture;
 import java.util.random.RandomGenerator;
 import org.jspecify.annotations.Nullable;
 
@@ -82,8 +88,7 @@ public final class OllamaService extends JsonService {
             JsonFields fields, ModelStatus model, ServiceRequestContext context) {
         Time time = dispatcher.runner().time();
         if (OllamaRequests.isLoadOnly(fields, operation == Operation.CHAT)) {
-            return new OllamaFormat(operation == Operation.CHAT, model.getName(), null, time)
-                    .loadResponse(OllamaRequests.isUnload(fields));
+            return load(fields, model, Callers.of(context));
         }
         OpenAiRequest request =
                 OllamaRequests.read(
@@ -99,5 +104,26 @@ public final class OllamaService extends JsonService {
         return OllamaRequests.allowsTruncation(fields)
                 ? dispatcher.startTruncating(request, format, caller)
                 : dispatcher.start(request, format, caller);
+    }
+
+    /** Loads the model and responds when it is ready, or unloads it if the keep-alive is zero. */
+    private HttpResponse load(JsonFields fields, ModelStatus model, Caller caller) {
+        GenerationRunner runner = dispatcher.runner();
+        OllamaFormat format =
+                new OllamaFormat(operation == Operation.CHAT, model.getName(), null, runner.time());
+        long keepAliveMillis = KeepAlive.millis(fields).orElse(ModelUsage.NO_KEEP_ALIVE);
+        ModelDemand demand = runner.pool().demand();
+        demand.onStart(model.getModelId(), keepAliveMillis);
+        CompletableFuture<HttpResponse> response =
+                keepAliveMillis == 0 || model.getReady()
+                        ? CompletableFuture.completedFuture(
+                                format.loadResponse(keepAliveMillis == 0))
+                        : new TokenizerClient(runner)
+                                .awaitRoute(model.getModelId(), caller)
+                                .thenApply(route ->
+                                        route instanceof RouteResult.NoRoute(var problem, var _)
+                                                ? OllamaErrors.response(problem)
+                                                : format.loadResponse(false));
+        return HttpResponse.of(response.whenComplete((_, _) -> demand.onEnd(model.getModelId())));
     }
 }

@@ -84,7 +84,8 @@ public final class CompletionService extends JsonService {
                 "true".equals(httpRequest.headers().get(ResumableStreamRegistry.REQUEST_HEADER));
         ProgressEvents progressEvents =
                 "true".equals(httpRequest.headers().get(ProgressEvents.REQUEST_HEADER))
-                        ? new ProgressEvents(dispatcher.workerNames(caller))
+                        ? new ProgressEvents(
+                                dispatcher.workerNames(caller), dispatcher.machineNames(caller))
                         : null;
         OpenAiRequest request = read(context, rawRequest.body(), seed);
         if (request.prompts().echo()) {

@@ -137,6 +137,14 @@ public record OpenAiRequest(
                 : mapPrompts(single -> single.toBuilder().setModel(model).build());
     }
 
+    /** Returns a copy after which its model stays loaded for this long; empty for no limit. */
+    public OpenAiRequest withKeepAlive(OptionalLong millis) {
+        return millis.isEmpty()
+                ? this
+                : mapPrompts(single ->
+                        single.toBuilder().setKeepAliveMillis(millis.getAsLong()).build());
+    }
+
     /** Returns a copy with a change applied to every prompt's request. */
     private OpenAiRequest mapPrompts(UnaryOperator<GenerateRequest> change) {
         List<GenerateRequest> others = prompts.others().stream().map(change).toList();

@@ -40,12 +40,52 @@ public sealed interface Command {
      * @param minStages the minimum number of spans
      * @param atMillis Unix time
      */
-    record PublishModel(ModelManifest manifest, List<String> sources, int minStages, long atMillis)
+    record PublishModel(
+            ModelManifest manifest,
+            List<String> sources,
+            int minStages,
+            long atMillis,
+            Naming naming)
             implements Command {
+        /** What happens if another model has the name. */
+        public enum Naming {
+            /**
+             * Both have it, and a new model is pinned: the rule before {@code
+             * FeatureLevel.ON_DEMAND}.
+             */
+            SHARED,
+
+            /** The command is refused. */
+            UNIQUE,
+
+            /** The name moves once workers serve the model. */
+            REPLACE
+        }
+
+        /** Creates a command that every feature level accepts. */
+        public PublishModel(
+                ModelManifest manifest, List<String> sources, int minStages, long atMillis) {
+            this(manifest, sources, minStages, atMillis, Naming.SHARED);
+        }
+
         public PublishModel {
             sources = List.copyOf(sources);
         }
     }
+
+    /** Ends a model's first load, and moves its name to it if it replaces another. */
+    record CompletePublication(String modelId, long atMillis) implements Command {}
+
+    /** Pins a model, or lets it be loaded on demand. */
+    record SetPinned(String modelId, boolean pinned) implements Command {}
+
+    /**
+     * Records requests for a model that is loaded on demand; see {@code ModelUsage}.
+     *
+     * @param waiting whether a request waits for it to load
+     */
+    record UseModel(String modelId, long atMillis, long keepAliveMillis, boolean waiting)
+            implements Command {}
 
     /** Removes a model and its shards from the pool. */
     record WithdrawModel(String modelId) implements Command {}

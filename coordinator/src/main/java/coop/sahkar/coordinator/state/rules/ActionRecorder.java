@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.state.rules;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.NodeRecord;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.PublicationPhase;
 import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.AddKey;
@@ -10,6 +11,7 @@ import coop.sahkar.coordinator.state.command.Command.AddTicketKey;
 import coop.sahkar.coordinator.state.command.Command.AnnounceCoordinator;
 import coop.sahkar.coordinator.state.command.Command.ChangeAccount;
 import coop.sahkar.coordinator.state.command.Command.ChangePolicy;
+import coop.sahkar.coordinator.state.command.Command.CompletePublication;
 import coop.sahkar.coordinator.state.command.Command.ExcludeWorker;
 import coop.sahkar.coordinator.state.command.Command.ForgetCoordinator;
 import coop.sahkar.coordinator.state.command.Command.ForgetWorker;
@@ -22,6 +24,7 @@ import coop.sahkar.coordinator.state.command.Command.ScheduleWithdrawal;
 import coop.sahkar.coordinator.state.command.Command.SetAccess;
 import coop.sahkar.coordinator.state.command.Command.SetContextLength;
 import coop.sahkar.coordinator.state.command.Command.SetDraftModel;
+import coop.sahkar.coordinator.state.command.Command.SetPinned;
 import coop.sahkar.coordinator.state.command.Command.SetPolicy;
 import coop.sahkar.coordinator.state.command.Command.Setting;
 import coop.sahkar.coordinator.state.command.Command.SignUp;
@@ -75,6 +78,10 @@ final class ActionRecorder {
                                     model.contextTokens() == 0
                                             ? ""
                                             : Integer.toString(model.contextTokens()));
+            case SetPinned set ->
+                    modelSetting("pinned", set.modelId(), model -> model.pinned() ? "on" : "off");
+            case CompletePublication complete when isReplacing(before, complete.modelId()) ->
+                    append(action("move_name", complete.modelId()));
             case ExcludeWorker exclude ->
                     append(
                             action("exclude_worker", exclude.exclusion().workerId())
@@ -173,6 +180,7 @@ final class ActionRecorder {
         PoolState state =
                 StateChange.withGovernance(after, after.governance().withApprovedModels(approved));
         return before.models().containsKey(modelId)
+                        && (isReplacing(before, modelId) || !isReplacing(after, modelId))
                 ? state
                 : action("publish", modelId).put("proposal", proposalId).appendTo(state);
     }
@@ -248,5 +256,10 @@ final class ActionRecorder {
 
     private PoolState append(RecordEntry entry) {
         return entry.appendTo(after);
+    }
+
+    static boolean isReplacing(PoolState state, String modelId) {
+        ModelRecord model = state.models().get(modelId);
+        return model != null && model.phase() == PublicationPhase.REPLACING;
     }
 }

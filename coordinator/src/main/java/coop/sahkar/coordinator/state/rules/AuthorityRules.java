@@ -18,6 +18,7 @@ import coop.sahkar.coordinator.state.command.Command.RevokeNode;
 import coop.sahkar.coordinator.state.command.Command.ScheduleWithdrawal;
 import coop.sahkar.governance.Invitation;
 import coop.sahkar.governance.Role;
+import java.util.Objects;
 import java.util.Optional;
 
 /** What an operator may not do, or only with a public reason; a pure part of {@link Transition}. */
@@ -82,7 +83,17 @@ final class AuthorityRules {
             case PublishModel publish -> {
                 String id = publish.manifest().id();
                 ModelRecord known = before.models().get(id);
-                if (known != null) {
+                if (ActionRecorder.isReplacing(after, id)
+                        && !ActionRecorder.isReplacing(before, id)) {
+                    yield when(
+                            !before.isAdoptedAsReplacement(
+                                    before.governance().approvedModels().getOrDefault(id, "")),
+                            "the members of this pool choose its models; propose it with 'sahkar vote propose --reason TEXT --replace %s'"
+                                    .formatted(id));
+                }
+                if (known != null
+                        && known.phase()
+                                == Objects.requireNonNull(after.models().get(id)).phase()) {
                     yield when(
                             publish.minStages() > known.minStages(),
                             "the members of this pool choose its models, and more stages could stop this one; publish it without a minimum of stages");

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.state.rules;
 
+import coop.sahkar.coordinator.state.ModelNames;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal.Reason;
@@ -39,6 +40,7 @@ final class MotionRules {
                                     .toList(),
                             actor);
             case PUBLISH -> publish(state, subject, actor);
+            case REPLACE -> replace(state, subject, actor);
             case WITHDRAW -> withdraw(state, subject, actor);
             case ADMIT -> ElectorateRules.admit(state, List.of(subject.split(",", -1)), actor);
             case EXPEL ->
@@ -79,6 +81,21 @@ final class MotionRules {
                             state, Reason.INVALID, "%s is published already".formatted(subject))
                     : run(state, new ScheduleWithdrawal(subject, actor.atMillis(), 0), actor);
         }
+        return approve(state, subject, actor);
+    }
+
+    /** A model that has lost its name may get it back. */
+    private static RuleResult replace(PoolState state, String subject, Actor actor) {
+        return state.modelsNamed(ModelNames.of(subject)).stream()
+                        .map(ModelRecord::id)
+                        .toList()
+                        .equals(List.of(subject))
+                ? RuleResult.refuse(
+                        state, Reason.INVALID, "%s has its name already".formatted(subject))
+                : approve(state, subject, actor);
+    }
+
+    private static RuleResult approve(PoolState state, String subject, Actor actor) {
         if (!Motion.isModelReference(subject) && !subject.matches(".+@[0-9a-f]{64}")) {
             return RuleResult.refuse(
                     state,

@@ -13,6 +13,7 @@ import coop.sahkar.coordinator.state.command.Command.ReadmitWorker;
 import coop.sahkar.coordinator.state.command.Command.RevokeKey;
 import coop.sahkar.coordinator.state.command.Command.SetContextLength;
 import coop.sahkar.coordinator.state.command.Command.SetDraftModel;
+import coop.sahkar.coordinator.state.command.Command.SetPinned;
 import coop.sahkar.coordinator.state.command.Command.Setting;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ApiKey;
@@ -66,6 +67,11 @@ final class OverturnRules {
                     MotionRules.run(
                             state,
                             new SetContextLength(subject, json.path("before").asInt(0)),
+                            actor);
+            case "pinned" ->
+                    MotionRules.run(
+                            state,
+                            new SetPinned(subject, text(json, "before").equals("on")),
                             actor);
             case "exclude_worker" -> MotionRules.run(state, new ReadmitWorker(subject), actor);
             case "readmit_worker" ->

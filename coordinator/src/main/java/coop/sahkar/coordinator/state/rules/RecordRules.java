@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.state.rules;
 
 import coop.sahkar.coordinator.state.CommandId;
+import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.TicketKeyRecord;
 import coop.sahkar.coordinator.state.command.Actor;
@@ -12,6 +13,7 @@ import coop.sahkar.governance.vote.SigningKey;
 import coop.sahkar.governance.vote.VotingRules;
 import java.time.Duration;
 import java.util.HexFormat;
+import java.util.Map;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
@@ -45,6 +47,10 @@ public final class RecordRules {
         SortedMap<String, Member> members = new TreeMap<>();
         VoteRules.members(state).forEach(id -> members.put(id, Member.NONE.withVoting(true)));
         AccountRegistry accounts = state.accounts();
+        // Every release must write the same entry, so later settings are left out.
+        Map<String, String> settings = state.settings().all();
+        settings.keySet()
+                .removeIf(name -> FeatureLevel.requiredForSetting(name) > FeatureLevel.RECORD);
         state =
                 RecordEntry.of("start", atMillis)
                         .put(
@@ -57,7 +63,7 @@ public final class RecordRules {
                                 "operators",
                                 accounts.operators().stream().map(accounts::nameOf).toList())
                         .putTexts("models", state.models().keySet())
-                        .putValues("settings", state.settings().all())
+                        .putValues("settings", settings)
                         .appendTo(
                                 StateChange.withGovernance(
                                         state, state.governance().withMembers(members)));

@@ -22,6 +22,7 @@ import coop.sahkar.coordinator.state.command.Command.CastVote;
 import coop.sahkar.coordinator.state.command.Command.ChangeAccount;
 import coop.sahkar.coordinator.state.command.Command.ChangePolicy;
 import coop.sahkar.coordinator.state.command.Command.CloseProposal;
+import coop.sahkar.coordinator.state.command.Command.CompletePublication;
 import coop.sahkar.coordinator.state.command.Command.CreateInvitation;
 import coop.sahkar.coordinator.state.command.Command.EnrolNode;
 import coop.sahkar.coordinator.state.command.Command.ExcludeWorker;
@@ -44,9 +45,11 @@ import coop.sahkar.coordinator.state.command.Command.ScheduleWithdrawal;
 import coop.sahkar.coordinator.state.command.Command.SetAccess;
 import coop.sahkar.coordinator.state.command.Command.SetContextLength;
 import coop.sahkar.coordinator.state.command.Command.SetDraftModel;
+import coop.sahkar.coordinator.state.command.Command.SetPinned;
 import coop.sahkar.coordinator.state.command.Command.SetPolicy;
 import coop.sahkar.coordinator.state.command.Command.SignUp;
 import coop.sahkar.coordinator.state.command.Command.SubmitStatement;
+import coop.sahkar.coordinator.state.command.Command.UseModel;
 import coop.sahkar.coordinator.state.command.Command.WithdrawModel;
 import coop.sahkar.coordinator.state.command.LoggedCommand;
 import coop.sahkar.governance.vote.Motion;
@@ -162,6 +165,9 @@ public final class Transition {
             case RegisterWorker register -> registerWorker(state, register.worker());
             case ForgetWorker forget -> forgetWorker(state, forget.workerId());
             case PublishModel publish -> publishModel(state, publish);
+            case CompletePublication complete -> PublicationRules.complete(state, complete);
+            case SetPinned set -> OnDemandRules.pin(state, set);
+            case UseModel use -> OnDemandRules.use(state, use);
             case WithdrawModel withdraw -> withdrawModel(state, withdraw.modelId());
             case ScheduleWithdrawal notice -> WithdrawalRules.schedule(state, notice);
             case SetDraftModel set -> DraftModelRules.set(state, set);
@@ -264,9 +270,7 @@ public final class Transition {
                                 publish.sources(),
                                 publish.minStages(),
                                 publish.atMillis());
-        SortedMap<String, ModelRecord> models = new TreeMap<>(state.models());
-        models.put(id, record);
-        return RuleResult.accept(StateChange.withModels(state, models));
+        return PublicationRules.publish(state, record, publish);
     }
 
     private static Optional<String> validatePublishOptions(PublishModel publish) {

@@ -463,6 +463,9 @@ uninstall() {
     fi
     if has_service; then "$launcher" service remove worker; fi
     if worker_is_running; then "$launcher" drain || die "The worker is still running, so nothing was removed."; fi
+    if [ -d "$data/worker" ]; then
+        "$launcher" drain --retire "$([ "$delete_data" = yes ] && echo delete || echo keep)" || true
+    fi
     if [ "$(readlink "$link" || true)" = "$launcher" ]; then rm "$link"; fi
     rm -rf "$root"
     if [ "$delete_data" = yes ]; then

@@ -32,6 +32,7 @@ import java.security.cert.X509Certificate;
 import java.time.Instant;
 import java.util.List;
 import java.util.Objects;
+import java.util.TreeMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.Function;
 import javax.net.ssl.SSLParameters;
@@ -114,7 +115,7 @@ final class TlsNode implements AutoCloseable {
                                 .withAddress(host, port)
                                 .withPublicAddress(new PublicAddress(publicHost, port))
                                 .withCertificateSource(source));
-        coordinator.announce(address(), true);
+        coordinator.announce(address(), true, new TreeMap<>());
     }
 
     private GatewayPool withOwnClock() {

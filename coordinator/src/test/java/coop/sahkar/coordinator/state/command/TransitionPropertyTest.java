@@ -28,6 +28,7 @@ import coop.sahkar.coordinator.state.command.Command.CastVote;
 import coop.sahkar.coordinator.state.command.Command.ChangeAccount;
 import coop.sahkar.coordinator.state.command.Command.ChangePolicy;
 import coop.sahkar.coordinator.state.command.Command.CloseProposal;
+import coop.sahkar.coordinator.state.command.Command.CompletePublication;
 import coop.sahkar.coordinator.state.command.Command.CreateInvitation;
 import coop.sahkar.coordinator.state.command.Command.EnrolNode;
 import coop.sahkar.coordinator.state.command.Command.ExcludeWorker;
@@ -49,9 +50,11 @@ import coop.sahkar.coordinator.state.command.Command.ScheduleWithdrawal;
 import coop.sahkar.coordinator.state.command.Command.SetAccess;
 import coop.sahkar.coordinator.state.command.Command.SetContextLength;
 import coop.sahkar.coordinator.state.command.Command.SetDraftModel;
+import coop.sahkar.coordinator.state.command.Command.SetPinned;
 import coop.sahkar.coordinator.state.command.Command.SetPolicy;
 import coop.sahkar.coordinator.state.command.Command.Setting;
 import coop.sahkar.coordinator.state.command.Command.SignUp;
+import coop.sahkar.coordinator.state.command.Command.UseModel;
 import coop.sahkar.coordinator.state.command.Command.WithdrawModel;
 import coop.sahkar.coordinator.state.rules.Outcome;
 import coop.sahkar.coordinator.state.rules.Transition;
@@ -229,7 +232,8 @@ public class TransitionPropertyTest {
             case 28, 29 ->
                     new CastVote(proposalId(random), accountId(random), random.nextBoolean(), 2);
             case 30 -> new CloseProposal(proposalId(random), random.nextLong(1L << 30));
-            case 31, 32 -> draftModel(random, state);
+            case 31 -> draftModel(random, state);
+            case 32 -> random.nextBoolean() ? draftModel(random, state) : onDemand(random, model);
             case 33 -> new SetContextLength(model.id(), random.nextInt(3) * 200);
             case 36 -> new CreateInvitation(invitation(random));
             case 37 -> new RevokeInvitation("inv-" + random.nextInt(9));
@@ -509,5 +513,25 @@ public class TransitionPropertyTest {
         SortedMap<String, List<AssignedShard>> assignments = new TreeMap<>();
         assignments.put(worker, List.of(shard));
         return new Placement(parent + 1, parent, assignments);
+    }
+
+    private static Command onDemand(Random random, ModelManifest model) {
+        return switch (random.nextInt(4)) {
+            case 0 -> new SetPinned(model.id(), random.nextBoolean());
+            case 1 ->
+                    new UseModel(
+                            model.id(),
+                            random.nextInt(20_000),
+                            random.nextInt(3) - 1,
+                            random.nextBoolean());
+            case 2 -> new CompletePublication(model.id(), 5);
+            default ->
+                    new PublishModel(
+                            model,
+                            List.of("sahkar://h:1"),
+                            0,
+                            4,
+                            List.of(PublishModel.Naming.values()).get(random.nextInt(3)));
+        };
     }
 }

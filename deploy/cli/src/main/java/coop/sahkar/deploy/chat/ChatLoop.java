@@ -2,6 +2,7 @@ package coop.sahkar.deploy.chat;
 
 import coop.sahkar.client.InferenceException;
 import coop.sahkar.client.ModelInfo;
+import coop.sahkar.coordinator.state.ModelNames;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
@@ -159,7 +160,7 @@ public final class ChatLoop {
     }
 
     private static boolean isNamed(ModelInfo model, String name) {
-        return name.equals(model.id()) || name.equalsIgnoreCase(model.name());
+        return !ModelNames.match(name, List.of(model), ModelInfo::id, _ -> true).isEmpty();
     }
 
     private static String formatModel(ModelInfo model, String current) {

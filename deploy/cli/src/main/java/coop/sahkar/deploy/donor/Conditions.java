@@ -1,5 +1,7 @@
 package coop.sahkar.deploy.donor;
 
+import com.google.protobuf.ByteString;
+import coop.sahkar.proto.v1.DonorTerms;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.ZoneOffset;
@@ -96,6 +98,34 @@ final class Conditions {
         return nextChangeOfHours(now)
                 .map(end -> Math.max(1, Duration.between(now, end).toSeconds()))
                 .orElse(0L);
+    }
+
+    /** The seconds until a pause or the closed hours end, at least 1; 0 if that is not known. */
+    long secondsUntilResume(ZonedDateTime now) {
+        if (controls.pausedUntil().equals(Controls.FOREVER)) {
+            return 0;
+        }
+        ZonedDateTime pauseEnd = controls.pausedUntil().atZone(now.getZone());
+        ZonedDateTime resume = pauseEnd.isAfter(now) ? pauseEnd : now;
+        if (hours != null && !hours.isOpen(resume)) {
+            resume = hours.nextChange(resume).orElse(now);
+        }
+        return resume.isAfter(now) ? Math.max(1, Duration.between(now, resume).toSeconds()) : 0;
+    }
+
+    /** What the pool should know about when this machine is lent. */
+    DonorTerms terms(ZonedDateTime now) {
+        return DonorTerms.newBuilder()
+                .setOpenHours(
+                        hours == null
+                                ? ByteString.EMPTY
+                                : ByteString.copyFrom(hours.openHoursInUtc(now)))
+                .setUnloadIdleSeconds(
+                        Math.clamp(
+                                controls.number(Limit.UNLOAD_IDLE).orElse(0) / 1_000,
+                                0,
+                                Integer.MAX_VALUE))
+                .build();
     }
 
     private Optional<ZonedDateTime> nextChangeOfHours(ZonedDateTime now) {

@@ -3,6 +3,7 @@ package coop.sahkar.deploy.donor;
 import coop.sahkar.deploy.cli.support.MemorySize;
 import coop.sahkar.governance.SettingParser;
 import coop.sahkar.proto.ByteSizes;
+import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.SpokenTime;
 import coop.sahkar.worker.agent.config.GpuOffload;
 import java.util.Locale;
@@ -10,7 +11,7 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import picocli.CommandLine.TypeConversionException;
 
-/** The limits that a donor can set. Values are kept as they were typed. */
+/** The limits that a donor can set, and the machine's name. Values are kept as they were typed. */
 public enum Limit {
     MEMORY("Memory", "what this machine can spare", "8 GB"),
     VRAM("GPU memory", "most of what is free", "6 GB"),
@@ -22,7 +23,9 @@ public enum Limit {
     MONTHLY_TRAFFIC("Monthly traffic", "no limit", "200 GB"),
     HOURS("Hours", "always", "Mon-Fri 22:00-7:00; Sat, Sun"),
     WHEN_IDLE("Only when idle for", "off", "10 min"),
-    ON_BATTERY("On battery", "run", "pause");
+    ON_BATTERY("On battery", "run", "pause"),
+    UNLOAD_IDLE("Unload idle models after", "off", "30 min"),
+    NAME("Machine name", "its host name", "Kitchen laptop");
 
     /** Slower links could not even carry keepalives on time. */
     private static final long MIN_UPLOAD_BYTES_PER_SECOND = 12_500;
@@ -63,8 +66,8 @@ public enum Limit {
     /** True if a running worker must reload its layers to apply a change. */
     boolean needsRestart() {
         return switch (this) {
-            case MEMORY, VRAM, GPU, THREADS, DISK, LOG_DISK, UPLOAD -> true;
-            case MONTHLY_TRAFFIC, HOURS, WHEN_IDLE, ON_BATTERY -> false;
+            case MEMORY, VRAM, GPU, THREADS, DISK, LOG_DISK, UPLOAD, NAME -> true;
+            case MONTHLY_TRAFFIC, HOURS, WHEN_IDLE, ON_BATTERY, UNLOAD_IDLE -> false;
         };
     }
 
@@ -99,7 +102,8 @@ public enum Limit {
                                     "%s/s (%.1f Mbit/s)",
                                     ByteSizes.format(number(text)),
                                     number(text) * Byte.SIZE / 1e6);
-                    case WHEN_IDLE -> SpokenTime.of(number(text));
+                    case NAME -> machineName(text);
+                    case WHEN_IDLE, UNLOAD_IDLE -> SpokenTime.of(number(text));
                     case ON_BATTERY -> number(text) == 1 ? "pause" : "run";
                     case HOURS -> Schedule.parse(text).toString();
                     case GPU ->
@@ -107,6 +111,13 @@ public enum Limit {
                                     ? "off"
                                     : text.strip().toLowerCase(Locale.ROOT);
                 };
+    }
+
+    private static String machineName(String text) {
+        if (!text.strip().matches(Limits.MACHINE_NAME)) {
+            throw new IllegalArgumentException("a name is one line of at most 40 characters");
+        }
+        return text.strip();
     }
 
     static GpuOffload gpuOffload(String text) {
@@ -122,9 +133,9 @@ public enum Limit {
                 case LOG_DISK -> new MemorySize.ZeroAllowedConverter().convert(text);
                 case THREADS -> threads(text);
                 case UPLOAD -> uploadRate(text);
-                case WHEN_IDLE -> Durations.parse(text.strip(), true).toMillis();
+                case WHEN_IDLE, UNLOAD_IDLE -> Durations.parse(text.strip(), true).toMillis();
                 case ON_BATTERY -> pausesOnBattery(text) ? 1 : 0;
-                case HOURS, GPU -> throw new IllegalStateException(this + " is not a number");
+                case HOURS, GPU, NAME -> throw new IllegalStateException(this + " is not a number");
             };
         } catch (TypeConversionException e) {
             throw new IllegalArgumentException(e.getMessage(), e);

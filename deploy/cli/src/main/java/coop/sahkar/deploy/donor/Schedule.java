@@ -1,10 +1,12 @@
 package coop.sahkar.deploy.donor;
 
 import java.time.DayOfWeek;
+import java.time.ZoneOffset;
 import java.time.ZonedDateTime;
 import java.time.format.TextStyle;
 import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.BitSet;
 import java.util.EnumSet;
 import java.util.List;
@@ -216,6 +218,19 @@ public final class Schedule {
                 (time.getDayOfWeek().getValue() - 1) * DAY_MINUTES
                         + time.getHour() * 60
                         + time.getMinute());
+    }
+
+    /** Returns {@link DonorTerms#getOpenHours} for the coming week, each hour by its middle. */
+    public byte[] openHoursInUtc(ZonedDateTime now) {
+        BitSet open = new BitSet();
+        ZonedDateTime first = now.withZoneSameInstant(ZoneOffset.UTC).withMinute(30);
+        for (int i = 0; i < WEEK_MINUTES / 60; i++) {
+            ZonedDateTime hour = first.plusHours(i);
+            open.set(
+                    (hour.getDayOfWeek().getValue() - 1) * 24 + hour.getHour(),
+                    isOpen(hour.withZoneSameInstant(now.getZone())));
+        }
+        return Arrays.copyOf(open.toByteArray(), WEEK_MINUTES / 60 / Byte.SIZE);
     }
 
     /** When the hours next begin or end; empty if they never end. */

@@ -1,6 +1,8 @@
 package coop.sahkar.deploy.donor;
 
 import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.v1.DonorTerms;
+import coop.sahkar.proto.v1.PoolNotice;
 import coop.sahkar.worker.agent.config.WorkerException;
 import coop.sahkar.worker.agent.control.CheckpointFiles;
 import java.io.IOException;
@@ -48,6 +50,18 @@ public final class Supervisor implements AutoCloseable {
         /** Tells the pool when the donor's hours end; 0 for never. */
         void announceStop(long inSeconds);
 
+        /** Tells the pool when the machine is lent. */
+        void announceTerms(DonorTerms terms);
+
+        /** Marks the coming {@link #stop} as a pause, which ends after this time; 0 if unknown. */
+        void announcePause(long resumesInSeconds);
+
+        /** What the pool last said; kept during a pause. */
+        PoolNotice notice();
+
+        /** The models and layers that it serves, as a line for the donor; empty if none. */
+        String layers();
+
         /** The tokens that it has computed since this process started. */
         long tokens();
 
@@ -59,7 +73,17 @@ public final class Supervisor implements AutoCloseable {
     }
 
     /** What the donor sees. */
-    public record Status(String activity, Contribution given, Controls controls) {}
+    public record Status(
+            String activity,
+            Contribution given,
+            Controls controls,
+            PoolNotice notice,
+            String layers) {
+        /** Creates the status of a worker that knows nothing about its pool yet. */
+        public Status(String activity, Contribution given, Controls controls) {
+            this(activity, given, controls, PoolNotice.getDefaultInstance(), "");
+        }
+    }
 
     private final Path folder;
     private final Worker worker;
@@ -217,6 +241,7 @@ public final class Supervisor implements AutoCloseable {
                         .orElse("");
         if (running && (restart || !reason.isEmpty())) {
             running = false;
+            worker.announcePause(conditions.secondsUntilResume(now));
             worker.stop();
             count(now);
             saveContribution();
@@ -235,6 +260,7 @@ public final class Supervisor implements AutoCloseable {
         }
         if (running) {
             worker.announceStop(conditions.secondsUntilHoursEnd(now));
+            worker.announceTerms(conditions.terms(now));
         }
     }
 
@@ -259,17 +285,29 @@ public final class Supervisor implements AutoCloseable {
                                         "Alarm: %s. This does not stop the worker; %s."
                                                 .formatted(alarm, Problems.RECORD_REMEDY)),
                         () -> problems.resolve(Problems.Kind.RECORD));
+        PoolNotice notice = worker.notice();
+        String warning = dependencyWarning(notice);
+        String stopped = pauseReason.isEmpty() ? "Stopped by a problem" : pauseReason;
         status =
                 new Status(
-                        running
-                                ? worker.activity()
-                                : pauseReason.isEmpty() ? "Stopped by a problem" : pauseReason,
+                        running ? worker.activity() : stopped,
                         given,
-                        controls);
-        saveState(new WorkerState(pauseReason, controls.pausedUntil(), problems.current()));
+                        controls,
+                        running ? notice : notice.toBuilder().setOutage(warning).build(),
+                        worker.layers());
+        saveState(
+                new WorkerState(pauseReason, controls.pausedUntil(), problems.current(), warning));
         if (time.monotonicMillis() - savedAtMillis >= SAVE_MILLIS) {
             saveContribution();
         }
+    }
+
+    /** Says which models are down without this machine; empty if none. */
+    public static String dependencyWarning(PoolNotice notice) {
+        return notice.getDependentModelsCount() == 0
+                ? ""
+                : "Without this machine, the pool cannot serve %s."
+                        .formatted(String.join(", ", notice.getDependentModelsList()));
     }
 
     private void saveState(WorkerState state) {
@@ -300,6 +338,6 @@ public final class Supervisor implements AutoCloseable {
         saveContribution();
         Map<Problems.Kind, String> lasting = problems.current();
         lasting.keySet().retainAll(Set.of(Problems.Kind.STOPPED));
-        saveState(new WorkerState("", Instant.EPOCH, lasting));
+        saveState(new WorkerState("", Instant.EPOCH, lasting, ""));
     }
 }

@@ -15,9 +15,13 @@ import java.util.TreeMap;
  * @param pauseReason why it is paused, with its memory freed; empty if it runs
  * @param appliedPause the end of the donor's pause that it has last read
  * @param problems its current problems
+ * @param pauseWarning which models are down while it is paused; empty if none
  */
 public record WorkerState(
-        String pauseReason, Instant appliedPause, Map<Problems.Kind, String> problems) {
+        String pauseReason,
+        Instant appliedPause,
+        Map<Problems.Kind, String> problems,
+        String pauseWarning) {
     private static final String FILE = "state";
 
     /** Reads the state; empty if no worker of this release has run here. */
@@ -31,7 +35,8 @@ public record WorkerState(
                     return new WorkerState(
                             values.getOrDefault("pause-reason", ""),
                             Instant.ofEpochMilli(PropertyFiles.number(values, "applied-pause")),
-                            problems);
+                            problems,
+                            values.getOrDefault("pause-warning", ""));
                 });
     }
 
@@ -41,6 +46,8 @@ public record WorkerState(
                         Map.of(
                                 "pause-reason",
                                 pauseReason,
+                                "pause-warning",
+                                pauseWarning,
                                 "applied-pause",
                                 Long.toString(appliedPause.toEpochMilli())));
         problems.forEach((kind, message) -> values.put(key(kind), message));

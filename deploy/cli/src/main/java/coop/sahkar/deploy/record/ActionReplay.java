@@ -60,7 +60,7 @@ final class ActionReplay {
         adopted = proposal;
         nextEffect = resultIndex + 1;
         String kind = proposal.text("kind");
-        if (kind.equals("publish")) {
+        if (kind.equals("publish") || kind.equals("replace")) {
             approvedModels.put(proposal.text("id"), proposal.text("subject"));
         } else if (kind.equals("withdraw")) {
             approvedModels.values().removeIf(proposal.text("subject")::equals);
@@ -130,7 +130,7 @@ final class ActionReplay {
             case "policy" -> appliesSettings(action, original.values("before"));
             case "publish", "cancel_withdrawal" -> matches(action, "withdraw", subject);
             case "withdraw" -> matches(action, "cancel_withdrawal", subject);
-            case "draft_model", "context_length", "change_tier" ->
+            case "draft_model", "context_length", "pinned", "change_tier" ->
                     matches(action, original.event(), subject)
                             && action.text("value").equals(original.text("before"));
             case "exclude_worker" -> matches(action, "readmit_worker", subject);
@@ -187,7 +187,9 @@ final class ActionReplay {
 
     /** A proposal holds a value as it was typed, and an action holds it as it is stored. */
     private static boolean isSameValue(String name, String typed, String stored) {
-        if (typed.equals(stored) || PolicySettings.normalize(name, typed).equals(stored)) {
+        String normalized = PolicySettings.normalize(name, typed);
+        boolean removed = stored.isEmpty() && normalized.equals("none");
+        if (removed || typed.equals(stored) || normalized.equals(stored)) {
             return true;
         }
         try {

@@ -102,6 +102,9 @@ public final class EntryText {
             case "context_length" ->
                     "set the context length of {subject} to "
                             + (entry.has("value") ? "{value}" : "the policy's");
+            case "pinned" ->
+                    entry.text("value").equals("on") ? "pinned {subject}" : "unpinned {subject}";
+            case "move_name" -> "moved a model's name to {subject}";
             case "exclude_worker" -> "excluded worker {subject}";
             case "readmit_worker" -> "readmitted worker {subject}";
             case "forget_worker" -> "removed worker {subject}";

@@ -1,6 +1,7 @@
 package coop.sahkar.worker.agent.config;
 
 import coop.sahkar.proto.HiddenCodec;
+import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.tls.JoinToken;
 import java.net.InetSocketAddress;
 import java.nio.file.Path;
@@ -33,6 +34,7 @@ import org.jspecify.annotations.Nullable;
  * @param software this program's version
  * @param relayMode whether connections are relayed through coordinators
  * @param portMapping whether the router may be asked to forward a port for direct links
+ * @param machineName the display name; empty for none
  * @param owner the ledger account that receives the earnings; empty for the worker's own account
  * @param joinToken a token for joining a co-operative at startup; null if the worker has joined or
  *     uses plaintext
@@ -60,6 +62,7 @@ public record WorkerOptions(
         String software,
         RelayMode relayMode,
         boolean portMapping,
+        String machineName,
         String owner,
         @Nullable JoinToken joinToken) {
     private static final String LOOPBACK = "127.0.0.1";
@@ -83,6 +86,9 @@ public record WorkerOptions(
         require(logDiskBytes >= 0, "the disk space for hidden states cannot be negative");
         require(threads > 0, "threads must be at least 1, not " + threads);
         require(decodeBytesPerSecond >= 0, "the speed cannot be negative");
+        require(
+                machineName.matches(Limits.MACHINE_NAME),
+                "a machine's name is one line of at most 40 characters");
         require(
                 owner.matches("[A-Za-z0-9._:@-]{0," + MAX_OWNER + "}"),
                 "an owner is an account of up to %d letters, digits and . _ : @ -, not \"%s\""
@@ -118,6 +124,7 @@ public record WorkerOptions(
         private String software = "dev";
         private RelayMode relayMode = RelayMode.AUTO;
         private boolean portMapping;
+        private String machineName = "";
         private String owner = "";
         private @Nullable JoinToken joinToken;
 
@@ -248,6 +255,12 @@ public record WorkerOptions(
             return this;
         }
 
+        /** Sets the name under which members see the machine. */
+        public Builder machineName(String value) {
+            machineName = value;
+            return this;
+        }
+
         /** Sets the token for joining a co-operative at startup; null for none. */
         public Builder joinToken(@Nullable JoinToken value) {
             joinToken = value;
@@ -283,6 +296,7 @@ public record WorkerOptions(
                     software,
                     relayMode,
                     portMapping,
+                    machineName,
                     owner,
                     joinToken);
         }

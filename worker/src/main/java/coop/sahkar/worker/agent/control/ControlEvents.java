@@ -3,6 +3,7 @@ package coop.sahkar.worker.agent.control;
 import com.google.protobuf.ByteString;
 import coop.sahkar.proto.v1.Assignment;
 import coop.sahkar.proto.v1.MeasurePeers;
+import coop.sahkar.proto.v1.PoolNotice;
 import coop.sahkar.proto.v1.RendezvousCall;
 import coop.sahkar.proto.v1.Revocations;
 import coop.sahkar.proto.v1.Welcome;
@@ -58,4 +59,7 @@ public interface ControlEvents {
 
     /** A coordinator sent its Unix time. */
     default void onClock(String coordinator, long unixMillis) {}
+
+    /** A coordinator sent what the donor should know about the pool. */
+    default void onNotice(PoolNotice notice) {}
 }

@@ -64,7 +64,7 @@ final class ControlLink {
     private @Nullable Future<?> retry;
     private int failures;
     private boolean closed;
-    private @Nullable String leaveReason;
+    private @Nullable WorkerLeaving leaveReason;
 
     /** The disconnect reasons logged since the last successful attach. */
     private final Set<String> loggedReasons = new HashSet<>();
@@ -127,7 +127,7 @@ final class ControlLink {
     }
 
     /** Announces that the worker is draining. Reports continue. */
-    void announceLeaving(String reason) {
+    void announceLeaving(WorkerLeaving reason) {
         leaveReason = reason;
         Attachment current = attachment;
         if (current != null && current.welcomed) {
@@ -136,7 +136,7 @@ final class ControlLink {
     }
 
     /** Announces that the worker is leaving and closes the link permanently. */
-    void leave(String reason) {
+    void leave(WorkerLeaving reason) {
         closed = true;
         if (retry != null) {
             retry.cancel(false);
@@ -279,6 +279,7 @@ final class ControlLink {
                 case COORDINATORS ->
                         events.onCoordinators(
                                 coordinator, message.getCoordinators().getGatewaysList());
+                case NOTICE -> events.onNotice(message.getNotice());
                 case UNIX_MILLIS -> events.onClock(coordinator, message.getUnixMillis());
                 case REFUSED -> onRejected(Wire.fromWire(message.getRefused()));
                 case REVOCATIONS -> {
@@ -350,17 +351,14 @@ final class ControlLink {
             onDetached(this, reason, DetachCause.CONNECTION_LOST, reconnectPolicy.lost());
         }
 
-        void leave(String reason) {
+        void leave(WorkerLeaving reason) {
             cancelTimers();
             sendLeaving(reason);
             closeStream();
         }
 
-        void sendLeaving(String reason) {
-            send(
-                    WorkerMessage.newBuilder()
-                            .setLeaving(WorkerLeaving.newBuilder().setReason(reason))
-                            .build());
+        void sendLeaving(WorkerLeaving reason) {
+            send(WorkerMessage.newBuilder().setLeaving(reason).build());
         }
 
         private void closeStream() {

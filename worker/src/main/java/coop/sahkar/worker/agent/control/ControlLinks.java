@@ -7,10 +7,12 @@ import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.Assignment;
 import coop.sahkar.proto.v1.MeasurePeers;
 import coop.sahkar.proto.v1.PeerLatencies;
+import coop.sahkar.proto.v1.PoolNotice;
 import coop.sahkar.proto.v1.RendezvousCall;
 import coop.sahkar.proto.v1.Revocations;
 import coop.sahkar.proto.v1.Welcome;
 import coop.sahkar.proto.v1.WorkerHello;
+import coop.sahkar.proto.v1.WorkerLeaving;
 import coop.sahkar.proto.v1.WorkerReport;
 import coop.sahkar.worker.agent.config.DetachCause;
 import coop.sahkar.worker.agent.config.ReconnectPolicy;
@@ -203,6 +205,11 @@ public final class ControlLinks implements AutoCloseable {
         }
 
         @Override
+        public void onNotice(PoolNotice notice) {
+            events.onNotice(notice);
+        }
+
+        @Override
         public void onClock(String coordinator, long unixMillis) {
             events.onClock(coordinator, unixMillis);
         }
@@ -248,7 +255,7 @@ public final class ControlLinks implements AutoCloseable {
     }
 
     /** Tells all coordinators that the worker is about to leave and should get no new work. */
-    public void announceLeaving(String reason) {
+    public void announceLeaving(WorkerLeaving reason) {
         if (!executor.isShutdown()) {
             executor.execute(() -> links.values().forEach(link -> link.announceLeaving(reason)));
         }
@@ -257,7 +264,7 @@ public final class ControlLinks implements AutoCloseable {
     /**
      * Tells all coordinators that the worker is leaving, and waits briefly for the links to close.
      */
-    public void leave(String reason) {
+    public void leave(WorkerLeaving reason) {
         try {
             List<ControlLink> closing =
                     CompletableFuture.supplyAsync(

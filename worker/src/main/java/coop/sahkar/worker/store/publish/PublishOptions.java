@@ -14,6 +14,7 @@ import java.util.function.Consumer;
  * @param chatTemplate overrides the model's chat template; empty for no override
  * @param coordinators coordinator addresses as host:port; one reachable coordinator is enough
  * @param minStages the minimum number of spans; 0 for as few as fit, or {@link #KEEP_MIN_STAGES}
+ * @param replace whether the model takes its name from another one, once it is ready
  * @param sources additional addresses that serve the same file by byte range
  * @param serve whether this process serves the file to workers
  * @param bind the listen address for serving; port 0 picks a free port
@@ -27,6 +28,7 @@ public record PublishOptions(
         String chatTemplate,
         List<String> coordinators,
         int minStages,
+        boolean replace,
         List<String> sources,
         boolean serve,
         InetSocketAddress bind,
@@ -59,6 +61,10 @@ public record PublishOptions(
         return with(b -> b.minStages = newMinStages);
     }
 
+    public PublishOptions withReplace(boolean newReplace) {
+        return with(b -> b.replace = newReplace);
+    }
+
     /** Returns a copy with other sources; {@code alsoServe} makes this process a source too. */
     public PublishOptions withSources(List<String> newSources, boolean alsoServe) {
         return with(b -> {
@@ -83,6 +89,7 @@ public record PublishOptions(
         builder.name = name;
         builder.chatTemplate = chatTemplate;
         builder.minStages = minStages;
+        builder.replace = replace;
         builder.sources = sources;
         builder.serve = serve;
         builder.bind = bind;
@@ -99,6 +106,7 @@ public record PublishOptions(
         String chatTemplate = "";
         final List<String> coordinators;
         int minStages = KEEP_MIN_STAGES;
+        boolean replace;
         List<String> sources = List.of();
         boolean serve = true;
         InetSocketAddress bind = new InetSocketAddress(InetAddress.getLoopbackAddress(), 0);
@@ -118,6 +126,7 @@ public record PublishOptions(
                     chatTemplate,
                     coordinators,
                     minStages,
+                    replace,
                     sources,
                     serve,
                     bind,

@@ -14,7 +14,6 @@ import coop.sahkar.worker.store.ModelsClient;
 import coop.sahkar.worker.store.ShardStore;
 import coop.sahkar.worker.store.fetch.Sources;
 import coop.sahkar.worker.store.piece.ManifestCodec;
-import coop.sahkar.worker.store.piece.Piece;
 import coop.sahkar.worker.store.piece.StoreException;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -140,10 +139,7 @@ public final class Publisher {
             List<String> externalSources,
             PublishOptions options)
             throws IOException, StoreException, InterruptedException {
-        List<Piece> pieces = new ArrayList<>();
-        pieces.add(ShardStore.keyValues(manifest));
-        manifest.tensors().forEach(tensor -> pieces.add(ShardStore.piece(tensor)));
-        ModelOrigin.ServedCatalog served = origin.serve(manifest.id(), pieces);
+        ModelOrigin.ServedCatalog served = origin.serve(manifest.id(), ShardStore.pieces(manifest));
         PublisherServer server = null;
         boolean succeeded = false;
         try {
@@ -192,7 +188,10 @@ public final class Publisher {
             throws IOException, StoreException, InterruptedException {
         Manifest wire = ManifestCodec.encode(manifest);
         PublishRequest.Builder request =
-                PublishRequest.newBuilder().setManifest(wire).addAllSources(sources);
+                PublishRequest.newBuilder()
+                        .setManifest(wire)
+                        .addAllSources(sources)
+                        .setReplace(options.replace());
         if (options.minStages() != PublishOptions.KEEP_MIN_STAGES) {
             request.setMinStages(options.minStages());
         }

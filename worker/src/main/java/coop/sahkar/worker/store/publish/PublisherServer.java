@@ -2,6 +2,7 @@ package coop.sahkar.worker.store.publish;
 
 import coop.sahkar.proto.RelayEndpoint;
 import coop.sahkar.proto.tls.PeerRule;
+import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.v1.OfferRequest;
 import coop.sahkar.worker.relay.PublisherRelay;
 import coop.sahkar.worker.relay.ReachService;
@@ -16,7 +17,10 @@ import java.net.InetSocketAddress;
 import java.security.SecureRandom;
 import java.util.concurrent.TimeUnit;
 
-/** Serves a model's tensors to workers, on a local port and through the coordinators' relays. */
+/**
+ * Serves a model's tensors to workers and coordinators, on a local port and through the
+ * coordinators' relays.
+ */
 final class PublisherServer implements AutoCloseable {
     private static final long CLOSE_MILLIS = 2000;
 
@@ -51,7 +55,9 @@ final class PublisherServer implements AutoCloseable {
             NettyServerBuilder builder = NettyServerBuilder.forAddress(options.bind());
             options.transport()
                     .tls()
-                    .ifPresent(tls -> builder.sslContext(tls.serving(PeerRule.WORKER)));
+                    .ifPresent(tls ->
+                            builder.sslContext(
+                                    tls.serving(PeerRule.any(Role.WORKER, Role.COORDINATOR))));
             builder.addService(new TensorService(catalog)).addService(new ReachService(id));
             return new PublisherServer(builder.build().start(), id, modelId, options);
         } catch (IOException e) {

@@ -16,6 +16,7 @@ import coop.sahkar.proto.v1.RendezvousCall;
 import coop.sahkar.proto.v1.Revocations;
 import coop.sahkar.proto.v1.Welcome;
 import coop.sahkar.proto.v1.WorkerControlGrpc;
+import coop.sahkar.proto.v1.WorkerLeaving;
 import coop.sahkar.proto.v1.WorkerMessage;
 import coop.sahkar.proto.v1.WorkerReport;
 import coop.sahkar.testing.ManualTime;
@@ -387,7 +388,7 @@ class ControlLinksTest {
     void announcesThatItIsLeaving() {
         links.start(List.of(coordinator.address()));
         await().until(() -> events.welcomed.size() == 1);
-        links.leave("the donor needs the machine");
+        links.leave(WorkerLeaving.newBuilder().setReason("the donor needs the machine").build());
         await().until(() -> coordinator.count(WorkerMessage.MessageCase.LEAVING) == 1);
         assertThat(coordinator.received.getLast().getLeaving().getReason())
                 .isEqualTo("the donor needs the machine");

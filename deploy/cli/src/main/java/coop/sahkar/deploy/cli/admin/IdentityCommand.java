@@ -79,9 +79,9 @@ public final class IdentityCommand extends Subcommand {
     @Option(
             names = "--name",
             paramLabel = "NAME",
-            defaultValue = "pool",
+            defaultValue = CaBootstrap.DEFAULT_NAME,
             description = "init: name of the co-operative. Default: ${DEFAULT-VALUE}.")
-    private String name = "pool";
+    private String name = CaBootstrap.DEFAULT_NAME;
 
     @Option(
             names = "--id",

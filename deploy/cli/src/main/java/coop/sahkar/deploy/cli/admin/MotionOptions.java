@@ -14,6 +14,13 @@ final class MotionOptions {
                     "propose: publish a model: hf.co/USER/REPO:Q4_K_M, a file in the coordinator's --publish-from folder, or a model id.")
     private String publish = "";
 
+    @Option(
+            names = "--replace",
+            paramLabel = "MODEL",
+            description =
+                    "propose: like --publish, but the model takes its name from the published one, once it is ready.")
+    private String replace = "";
+
     @Option(names = "--withdraw", paramLabel = "MODEL", description = "propose: withdraw a model.")
     private String withdraw = "";
 
@@ -50,6 +57,7 @@ final class MotionOptions {
     List<Motion> given() {
         return Stream.of(
                         new Motion(Motion.Kind.PUBLISH, publish),
+                        new Motion(Motion.Kind.REPLACE, replace),
                         new Motion(Motion.Kind.WITHDRAW, withdraw),
                         new Motion(Motion.Kind.ADMIT, admit),
                         new Motion(Motion.Kind.EXPEL, expel),

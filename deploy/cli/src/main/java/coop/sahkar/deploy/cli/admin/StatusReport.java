@@ -1,7 +1,8 @@
 package coop.sahkar.deploy.cli.admin;
 
+import coop.sahkar.coordinator.capacity.ModelStates;
+import coop.sahkar.coordinator.capacity.PoolCapacity;
 import coop.sahkar.coordinator.gateway.admin.StatusFields;
-import coop.sahkar.coordinator.page.WorkerListing;
 import coop.sahkar.deploy.terminal.HumanFormat;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.proto.ByteSizes;
@@ -23,6 +24,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Optional;
 import java.util.TreeMap;
 import java.util.function.ToLongFunction;
 import java.util.stream.Collectors;
@@ -181,7 +183,7 @@ public final class StatusReport {
         table.row(
                 hello.getWorkerId(),
                 hello.getEndpoint(),
-                ByteSizes.format(WorkerListing.contributedBytes(worker)),
+                ByteSizes.format(PoolCapacity.lentBytes(worker)),
                 hello.getThreads(),
                 worker.getPresent() || worker.getLeaving() ? "now" : lastSeen(worker),
                 reachability(worker),
@@ -235,9 +237,18 @@ public final class StatusReport {
                     modelName(model.getModelId()),
                     model.getBlockCount(),
                     HumanFormat.blocks(missing),
-                    isReady(model) ? "ready" : notReady);
+                    isReady(model) ? "ready" : pendingState(model).orElse(notReady));
         }
         return table;
+    }
+
+    /** Returns the state of a model that is not ready, but will be when it is asked for. */
+    public static Optional<String> pendingState(ModelCoverage model) {
+        return switch (model.getState()) {
+            case MODEL_STATE_ON_DEMAND -> Optional.of("on demand");
+            case MODEL_STATE_LOADING -> Optional.of("loading");
+            default -> Optional.empty();
+        };
     }
 
     /** Equals {@code ModelStatus.ready}, which a pool's status does not contain. */
@@ -254,7 +265,7 @@ public final class StatusReport {
         List<String> problems = new ArrayList<>();
         for (ModelCoverage model : status.getModelsList()) {
             String name = modelName(model.getModelId());
-            if (!model.getExplanation().isEmpty()) {
+            if (!model.getExplanation().isEmpty() && !ModelStates.isUnloaded(model)) {
                 problems.add(name + ": " + NetworkErrors.rewrite(model.getExplanation()));
             }
             if (!model.getFault().isEmpty()) {

@@ -1,6 +1,6 @@
 package coop.sahkar.deploy.cli.admin;
 
-import coop.sahkar.coordinator.page.WorkerListing;
+import coop.sahkar.coordinator.capacity.PoolCapacity;
 import coop.sahkar.deploy.cli.admin.StatusReport.Row;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.proto.ByteSizes;
@@ -41,7 +41,7 @@ final class StatusSummary {
         String leader = status.getLeaderId().isEmpty() ? "electing" : status.getLeaderId();
         List<WorkerStatus> online =
                 status.getWorkersList().stream().filter(WorkerStatus::getPresent).toList();
-        long lentBytes = online.stream().mapToLong(WorkerListing::contributedBytes).sum();
+        long lentBytes = online.stream().mapToLong(PoolCapacity::lentBytes).sum();
         return line(
                         "coordinator %s (%s), leader %s"
                                 .formatted(status.getCoordinatorId(), status.getSoftware(), leader))
@@ -87,7 +87,7 @@ final class StatusSummary {
         for (Row row : rows.subList(0, Math.min(rows.size(), MAX_WORKER_ROWS))) {
             table.row(
                     row.worker().getHello().getWorkerId(),
-                    ByteSizes.format(WorkerListing.contributedBytes(row.worker())),
+                    ByteSizes.format(PoolCapacity.lentBytes(row.worker())),
                     row.model(),
                     row.layers(),
                     row.state());

@@ -3,6 +3,7 @@ package coop.sahkar.deploy.cli.connect;
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.ModelInfo;
+import coop.sahkar.coordinator.gateway.core.ModelResolver;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.proto.SpokenStatus;
@@ -88,8 +89,11 @@ public final class PoolCalls {
                                 .formatted(address, SpokenStatus.of(status)));
     }
 
-    /** The model to use when none was named: the only one, else the only one that is ready. */
-    public static String defaultModel(InferenceClient client) {
+    /**
+     * The model to use when none was named: the only name, else the alias {@code default}, else the
+     * only model that is ready.
+     */
+    public static String defaultModel(InferenceClient client, PoolOptions pool) {
         List<ModelInfo> models = client.models();
         List<ModelInfo> ready = models.stream().filter(ModelInfo::ready).toList();
         if (models.isEmpty()) {
@@ -99,6 +103,14 @@ public final class PoolCalls {
         }
         if (models.size() == 1) {
             return models.getFirst().id();
+        }
+        if (models.stream().map(ModelInfo::name).distinct().count() == 1) {
+            return models.getFirst().name();
+        }
+        if (status(pool.addresses(), pool.transport())
+                .getAliasesList()
+                .contains(ModelResolver.DEFAULT_ALIAS)) {
+            return ModelResolver.DEFAULT_ALIAS;
         }
         if (ready.size() == 1) {
             return ready.getFirst().id();

@@ -27,7 +27,7 @@ import picocli.CommandLine.Option;
 
 /** The options for the public certificate, which are saved in the data folder for later starts. */
 final class CertificateOptions {
-    private static final String FILE_NAME = "certificate-options";
+    static final String FILE_NAME = "certificate-options";
     private static final String ACME_FOLDER = "acme";
     private static final int HTTP_PORT = 80;
     private static final int MAX_PORT = 65_535;

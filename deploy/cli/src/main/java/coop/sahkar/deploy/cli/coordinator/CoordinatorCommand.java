@@ -3,6 +3,7 @@ package coop.sahkar.deploy.cli.coordinator;
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.coordinator.Identity;
 import coop.sahkar.coordinator.gateway.admin.ClusterFields;
+import coop.sahkar.coordinator.identity.CaBootstrap;
 import coop.sahkar.deploy.cli.connect.AddressProbe;
 import coop.sahkar.deploy.cli.connect.ClusterOptions;
 import coop.sahkar.deploy.cli.connect.CoordinatorAddressParser;
@@ -101,9 +102,9 @@ public final class CoordinatorCommand extends Subcommand {
         @Option(
                 names = "--name",
                 paramLabel = "NAME",
-                defaultValue = "pool",
+                defaultValue = CaBootstrap.DEFAULT_NAME,
                 description = "Name of the co-operative. Default: ${DEFAULT-VALUE}.")
-        private String name = "pool";
+        private String name = CaBootstrap.DEFAULT_NAME;
 
         @Override
         public Integer call() throws InterruptedException {

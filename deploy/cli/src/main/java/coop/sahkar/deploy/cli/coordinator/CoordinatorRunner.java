@@ -6,6 +6,8 @@ import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.CoordinatorOptions;
 import coop.sahkar.coordinator.Identity;
 import coop.sahkar.coordinator.LastKnownMembership;
+import coop.sahkar.coordinator.alerts.AlertLoop;
+import coop.sahkar.coordinator.alerts.Webhook;
 import coop.sahkar.coordinator.common.CoordinatorException;
 import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.core.DownloadSource;
@@ -14,6 +16,7 @@ import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.gateway.core.PublicAddress;
 import coop.sahkar.coordinator.identity.CaBootstrap;
 import coop.sahkar.coordinator.log.PoolBackup;
+import coop.sahkar.coordinator.operator.OperatorTools;
 import coop.sahkar.coordinator.page.PageVisibility;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.LogBrokenException;
@@ -27,6 +30,7 @@ import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.FileErrors;
 import coop.sahkar.deploy.cli.support.Logging;
+import coop.sahkar.deploy.cli.support.MemorySize;
 import coop.sahkar.deploy.cli.support.ParentMonitor;
 import coop.sahkar.deploy.cli.support.ResourceScope;
 import coop.sahkar.deploy.cli.support.SahkarHome;
@@ -43,6 +47,7 @@ import coop.sahkar.proto.tls.NodeFolder;
 import coop.sahkar.proto.tls.Role;
 import java.io.IOException;
 import java.io.PrintWriter;
+import java.net.URI;
 import java.nio.file.Path;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -55,8 +60,10 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.ITypeConverter;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
+import picocli.CommandLine.TypeConversionException;
 
 /** The options and lifecycle shared by the commands that run a coordinator and its gateway. */
 public final class CoordinatorRunner {
@@ -154,6 +161,23 @@ public final class CoordinatorRunner {
             description =
                     "Let operators publish this folder's GGUF files from the browser, in addition to hub models. Symbolic links are not followed. Default: no local files.")
     private List<Path> publishFrom = List.of();
+
+    @Option(
+            names = "--model-disk",
+            paramLabel = "SIZE",
+            defaultValue = "50G",
+            converter = MemorySize.ZeroAllowedConverter.class,
+            description =
+                    "Disk space for copies of published files, from which new workers download them. 0 makes no copies. Default: ${DEFAULT-VALUE}.")
+    private long modelDiskBytes;
+
+    @Option(
+            names = "--webhook",
+            paramLabel = "URL",
+            converter = WebhookConverter.class,
+            description =
+                    "Report outages, recoveries, new proposals and expiring certificates to this ntfy topic, or Discord or Slack webhook. Messages show what --public-visibility lets visitors see.")
+    private @Nullable Webhook webhook;
 
     @Option(
             names = "--exit-with-parent",
@@ -374,8 +398,10 @@ public final class CoordinatorRunner {
             tools.onGatewayStarted(
                     new Endpoint(endpoint.host(), gateway.port()),
                     Endpoint.parse(advertisedAddress).host());
-            coordinator.announce(advertisedAddress, bound.isAdvertisedExplicitly());
+            coordinator.announce(
+                    advertisedAddress, bound.isAdvertisedExplicitly(), SavedSettings.read(folder));
             startBackups(lifetime, coordinator);
+            startUpkeep(lifetime, coordinator, gateway, bound, tools);
             started = true;
             printBanner(coordinator, gateway, bound, out, note);
             CertificateOptions.redirectPort(folder, bound)
@@ -470,6 +496,32 @@ public final class CoordinatorRunner {
         var _ = lifetime.add(loop.start());
     }
 
+    /** Starts what keeps models available, and what reports it when they are not. */
+    private void startUpkeep(
+            ResourceScope lifetime,
+            Coordinator coordinator,
+            Gateway gateway,
+            GatewayEndpoints bound,
+            OperatorTools tools) {
+        var _ =
+                lifetime.add(
+                        new ModelCopies(
+                                coordinator,
+                                data.path("model-copies"),
+                                modelDiskBytes,
+                                tools::publishableFiles,
+                                bound.listen().forLocalClient().toString()));
+        if (webhook != null) {
+            var _ =
+                    lifetime.add(
+                            new AlertLoop(
+                                    coordinator,
+                                    webhook,
+                                    visitors,
+                                    gateway.certificates()::status));
+        }
+    }
+
     private Path backupFolder() {
         return backup == null ? data.path("backups") : backup;
     }
@@ -537,5 +589,19 @@ public final class CoordinatorRunner {
         return requested == null
                 ? new Endpoint("127.0.0.1", CoordinatorOptions.DEFAULT_RAFT_PORT)
                 : requested;
+    }
+
+    /** Parses a webhook's URL without repeating it in an error, since it is a secret. */
+    static final class WebhookConverter implements ITypeConverter<Webhook> {
+        @Override
+        public Webhook convert(String text) {
+            String url = text.strip();
+            try {
+                return new Webhook(URI.create(url.contains("://") ? url : "https://" + url));
+            } catch (IllegalArgumentException _) {
+                throw new TypeConversionException(
+                        "a webhook is a URL such as https://ntfy.sh/TOPIC");
+            }
+        }
     }
 }

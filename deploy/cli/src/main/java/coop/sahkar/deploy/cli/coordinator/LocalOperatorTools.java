@@ -1,6 +1,7 @@
 package coop.sahkar.deploy.cli.coordinator;
 
 import coop.sahkar.coordinator.Coordinator;
+import coop.sahkar.coordinator.capacity.Candidate;
 import coop.sahkar.coordinator.operator.OperatorTools;
 import coop.sahkar.deploy.cli.connect.CoordinatorStatuses;
 import coop.sahkar.deploy.cli.doctor.Diagnosis;
@@ -148,14 +149,9 @@ final class LocalOperatorTools implements OperatorTools {
     }
 
     @Override
-    public PublishedModel publish(String model, ProgressListener listener)
+    public PublishedModel publish(String model, boolean replace, ProgressListener listener)
             throws IOException, InterruptedException {
-        Optional<Path> file = Optional.of(model).filter(publishableFiles()::contains).map(Path::of);
-        if (file.isEmpty() && model.startsWith("/")) {
-            throw new IOException(
-                    "%s is not a GGUF file in one of the coordinator's --publish-from folders."
-                            .formatted(model));
-        }
+        Optional<Path> file = publishableFile(model);
         GatewayAddress address = gateway;
         try {
             ModelOrigin origin =
@@ -165,6 +161,7 @@ final class LocalOperatorTools implements OperatorTools {
                     PublishOptions.local(
                                     List.of(address.listen().forLocalClient().toString()),
                                     coordinator.time())
+                            .withReplace(replace)
                             .withSources(List.of(), origin.requiresServing())
                             .withBind(
                                     new InetSocketAddress(address.listen().host(), 0),
@@ -183,6 +180,26 @@ final class LocalOperatorTools implements OperatorTools {
             PublishCommand.chatWarning(published).ifPresent(listener::onNotice);
             return new ActivePublication(published);
         } catch (CommandFailure | StoreException e) {
+            throw new IOException(e.getMessage(), e);
+        }
+    }
+
+    private Optional<Path> publishableFile(String model) throws IOException {
+        Optional<Path> file = Optional.of(model).filter(publishableFiles()::contains).map(Path::of);
+        if (file.isEmpty() && model.startsWith("/")) {
+            throw new IOException(
+                    "%s is not a GGUF file in one of the coordinator's --publish-from folders."
+                            .formatted(model));
+        }
+        return file;
+    }
+
+    @Override
+    public Candidate inspect(String model) throws IOException, InterruptedException {
+        try (ModelOrigin origin =
+                ModelLocator.open(model, publishableFile(model), System.getenv(), _ -> {})) {
+            return MemoryEstimate.inspect(origin, "", model);
+        } catch (CommandFailure e) {
             throw new IOException(e.getMessage(), e);
         }
     }

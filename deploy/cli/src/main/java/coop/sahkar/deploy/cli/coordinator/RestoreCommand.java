@@ -2,6 +2,8 @@ package coop.sahkar.deploy.cli.coordinator;
 
 import coop.sahkar.coordinator.BackupRestorer;
 import coop.sahkar.coordinator.common.CoordinatorException;
+import coop.sahkar.coordinator.log.LogFormatException;
+import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.DataOptions;
 import coop.sahkar.deploy.cli.support.ExitCode;
@@ -22,7 +24,7 @@ import picocli.CommandLine.Parameters;
         description = {
             "Restore a backup into a new coordinator's data folder.",
             "",
-            "Use this when all coordinators are lost, or to test a copy of a pool. The old coordinators are not members of the restored pool: run this one with 'sahkar coordinator', then join others. Workers that find it at the old address reconnect with their shards.",
+            "Use this when all coordinators are lost, to move to another server, or to test a copy of a pool. The backup's public name, addresses and certificate options become the defaults. The old coordinators are not members of the restored pool: run this one with 'sahkar coordinator', then join others. Workers that find it at the old address reconnect with their shards.",
             ""
         },
         footer = {"", "Examples:", "  sahkar coordinator restore pool.backup --data /srv/new"})
@@ -43,8 +45,15 @@ final class RestoreCommand extends Subcommand {
     public Integer call() {
         Path folder = data.createFolder("coordinator");
         try {
-            BackupRestorer.restore(folder, id, Files.readAllBytes(file), Time.system());
-        } catch (CoordinatorException e) {
+            byte[] backup = Files.readAllBytes(file);
+            BackupRestorer.restore(
+                    folder,
+                    id,
+                    backup,
+                    SavedSettings.inBackup(PoolBackup.read(backup), id),
+                    Time.system());
+            SavedSettings.adapt(folder).forEach(this::note);
+        } catch (CoordinatorException | LogFormatException e) {
             throw new CommandFailure(ExitCode.FAILED, e.getMessage() + ".", e);
         } catch (IOException e) {
             throw new CommandFailure(

@@ -64,7 +64,7 @@ public final class HubModelResolver {
                             name,
                             PoolCalls.status(pool.addresses(), pool.publisherTransport())));
             String id = existing.isPresent() ? existing.get().id() : publish(origin, pool, note);
-            ModelReadiness.awaitServed(pool.addresses(), pool.publisherTransport(), id);
+            ModelReadiness.awaitServed(pool.addresses(), pool.publisherTransport(), id, false);
             return id;
         }
     }

@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.cli.model;
 
+import coop.sahkar.coordinator.capacity.ModelStates;
 import coop.sahkar.deploy.terminal.HumanFormat;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.v1.ModelCoverage;
@@ -60,6 +61,9 @@ public final class LayerCoverage {
     private List<Layers> matching(Predicate<Set<String>> workerIdsTest) {
         List<Layers> found = new ArrayList<>();
         for (ModelCoverage model : pool.getModelsList()) {
+            if (ModelStates.isUnloaded(model)) {
+                continue;
+            }
             List<Span> spans = new ArrayList<>();
             int first = -1;
             for (int block = 0; block <= model.getBlockCount(); block++) {

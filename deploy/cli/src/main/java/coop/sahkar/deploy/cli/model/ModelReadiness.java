@@ -1,6 +1,7 @@
 package coop.sahkar.deploy.cli.model;
 
 import coop.sahkar.client.CoordinatorAddress;
+import coop.sahkar.coordinator.capacity.ModelStates;
 import coop.sahkar.deploy.cli.connect.PoolCalls;
 import coop.sahkar.deploy.cli.model.LayerCoverage.Layers;
 import coop.sahkar.deploy.cli.support.CommandFailure;
@@ -8,6 +9,7 @@ import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.terminal.Progress;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.ModelCoverage;
+import coop.sahkar.proto.v1.ModelState;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.ShardState;
 import coop.sahkar.proto.v1.SpanMessage;
@@ -31,10 +33,14 @@ final class ModelReadiness {
      * Waits until workers serve every layer. Keeps waiting while no coordinator responds, and
      * prints what it waits for.
      *
+     * @param replaces whether to wait for the model to get its name too
      * @throws CommandFailure if the model is withdrawn meanwhile
      */
     static void awaitServed(
-            List<CoordinatorAddress> coordinators, Transport transport, String modelId)
+            List<CoordinatorAddress> coordinators,
+            Transport transport,
+            String modelId,
+            boolean replaces)
             throws InterruptedException {
         try (Progress bar = Progress.of("Layers served by workers", 1)) {
             WaitReport report = new WaitReport();
@@ -45,11 +51,19 @@ final class ModelReadiness {
                     ModelCoverage model =
                             coverage(PoolCalls.status(coordinators, transport), modelId);
                     int missing = missingLayers(model);
-                    bar.update(model.getBlockCount() - missing, model.getBlockCount());
-                    if (missing == 0) {
+                    boolean unloaded = ModelStates.isUnloaded(model);
+                    bar.update(
+                            unloaded ? 0 : model.getBlockCount() - missing, model.getBlockCount());
+                    boolean onDemand = model.getState() == ModelState.MODEL_STATE_ON_DEMAND;
+                    if (onDemand
+                            || (missing == 0 && !unloaded && !isAboutToTakeName(model, replaces))) {
                         return;
                     }
-                    reason = model.getExplanation();
+                    reason =
+                            model.getExplanation()
+                                    + (model.getCopy().getComplete()
+                                            ? " The coordinator has a copy, so Ctrl-C stops only this wait."
+                                            : "");
                 } catch (CommandFailure failure) {
                     if (failure.exitCode() == ExitCode.MODEL_NOT_FOUND) {
                         throw failure;
@@ -61,6 +75,53 @@ final class ModelReadiness {
                 TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
             }
         }
+    }
+
+    private static boolean isAboutToTakeName(ModelCoverage model, boolean replaces) {
+        return replaces && model.getNameIsTaken();
+    }
+
+    /**
+     * Waits until the coordinator has its copy, or says why it keeps none.
+     *
+     * @param stays whether this process goes on serving the file
+     * @throws CommandFailure if the weights would be on no disk of the pool
+     */
+    static void awaitCopy(
+            List<CoordinatorAddress> coordinators,
+            Transport transport,
+            String modelId,
+            boolean stays,
+            Consumer<String> note)
+            throws InterruptedException {
+        ModelCoverage model = coverage(PoolCalls.status(coordinators, transport), modelId);
+        if (ModelStates.isBeingCopied(model)) {
+            try (Progress bar =
+                    Progress.ofBytes(
+                            "Copying to the coordinator",
+                            Math.max(1, model.getCopy().getBytesTotal()))) {
+                while (ModelStates.isBeingCopied(model)) {
+                    bar.update(
+                            model.getCopy().getBytesDone(),
+                            Math.max(1, model.getCopy().getBytesTotal()));
+                    TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
+                    model = coverage(PoolCalls.status(coordinators, transport), modelId);
+                }
+            }
+        }
+        String problem = model.getCopy().getProblem();
+        if (problem.isEmpty()) {
+            return;
+        }
+        if (!stays && !model.getOnDisks()) {
+            throw new CommandFailure(
+                    ExitCode.FAILED,
+                    "Some layers are on no worker's disk, and the coordinator keeps no copy: %s. Publish with --keep-serving, or give the coordinator more --model-disk."
+                            .formatted(problem));
+        }
+        note.accept(
+                "The coordinator keeps no copy: %s. If the workers that hold the model leave, publish it again."
+                        .formatted(problem));
     }
 
     /**

@@ -2,6 +2,11 @@ package coop.sahkar.deploy.cli.model;
 
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.ModelInfo;
+import coop.sahkar.coordinator.capacity.Candidate;
+import coop.sahkar.coordinator.capacity.ModelStates;
+import coop.sahkar.coordinator.capacity.Outages;
+import coop.sahkar.coordinator.capacity.PoolCapacity;
+import coop.sahkar.coordinator.capacity.WellKnownModels;
 import coop.sahkar.deploy.cli.admin.StatusReport;
 import coop.sahkar.deploy.cli.connect.OperatorOptions;
 import coop.sahkar.deploy.cli.connect.ReasonOption;
@@ -16,14 +21,21 @@ import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.v1.GiveNoticeReply;
 import coop.sahkar.proto.v1.GiveNoticeRequest;
+import coop.sahkar.proto.v1.ModelCoverage;
+import coop.sahkar.proto.v1.ModelState;
+import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.SetContextLengthReply;
 import coop.sahkar.proto.v1.SetContextLengthRequest;
 import coop.sahkar.proto.v1.SetDraftModelReply;
 import coop.sahkar.proto.v1.SetDraftModelRequest;
+import coop.sahkar.proto.v1.SetPinnedRequest;
+import coop.sahkar.worker.store.publish.ModelOrigin;
 import java.time.Instant;
+import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.Function;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
@@ -36,7 +48,9 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "models",
         description = {
-            "List or withdraw models, or set their context or draft model.",
+            "List, pin or withdraw models, or see what else would fit.",
+            "",
+            "A pool may offer more models than fit at once. A request loads its model, and idle models give way, least recently used first. A pinned model stays loaded.",
             "",
             "A model is withdrawn with advance notice: until the deadline, model lists and responses warn its users; after it, new requests are rejected and running ones get ten minutes to finish. The policy setting pool.withdrawal_notice_seconds is the minimum notice.",
             "",
@@ -54,6 +68,8 @@ import picocli.CommandLine.Parameters;
             "  sahkar models",
             "  sahkar models --json | jq -r '.[] | select(.ready) | .id'",
             "  sahkar models --coordinator pool.example:7311",
+            "  sahkar models fit hf.co/USER/REPO:Q4_K_M      would it fit?",
+            "  sahkar models pin large-model                 keep it loaded",
             "  sahkar models withdraw old-model              as soon as the policy allows",
             "  sahkar models withdraw old-model --notice 30d",
             "  sahkar models keep old-model                  cancel the withdrawal",
@@ -64,12 +80,17 @@ import picocli.CommandLine.Parameters;
 public final class ModelsCommand extends Subcommand {
     private static final Pattern CONTEXT_LENGTH = Pattern.compile("([1-9][0-9]{0,9})([kK]?)");
 
+    private static final int SHORT_DIGEST_CHARS = 12;
+
     enum Action {
         LIST,
         WITHDRAW,
         KEEP,
         DRAFT,
-        CONTEXT
+        CONTEXT,
+        PIN,
+        UNPIN,
+        FIT
     }
 
     @Mixin private ReasonOption reason = new ReasonOption();
@@ -80,7 +101,7 @@ public final class ModelsCommand extends Subcommand {
             paramLabel = "ACTION",
             arity = "0..1",
             defaultValue = "list",
-            description = "list (the default), withdraw, keep, draft or context.")
+            description = "list (the default), fit, pin, unpin, withdraw, keep, draft or context.")
     private Action action = Action.LIST;
 
     @Parameters(
@@ -88,7 +109,8 @@ public final class ModelsCommand extends Subcommand {
             paramLabel = "MODEL",
             arity = "0..1",
             defaultValue = "",
-            description = "The model's name, or its id.")
+            description =
+                    "The model's name, or its id. fit: a file or a hub model, as for 'sahkar publish'; default: well-known models.")
     private String model = "";
 
     @Parameters(
@@ -116,7 +138,7 @@ public final class ModelsCommand extends Subcommand {
     @Mixin private OutputOption output = new OutputOption();
 
     @Override
-    public Integer call() {
+    public Integer call() throws InterruptedException {
         if (action != Action.DRAFT && action != Action.CONTEXT && (none || !value.isEmpty())) {
             throw new CommandFailure(
                     ExitCode.USAGE, "Only draft and context take a value, or --none; see --help.");
@@ -127,6 +149,9 @@ public final class ModelsCommand extends Subcommand {
             case KEEP -> updateWithdrawal(true);
             case DRAFT -> setDraftModel();
             case CONTEXT -> setContextLength();
+            case PIN -> setPinned(true);
+            case UNPIN -> setPinned(false);
+            case FIT -> fit();
         };
     }
 
@@ -134,6 +159,48 @@ public final class ModelsCommand extends Subcommand {
         if (model.isEmpty()) {
             throw new CommandFailure(
                     ExitCode.USAGE, "Specify the model; 'sahkar models' lists them.");
+        }
+    }
+
+    private int setPinned(boolean pinned) {
+        requireModel();
+        SetPinnedRequest request =
+                SetPinnedRequest.newBuilder().setModel(model).setPinned(pinned).build();
+        String id = operator.call(stub -> stub.setPinned(request)).getModelId();
+        output.print(
+                out(),
+                () -> Json.object("id", id, "pinned", pinned),
+                () ->
+                        id
+                                + (pinned
+                                        ? " stays loaded."
+                                        : " is loaded on demand, and gives way when it is idle."));
+        return ExitCode.OK;
+    }
+
+    private int fit() throws InterruptedException {
+        PoolStatus status = operator.status();
+        List<Candidate> models = model.isEmpty() ? WellKnownModels.ALL : List.of(inspect());
+        PoolCapacity capacity = new PoolCapacity(status);
+        output.print(
+                out(),
+                () ->
+                        models.stream()
+                                .map(one -> capacity.fit(one.name(), one.size()).fields(one))
+                                .toList(),
+                () -> FitTable.of(models, status));
+        return ExitCode.OK;
+    }
+
+    private Candidate inspect() throws InterruptedException {
+        for (Candidate known : WellKnownModels.ALL) {
+            if (known.name().equalsIgnoreCase(model)) {
+                note("Publish it as " + known.reference());
+                return known;
+            }
+        }
+        try (ModelOrigin origin = ModelLocator.open(model, System.getenv(), _ -> {})) {
+            return MemoryEstimate.inspect(origin, "", model);
         }
     }
 
@@ -213,45 +280,71 @@ public final class ModelsCommand extends Subcommand {
         try (InferenceClient client = operator.client()) {
             models = client.models();
         }
+        PoolStatus status = operator.status();
+        Map<String, ModelCoverage> coverage = new HashMap<>();
+        status.getModelsList().forEach(one -> coverage.put(one.getModelId(), one));
+        Function<ModelInfo, ModelCoverage> details =
+                one -> coverage.getOrDefault(one.id(), ModelCoverage.getDefaultInstance());
         output.print(
                 out(),
-                () -> models.stream().map(ModelsCommand::fields).toList(),
+                () -> models.stream().map(one -> fields(one, details.apply(one))).toList(),
                 () ->
-                        models.isEmpty()
-                                ? "No models yet; publish one with 'sahkar publish FILE.gguf'."
-                                : table(models));
+                        (models.isEmpty()
+                                        ? "No models yet; publish one with 'sahkar publish FILE.gguf'.\n"
+                                        : table(models, details, status))
+                                + (status.getWorkersCount() == 0
+                                        ? ""
+                                        : "\n" + FitTable.of(WellKnownModels.ALL, status)));
         return ExitCode.OK;
     }
 
-    private static String table(List<ModelInfo> models) {
+    private static String table(
+            List<ModelInfo> models, Function<ModelInfo, ModelCoverage> details, PoolStatus status) {
         Table table = new Table("MODEL", "KIND", "TYPE", "SIZE", "LAYERS", "CONTEXT", "STATE");
         StringBuilder explanations = new StringBuilder();
         for (ModelInfo model : models) {
+            ModelCoverage coverage = details.apply(model);
             table.row(
-                    model.name(),
+                    coverage.getNameIsTaken()
+                            ? model.id()
+                                    .substring(0, model.name().length() + 1 + SHORT_DIGEST_CHARS)
+                            : model.name(),
                     model.architecture(),
                     model.quantization(),
                     ByteSizes.format(model.fileBytes()),
                     model.blockCount(),
                     model.contextLength(),
-                    state(model));
-            if (!model.ready() && !model.explanation().isEmpty()) {
+                    state(model, coverage));
+            if (!coverage.getCopy().getProblem().isEmpty()) {
+                explanations.append(
+                        "%s: the coordinator keeps no copy: %s.\n"
+                                .formatted(model.name(), coverage.getCopy().getProblem()));
+            }
+            if (!model.ready()
+                    && !model.explanation().isEmpty()
+                    && !ModelStates.isUnloaded(coverage)) {
                 explanations
                         .append(model.name())
                         .append(": ")
                         .append(model.explanation())
+                        .append(
+                                coverage.getState() == ModelState.MODEL_STATE_UNAVAILABLE
+                                        ? Outages.absences(status, !status.getAnonymized())
+                                        : "")
                         .append('\n');
             }
         }
         return table + (explanations.isEmpty() ? "" : "\n" + explanations);
     }
 
-    private static String state(ModelInfo model) {
+    private static String state(ModelInfo model, ModelCoverage coverage) {
         String notReady =
                 model.missing().isEmpty()
                         ? "not ready"
                         : "missing layers " + HumanFormat.blocks(model.missing());
-        return (model.ready() ? "ready" : notReady)
+        return (model.ready() ? "ready" : StatusReport.pendingState(coverage).orElse(notReady))
+                + (coverage.getPinned() ? ", pinned" : "")
+                + (coverage.getNameIsTaken() ? ", by id only" : "")
                 + model.draftModel()
                         .map(id -> ", draft model " + StatusReport.modelName(id))
                         .orElse("")
@@ -263,7 +356,7 @@ public final class ModelsCommand extends Subcommand {
                         .orElse("");
     }
 
-    private static Map<String, Object> fields(ModelInfo model) {
+    private static Map<String, Object> fields(ModelInfo model, ModelCoverage coverage) {
         Map<String, Object> fields = new LinkedHashMap<>();
         fields.put("id", model.id());
         fields.put("name", model.name());
@@ -273,6 +366,9 @@ public final class ModelsCommand extends Subcommand {
         fields.put("block_count", model.blockCount());
         fields.put("context_length", model.contextLength());
         fields.put("ready", model.ready());
+        fields.put("state", ModelStates.label(coverage.getState(), model.ready()));
+        fields.put("pinned", coverage.getPinned());
+        fields.put("needed_bytes", coverage.getNeededBytes());
         fields.put(
                 "missing_blocks",
                 model.missing().stream().map(span -> List.of(span.first(), span.end())).toList());

@@ -36,7 +36,7 @@ import picocli.CommandLine.Parameters;
         description = {
             "Publish a GGUF file or a hub model to the pool.",
             "",
-            "Reads the model once, sends its manifest to a coordinator, and waits until workers hold every layer, twice if memory allows. Workers download only the layers they serve, from this machine for a file or from the hub for a hub model, so no machine needs space for the whole model. This machine needs no open port: a coordinator relays for workers that cannot reach it.",
+            "Reads the model once, sends its manifest to a coordinator, and waits until workers hold every layer, twice if memory allows. Workers download only the layers they serve, from this machine for a file or from the hub for a hub model, so no machine needs space for the whole model. This machine needs no open port: a coordinator relays for workers that cannot reach it, and keeps a copy of the file for later ones.",
             ""
         },
         footer = {
@@ -46,6 +46,7 @@ import picocli.CommandLine.Parameters;
             "  sahkar publish hf.co/USER/REPO:Q4_K_M",
             "  sahkar publish model-00001-of-00003.gguf --min-stages 3",
             "  sahkar publish base.gguf --chat-template chatml",
+            "  sahkar publish corrected.gguf --name model --replace",
             "  sahkar publish model.gguf --url https://models.example/model.gguf",
             "",
             "HF_TOKEN sets the hub access token for gated models; HF_ENDPOINT selects a mirror.",
@@ -73,6 +74,12 @@ public final class PublishCommand extends Subcommand {
             description =
                     "The model's name in the pool. Default: the file name or, if that is generic, the repository's or the model's own name.")
     private String name = "";
+
+    @Option(
+            names = "--replace",
+            description =
+                    "Take the name from the published model that has it, once workers serve this one. Without it, a taken name is refused.")
+    private boolean replace;
 
     @Option(
             names = "--chat-template",
@@ -146,18 +153,8 @@ public final class PublishCommand extends Subcommand {
             chatWarning(published).ifPresent(this::note);
             suggestDraftModel(published.modelId(), client, transport);
             if (serve || urls.isEmpty()) {
-                if (!serve) {
-                    note(
-                            "Workers are downloading it from the hub. Ctrl-C stops only this wait, not the download.");
-                }
-                fetched = !serve;
                 lifetime.add(this::warnIfInterrupted);
-                ModelReadiness.awaitServed(
-                        pool.addresses(), pool.publisherTransport(), published.modelId());
-                fetched = true;
-                if (serve && !stay) {
-                    awaitSecondHolders(published.modelId());
-                }
+                awaitDownloads(published.modelId(), serve);
             }
             if (stay) {
                 note("Serving %s until Ctrl-C.".formatted(modelReference));
@@ -167,6 +164,24 @@ public final class PublishCommand extends Subcommand {
             out().flush();
         }
         return ExitCode.OK;
+    }
+
+    /** Waits until the model is served and, if this process is its source, has another one. */
+    private void awaitDownloads(String modelId, boolean serve) throws InterruptedException {
+        if (!serve) {
+            note(
+                    "Workers are downloading it from the hub. Ctrl-C stops only this wait, not the download.");
+        }
+        fetched = !serve;
+        ModelReadiness.awaitServed(pool.addresses(), pool.publisherTransport(), modelId, replace);
+        if (serve) {
+            ModelReadiness.awaitCopy(
+                    pool.addresses(), pool.publisherTransport(), modelId, stay, this::note);
+        }
+        fetched = true;
+        if (serve && !stay) {
+            awaitSecondHolders(modelId);
+        }
     }
 
     private void suggestDraftModel(String modelId, InferenceClient client, Transport transport)
@@ -223,6 +238,7 @@ public final class PublishCommand extends Subcommand {
         PublishOptions options =
                 PublishOptions.local(coordinators(), Time.system())
                         .withName(name)
+                        .withReplace(replace)
                         .withChatTemplate(chatTemplate)
                         .withMinStages(
                                 minStages == null ? PublishOptions.KEEP_MIN_STAGES : minStages)

@@ -97,7 +97,7 @@ final class FallbackOptions {
             String modelName, PoolOptions pool, InferenceClient client, Consumer<String> note)
             throws InterruptedException {
         if (modelName.isBlank()) {
-            return PoolCalls.defaultModel(client);
+            return PoolCalls.defaultModel(client, pool);
         }
         return HubModelResolver.isHubName(modelName)
                 ? HubModelResolver.resolve(modelName, pool, client, note)
@@ -110,7 +110,7 @@ final class FallbackOptions {
      */
     private static String defaultModel(PoolOptions pool) {
         try (InferenceClient client = pool.client()) {
-            return PoolCalls.defaultModel(client);
+            return PoolCalls.defaultModel(client, pool);
         } catch (InferenceException.Unreachable unreachable) {
             return "";
         }

@@ -17,6 +17,7 @@ import java.util.Optional;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.ExecutionException;
 import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -48,9 +49,21 @@ public final class DrainCommand extends Subcommand {
             description = "Signal the worker and return without waiting for it to exit.")
     private boolean noWait;
 
+    @Option(
+            names = "--retire",
+            paramLabel = "DATA",
+            hidden = true,
+            description =
+                    "For the uninstaller: have the pool forget the stopped worker. 'delete' revokes its certificate too; 'keep' does not.")
+    private @Nullable String retire;
+
     @Override
     public Integer call() throws InterruptedException {
         Path folder = data.createFolder("worker");
+        if (retire != null) {
+            Retirement.announce(folder, retire.equals("delete")).ifPresent(this::note);
+            return ExitCode.OK;
+        }
         ProcessHandle worker =
                 new WorkerFolder(folder)
                         .workerPid()

@@ -112,6 +112,24 @@ final class LimitOptions {
             })
     private @Nullable String onBattery;
 
+    @Option(
+            names = "--unload-idle",
+            paramLabel = "TIME",
+            converter = UnloadIdle.class,
+            description = {
+                "Get memory back from a model that has had no request for this long, such as 30m. Its layers stay on disk, and pinned models stay loaded. Default: off."
+            })
+    private @Nullable String unloadIdle;
+
+    @Option(
+            names = "--name",
+            paramLabel = "NAME",
+            converter = Name.class,
+            description = {
+                "The name under which the pool's members see this machine. Default: its host name, or its --id."
+            })
+    private @Nullable String name;
+
     /** The value of an option from any source; empty if it has none. */
     private String value(Limit limit) {
         String value =
@@ -127,6 +145,8 @@ final class LimitOptions {
                     case HOURS -> hours;
                     case WHEN_IDLE -> whenIdle;
                     case ON_BATTERY -> onBattery;
+                    case UNLOAD_IDLE -> unloadIdle;
+                    case NAME -> name;
                 };
         return value == null ? "" : value;
     }
@@ -237,6 +257,18 @@ final class LimitOptions {
     private static final class OnBattery extends Checked {
         OnBattery() {
             super(Limit.ON_BATTERY);
+        }
+    }
+
+    private static final class UnloadIdle extends Checked {
+        UnloadIdle() {
+            super(Limit.UNLOAD_IDLE);
+        }
+    }
+
+    private static final class Name extends Checked {
+        Name() {
+            super(Limit.NAME);
         }
     }
 }

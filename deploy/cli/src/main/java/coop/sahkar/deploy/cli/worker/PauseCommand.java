@@ -6,6 +6,7 @@ import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.donor.Controls;
 import coop.sahkar.deploy.donor.Durations;
+import coop.sahkar.deploy.donor.WorkerState;
 import java.time.Instant;
 import java.util.List;
 import picocli.CommandLine.Command;
@@ -18,7 +19,7 @@ import picocli.CommandLine.Parameters;
         description = {
             "Pause this machine's worker and free its memory.",
             "",
-            "Running generations move to other workers. Downloaded layers stay on disk, and the pause outlasts a restart of the worker.",
+            "Running generations move to other workers. Downloaded layers stay on disk, and the pause outlasts a restart of the worker. The command warns if the pool cannot serve a model without this machine.",
             ""
         },
         footer = {
@@ -52,12 +53,20 @@ public final class PauseCommand extends Subcommand {
                                 .map(state ->
                                         state.pauseReason().isEmpty()
                                                 ? "The pause is over already."
-                                                : state.pauseReason() + ". Its memory is free.")
+                                                : (state.pauseReason()
+                                                        + ". Its memory is free."
+                                                        + warning(state)))
                                 .orElse(
                                         "No worker is running with the data folder %s. One that starts there is paused."
                                                 .formatted(folder.path())));
         out().flush();
         return ExitCode.OK;
+    }
+
+    private static String warning(WorkerState state) {
+        return state.pauseWarning().isEmpty()
+                ? ""
+                : "\n" + state.pauseWarning() + " 'sahkar resume' brings it back.";
     }
 
     private Instant end() {

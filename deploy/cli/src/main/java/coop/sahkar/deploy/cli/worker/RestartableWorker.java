@@ -7,6 +7,8 @@ import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.donor.Controls;
 import coop.sahkar.deploy.donor.Supervisor;
 import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.v1.DonorTerms;
+import coop.sahkar.proto.v1.PoolNotice;
 import coop.sahkar.worker.agent.WorkerNode;
 import coop.sahkar.worker.agent.config.WorkerCertificate;
 import coop.sahkar.worker.agent.config.WorkerException;
@@ -25,6 +27,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.function.Function;
 import java.util.function.Supplier;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -50,6 +53,7 @@ final class RestartableWorker implements Supervisor.Worker, AutoCloseable {
     private @Nullable Endpoint boundTo;
     private long checkedAtMillis;
     private long tokens;
+    private PoolNotice lastNotice = PoolNotice.getDefaultInstance();
     private long earlierTrafficBytes;
 
     /**
@@ -152,6 +156,31 @@ final class RestartableWorker implements Supervisor.Worker, AutoCloseable {
     @Override
     public void announceStop(long inSeconds) {
         node().ifPresent(running -> running.announceStop(inSeconds));
+    }
+
+    @Override
+    public void announceTerms(DonorTerms terms) {
+        node().ifPresent(running -> running.announceTerms(terms));
+    }
+
+    @Override
+    public void announcePause(long resumesInSeconds) {
+        PoolNotice _ = notice(); // the pool's answer to the pause no longer counts this machine
+        node().ifPresent(running -> running.announcePause(resumesInSeconds));
+    }
+
+    @Override
+    public PoolNotice notice() {
+        node().ifPresent(running -> lastNotice = running.notice());
+        return lastNotice;
+    }
+
+    @Override
+    public String layers() {
+        return shards().stream()
+                .filter(shard -> shard.phase() == ShardPhase.SERVING)
+                .map(shard -> WorkerShutdown.formatShard(shard.key()))
+                .collect(Collectors.joining(", "));
     }
 
     private List<ShardStatus> shards() {

@@ -37,6 +37,7 @@ import coop.sahkar.worker.agent.config.GpuOffload;
 import coop.sahkar.worker.agent.config.Machine;
 import coop.sahkar.worker.agent.config.RelayMode;
 import coop.sahkar.worker.agent.config.WorkerException;
+import coop.sahkar.worker.agent.config.WorkerIdentity;
 import coop.sahkar.worker.agent.config.WorkerOptions;
 import coop.sahkar.worker.agent.control.KnownCoordinators;
 import java.io.IOException;
@@ -470,6 +471,15 @@ public final class WorkerCommand extends Subcommand {
                                         coordinators(joinToken, membership),
                                         machine)
                                 .name(id)
+                                .machineName(
+                                        controls.isSet(Limit.NAME)
+                                                ? controls.describe(Limit.NAME)
+                                                : MachineName.byDefault(
+                                                        id == null
+                                                                ? WorkerIdentity.readId(
+                                                                                data.path("worker"))
+                                                                        .orElse(null)
+                                                                : id))
                                 .address(
                                         bind.host(),
                                         bind.port(),

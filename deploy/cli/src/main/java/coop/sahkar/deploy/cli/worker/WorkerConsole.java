@@ -63,6 +63,7 @@ final class WorkerConsole implements WorkerListener {
     private volatile String workerId = "";
     private volatile boolean duplicate;
     private boolean serving;
+    private String lastOutage = "";
 
     /**
      * Creates the console.
@@ -216,15 +217,29 @@ final class WorkerConsole implements WorkerListener {
         if (allServed) {
             problems.resolve(Problems.Kind.SHARD);
         }
+        String outage = status.notice().getOutage().replaceAll("\\p{Cntrl}", " ");
+        if (!outage.equals(lastOutage) && !outage.isEmpty()) {
+            printThrottled(outage);
+        }
+        lastOutage = outage;
         if (bars.isEmpty() && StandardStreams.isStderrTerminal()) {
             statusLine.show(
                     String.format(
                             Locale.ENGLISH,
-                            "%s | tokens: %,d today, %,d in total",
+                            "%s%s | tokens: %,d today, %,d in total",
                             status.activity(),
+                            outage.isEmpty() ? "" : " | " + summary(outage),
                             status.given().tokensToday(),
                             status.given().tokensInTotal()));
         }
+    }
+
+    /**
+     * Returns the cause of an outage, without the list of layers before it and the advice after it.
+     */
+    private static String summary(String outage) {
+        return outage.replaceFirst("^No worker serves .*? in all\\)\\. ", "")
+                .replaceFirst("(:|\\.)( .*)?$", "");
     }
 
     /** True if the worker had shards at the last {@link #show}, and served all of them. */

@@ -195,7 +195,7 @@ final class WorkerShutdown implements AutoCloseable {
                         .formatted(timeoutSeconds, shards));
     }
 
-    private static String formatShard(ShardKey shard) {
+    static String formatShard(ShardKey shard) {
         return "%s layers %s"
                 .formatted(
                         shard.modelId().replaceFirst("@.*", ""), HumanFormat.blocks(shard.span()));

@@ -1,13 +1,20 @@
 package coop.sahkar.deploy.donor.page;
 
+import coop.sahkar.coordinator.page.PoolStyle;
 import coop.sahkar.deploy.donor.Contribution;
 import coop.sahkar.deploy.donor.Controls;
 import coop.sahkar.deploy.donor.Limit;
 import coop.sahkar.deploy.donor.Problems;
+import coop.sahkar.deploy.donor.Schedule;
 import coop.sahkar.deploy.donor.Supervisor;
 import coop.sahkar.proto.ByteSizes;
+import coop.sahkar.proto.v1.PoolNotice;
+import java.time.DayOfWeek;
+import java.time.LocalDate;
 import java.time.ZoneId;
+import java.time.ZoneOffset;
 import java.time.format.DateTimeFormatter;
+import java.time.format.TextStyle;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
@@ -18,6 +25,9 @@ final class PageHtml {
     private static final DateTimeFormatter WHEN =
             DateTimeFormatter.ofPattern("d MMM HH:mm", Locale.ENGLISH);
 
+    private static final int DAY_HOURS = 24;
+    private static final int HOURS_PER_LABEL = 6;
+
     private static final String DOCUMENT =
             """
             <!doctype html>
@@ -26,24 +36,36 @@ final class PageHtml {
             <meta name="viewport" content="width=device-width, initial-scale=1">
             <title>Sahkar worker</title>
             <style>
-            :root { color-scheme: light dark; font: 16px/1.4 system-ui, sans-serif; }
-            body { margin: 0; }
+            %s
+            :root { color-scheme: light dark; font: 16px/1.55 system-ui, sans-serif; }
+            body { margin: 0; background: var(--paper); color: var(--ink); }
             main { max-width: 42rem; margin: 0 auto; padding: 0 1rem 2rem; }
-            iframe { width: 100%%; height: 13rem; border: 0; }
-            input, select, button { font: inherit; padding: .3rem .6rem; }
+            iframe { width: 100%%; height: 19rem; border: 0; }
+            input, select, button { font: inherit; padding: .4rem .8rem; border: 1px solid var(--line);
+                border-radius: .5rem; background: var(--card); color: inherit; }
+            .primary { border-color: var(--primary); background: var(--primary); color: var(--on-primary); }
+            .week { width: 100%%; table-layout: fixed; border-spacing: 1px; font-size: .8rem; }
+            .week th { color: var(--muted); font-weight: 400; text-align: start; }
+            .week td { height: 1.1rem; border-radius: 2px; background: var(--soft); }
+            .week .open { background: var(--replicas3); }
+            p { margin: .5rem 0; }
             label { font-weight: 600; }
             dl { display: flex; flex-wrap: wrap; gap: .5rem 2.5rem; }
             dd { margin: 0; font-size: 1.5rem; }
             small { display: block; }
+            small, dt { color: var(--muted); }
             .limit { display: flex; flex-wrap: wrap; gap: .2rem 1rem; margin: .7rem 0; }
             .limit label { flex: 0 0 15rem; padding-top: .35rem; }
             .limit div { flex: 1 1 15rem; }
             .limit input { width: 100%%; box-sizing: border-box; }
-            .error { color: light-dark(#a30000, #ff9c94); overflow-wrap: anywhere; }
+            .error { color: var(--bad); overflow-wrap: anywhere; }
             </style>
             %s
             </html>
             """;
+
+    /** The colours of the pool's pages, for light and dark. */
+    private static final String COLOURS = PoolStyle.colours();
 
     private PageHtml() {}
 
@@ -79,6 +101,7 @@ final class PageHtml {
                         ? "<p>Changes apply at once, and are remembered. An empty field means the default.</p>"
                         : "<p class=\"error\" role=\"alert\">Nothing was saved. Correct the marked fields.</p>";
         return DOCUMENT.formatted(
+                COLOURS,
                 """
                 <main>
                 <h1>Your Sahkar worker</h1>
@@ -93,15 +116,58 @@ final class PageHtml {
                 </select>
                 <button formaction="resume">Resume</button>
                 </form>
-                <h2>Limits</h2>
+                %s
+                        <h2>Limits</h2>
                 %s
                 <form method="post" action="limits">
                 %s
-                <button>Save limits</button>
+                <button class="primary">Save limits</button>
                 </form>
                 </main>
                 """
-                        .formatted(introduction, fields));
+                        .formatted(week(saved), introduction, fields));
+    }
+
+    /** A grid of the week's hours, in local time. */
+    private static String week(Controls saved) {
+        Schedule hours =
+                Schedule.parse(saved.isSet(Limit.HOURS) ? saved.text(Limit.HOURS) : "always");
+        StringBuilder grid =
+                new StringBuilder(
+                        "<h2>Hours</h2><table class=\"week\" role=\"img\" aria-label=\"%s\"><tr><th colspan=\"3\"></th>"
+                                .formatted(escape(hours.toString())));
+        for (int hour = 0; hour < DAY_HOURS; hour += HOURS_PER_LABEL) {
+            grid.append("<th colspan=\"%d\">%d:00</th>".formatted(HOURS_PER_LABEL, hour));
+        }
+        for (DayOfWeek day : DayOfWeek.values()) {
+            grid.append(
+                    "<tr><th colspan=\"3\">%s</th>"
+                            .formatted(day.getDisplayName(TextStyle.SHORT, Locale.ENGLISH)));
+            for (int hour = 0; hour < DAY_HOURS; hour++) {
+                boolean open =
+                        hours.isOpen(
+                                LocalDate.EPOCH.with(day).atTime(hour, 30).atZone(ZoneOffset.UTC));
+                grid.append(open ? "<td class=\"open\"></td>" : "<td></td>");
+            }
+        }
+        return grid.append("</table><small>The worker may run in the green hours.</small>")
+                .toString();
+    }
+
+    /** The pool, the layers that this machine serves, and what is down. */
+    private static String pool(Supervisor.Status status) {
+        PoolNotice notice = status.notice();
+        String warning =
+                notice.getOutage().isEmpty()
+                        ? Supervisor.dependencyWarning(notice)
+                        : notice.getOutage();
+        return paragraph("", notice.getPoolName().isEmpty() ? "" : "Pool: " + notice.getPoolName())
+                + paragraph("", status.layers().isEmpty() ? "" : "Model: " + status.layers())
+                + paragraph(notice.getOutage().isEmpty() ? "" : "error", warning);
+    }
+
+    private static String paragraph(String style, String text) {
+        return text.isEmpty() ? "" : "<p class=\"%s\">%s</p>".formatted(style, escape(text));
     }
 
     static String status(Supervisor.Status status, Problems problems, ZoneId zone) {
@@ -122,11 +188,12 @@ final class PageHtml {
                                         : "");
         Contribution given = status.given();
         return DOCUMENT.formatted(
+                COLOURS,
                 String.format(
                         Locale.ENGLISH,
                         """
                         <meta http-equiv="refresh" content="2">
-                        %s<p><strong>%s</strong></p>
+                        %s<p><strong>%s</strong></p>%s
                         <dl><div><dt>Tokens today</dt><dd>%,d</dd></div>
                         <div><dt>Tokens in total</dt><dd>%,d</dd></div>
                         <div><dt>Traffic this month</dt><dd>%s</dd></div></dl>
@@ -134,6 +201,7 @@ final class PageHtml {
                         """,
                         alarm,
                         escape(status.activity()),
+                        pool(status),
                         given.tokensToday(),
                         given.tokensInTotal(),
                         ByteSizes.format(given.trafficBytes()),
@@ -141,7 +209,7 @@ final class PageHtml {
     }
 
     static String message(String text) {
-        return DOCUMENT.formatted("<main><p>" + escape(text) + "</p></main>");
+        return DOCUMENT.formatted(COLOURS, "<main><p>" + escape(text) + "</p></main>");
     }
 
     private static String escape(String text) {

@@ -1,0 +1,71 @@
+package coop.sahkar.coordinator.control;
+
+import coop.sahkar.coordinator.capacity.Outages;
+import coop.sahkar.coordinator.capacity.PoolCapacity;
+import coop.sahkar.coordinator.state.ModelNames;
+import coop.sahkar.proto.v1.ModelState;
+import coop.sahkar.proto.v1.PoolNotice;
+import coop.sahkar.proto.v1.PoolStatus;
+import coop.sahkar.proto.v1.WorkerStatus;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+
+/** Builds what each donor is told about the pool, from one status. */
+final class PoolNotices {
+    private static final int MAX_MODELS = 8;
+
+    private final PoolStatus status;
+    private final PoolCapacity capacity;
+    private final PoolNotice common;
+    private final Map<String, Long> lentBytes = new HashMap<>();
+
+    /** By model id, the memory that other workers would have to lend. */
+    private final Map<String, Long> neededBytes = new HashMap<>();
+
+    PoolNotices(String poolName, PoolStatus status) {
+        this.status = status;
+        this.capacity = new PoolCapacity(status);
+        String outage =
+                Outages.unavailable(status).stream()
+                        .findFirst()
+                        .map(model -> model.getExplanation() + Outages.absences(status, true))
+                        .orElse("");
+        this.common = PoolNotice.newBuilder().setPoolName(poolName).setOutage(outage).build();
+        status.getWorkersList().stream()
+                .filter(WorkerStatus::getPresent)
+                .forEach(worker ->
+                        lentBytes.put(
+                                worker.getHello().getWorkerId(), PoolCapacity.lentBytes(worker)));
+        status.getModelsList()
+                .forEach(model ->
+                        neededBytes.put(
+                                model.getModelId(),
+                                model.getNeededBytes()
+                                        + capacity.pinnedBytes(ModelNames.of(model.getModelId()))));
+    }
+
+    /**
+     * Returns one worker's notice.
+     *
+     * @param lastCopies the ids of the models of which only this worker has some layers
+     */
+    PoolNotice of(String workerId, Set<String> lastCopies) {
+        long others = capacity.lentBytes() - lentBytes.getOrDefault(workerId, 0L);
+        List<String> dependent =
+                status.getModelsList().stream()
+                        .filter(model ->
+                                model.getState() != ModelState.MODEL_STATE_UNAVAILABLE
+                                        && !model.getNameIsTaken())
+                        .filter(model ->
+                                others < neededBytes.getOrDefault(model.getModelId(), 0L)
+                                        ? !model.getHasSpare()
+                                        : lastCopies.contains(model.getModelId())
+                                                && !model.getCopy().getComplete())
+                        .map(model -> ModelNames.of(model.getModelId()))
+                        .limit(MAX_MODELS)
+                        .toList();
+        return common.toBuilder().addAllDependentModels(dependent).build();
+    }
+}

@@ -1,0 +1,243 @@
+package coop.sahkar.coordinator.placement;
+
+import coop.sahkar.coordinator.liveness.ShardStatus;
+import coop.sahkar.coordinator.liveness.WorkerPresence;
+import coop.sahkar.coordinator.state.AssignedShard;
+import coop.sahkar.coordinator.state.ModelRecord;
+import coop.sahkar.coordinator.state.ModelUsage;
+import coop.sahkar.coordinator.state.Placement;
+import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.PublicationPhase;
+import coop.sahkar.proto.Span;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Map;
+import java.util.OptionalLong;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.function.Function;
+import java.util.function.Predicate;
+import java.util.stream.Collectors;
+
+/**
+ * Ranks the models that are not pinned. Soft state: a starting coordinator gives each model the
+ * shortest turn.
+ *
+ * <p>A model in use keeps its memory until it has been idle for as long as its last load took, so
+ * that a pause between two requests causes no swap. While another model waits, it keeps it for at
+ * most one turn, which lasts {@link #LOADS_PER_TURN} loads. So swaps take a small share of the
+ * time, and waiting models get their turns in the order of their first request.
+ */
+final class LoadOrderBuilder {
+    /** A little more than the interval of the reports that show other coordinators' sessions. */
+    static final long MIN_GRACE_MILLIS = 1_200;
+
+    private static final long MAX_GRACE_MILLIS = 30_000;
+    static final long MIN_TURN_MILLIS = 20_000;
+    private static final long MAX_TURN_MILLIS = 5 * 60_000;
+    private static final int LOADS_PER_TURN = 5;
+
+    /** The ranks, highest first. */
+    private enum Rank {
+        IN_USE,
+        WAITING,
+        NEWLY_PUBLISHED,
+        LOADED,
+        UNLOADED
+    }
+
+    /** What the reports have shown of one model. Times are Unix milliseconds. */
+    private static final class History {
+        final Set<Span> servedSpans = new TreeSet<>();
+        boolean fetching;
+        boolean busy;
+        int unloadIdleSeconds;
+
+        boolean ready;
+        long loadStartMillis;
+        long loadMillis;
+        long readySinceMillis;
+        long busyAtMillis;
+
+        /** When it last accepted requests; a wait from before then is over. */
+        long openAtMillis;
+
+        /** The request after which a donor's limit unloaded it; it stays so until the next one. */
+        long releasedAfterMillis = -1;
+    }
+
+    private final Map<String, History> histories = new TreeMap<>();
+    private long generation = -1;
+    private Set<String> placed = Set.of();
+
+    /**
+     * Returns the order for this snapshot.
+     *
+     * @param draining the models that accept no new requests
+     */
+    LoadOrder build(
+            PlacementSnapshot snapshot, List<WorkerPresence> workers, Set<String> draining) {
+        PoolState state = snapshot.state();
+        List<ModelRecord> models =
+                state.models().values().stream().filter(model -> !isPinned(state, model)).toList();
+        histories.keySet().retainAll(models.stream().map(ModelRecord::id).toList());
+        if (models.isEmpty()) {
+            return LoadOrder.EMPTY;
+        }
+        long now = snapshot.unixMillis();
+        readPlacement(state.placement());
+        readReports(models, workers);
+        models.forEach(model -> advance(model, draining.contains(model.id()), now));
+        OptionalLong oldestWait =
+                models.stream()
+                        .filter(model -> isWaiting(model, now))
+                        .mapToLong(this::waitingSince)
+                        .min();
+        Function<ModelRecord, Rank> rank = model -> rank(model, oldestWait.orElse(now), now);
+        Comparator<ModelRecord> byPriority =
+                Comparator.comparing(rank)
+                        .thenComparingLong(model ->
+                                switch (rank.apply(model)) {
+                                    case IN_USE -> history(model).readySinceMillis;
+                                    case WAITING -> waitingSince(model);
+                                    case NEWLY_PUBLISHED, LOADED, UNLOADED ->
+                                            -model.usage().usedAtMillis();
+                                });
+        return new LoadOrder(
+                models.stream().sorted(byPriority).map(ModelRecord::id).toList(),
+                placed,
+                ids(models, model -> isExpired(state, model, now)),
+                ids(models, model -> history(model).busy),
+                oldestWait.isPresent()
+                        || !draining.isEmpty()
+                        || models.stream().anyMatch(model -> model.phase().isIncomplete()));
+    }
+
+    /** A pinned model must be able to give way to its own replacement. */
+    private static boolean isPinned(PoolState state, ModelRecord model) {
+        return model.pinned() && !state.isBeingReplaced(model);
+    }
+
+    private static Set<String> ids(List<ModelRecord> models, Predicate<ModelRecord> filter) {
+        return models.stream().filter(filter).map(ModelRecord::id).collect(Collectors.toSet());
+    }
+
+    private History history(ModelRecord model) {
+        return histories.computeIfAbsent(model.id(), _ -> new History());
+    }
+
+    private void readPlacement(Placement placement) {
+        if (generation != placement.generation()) {
+            generation = placement.generation();
+            placed =
+                    placement.assignments().values().stream()
+                            .flatMap(List::stream)
+                            .map(AssignedShard::modelId)
+                            .collect(Collectors.toSet());
+        }
+    }
+
+    private void readReports(List<ModelRecord> models, List<WorkerPresence> workers) {
+        for (ModelRecord model : models) {
+            History history = history(model);
+            history.servedSpans.clear();
+            history.fetching = false;
+            history.busy = false;
+            history.unloadIdleSeconds = Integer.MAX_VALUE;
+        }
+        for (WorkerPresence worker : workers) {
+            int limit = worker.traits().unloadIdleSeconds();
+            for (ShardStatus shard : worker.shards()) {
+                History history = histories.get(shard.modelId());
+                if (history == null) {
+                    continue;
+                }
+                if (shard.serving()) {
+                    history.servedSpans.add(shard.span());
+                    history.busy |= worker.sessions(shard) > 0;
+                }
+                history.fetching |= shard.phase() == ShardStatus.Phase.FETCHING;
+                if (limit > 0) {
+                    history.unloadIdleSeconds = Math.min(history.unloadIdleSeconds, limit);
+                }
+            }
+        }
+    }
+
+    private void advance(ModelRecord model, boolean draining, long now) {
+        History history = history(model);
+        boolean isPlaced = placed.contains(model.id());
+        boolean ready =
+                isPlaced
+                        && Chains.minStages(model.manifest().blockCount(), history.servedSpans) > 0;
+        if (ready && !history.ready) {
+            history.loadMillis = history.loadStartMillis == 0 ? 0 : now - history.loadStartMillis;
+            history.readySinceMillis = now;
+            history.busyAtMillis = isWaiting(model, now) ? now : 0;
+        }
+        if (ready || !isPlaced || history.fetching) {
+            history.loadStartMillis = now;
+        }
+        history.ready = ready;
+        history.busyAtMillis = history.busy ? now : history.busyAtMillis;
+        history.openAtMillis = ready && !draining ? now : history.openAtMillis;
+        long usedAt = model.usage().usedAtMillis();
+        long idleMillis = now - Math.max(usedAt, history.readySinceMillis);
+        if (ready && idleMillis >= 1_000L * history.unloadIdleSeconds) {
+            history.releasedAfterMillis = usedAt;
+        }
+    }
+
+    private boolean isWaiting(ModelRecord model, long now) {
+        ModelUsage usage = model.usage();
+        return model.phase() == PublicationPhase.REPLACING
+                || (usage.isWaiting(now) && usage.waitedAtMillis() > history(model).openAtMillis);
+    }
+
+    private long waitingSince(ModelRecord model) {
+        ModelUsage usage = model.usage();
+        return model.phase() == PublicationPhase.REPLACING
+                ? usage.usedAtMillis()
+                : Math.max(usage.waitingSinceMillis(), history(model).openAtMillis);
+    }
+
+    private Rank rank(ModelRecord model, long oldestWaitMillis, long now) {
+        History history = history(model);
+        boolean isPlaced = placed.contains(model.id());
+        long turnMillis =
+                Math.clamp(LOADS_PER_TURN * history.loadMillis, MIN_TURN_MILLIS, MAX_TURN_MILLIS);
+        boolean hasTurn = now - Math.max(history.readySinceMillis, oldestWaitMillis) < turnMillis;
+        if (history.ready
+                ? isRecentlyBusy(history, now) && hasTurn
+                : isPlaced && isWaiting(model, now)) {
+            return Rank.IN_USE;
+        }
+        if (isWaiting(model, now)) {
+            return Rank.WAITING;
+        }
+        if (model.phase() == PublicationPhase.NEW) {
+            return Rank.NEWLY_PUBLISHED;
+        }
+        return isPlaced ? Rank.LOADED : Rank.UNLOADED;
+    }
+
+    private static boolean isRecentlyBusy(History history, long now) {
+        return Math.abs(now - history.busyAtMillis)
+                < Math.clamp(history.loadMillis, MIN_GRACE_MILLIS, MAX_GRACE_MILLIS);
+    }
+
+    private boolean isExpired(PoolState state, ModelRecord model, long now) {
+        History history = history(model);
+        long usedAt = model.usage().usedAtMillis();
+        long expiresAt = state.expiresAtMillis(model);
+        boolean due =
+                history.releasedAfterMillis == usedAt
+                        || (expiresAt > 0 && now >= Math.max(expiresAt, usedAt + MIN_GRACE_MILLIS));
+        return due
+                && !model.pinned()
+                && !model.phase().isIncomplete()
+                && !isWaiting(model, now)
+                && !isRecentlyBusy(history, now);
+    }
+}

@@ -1,0 +1,144 @@
+package coop.sahkar.coordinator.routing;
+
+import coop.sahkar.coordinator.liveness.ShardKey;
+import coop.sahkar.coordinator.liveness.ShardStatus;
+import coop.sahkar.coordinator.liveness.WorkerPresence;
+import coop.sahkar.coordinator.state.ModelRecord;
+import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.proto.v1.ModelState;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Optional;
+import java.util.SortedMap;
+
+/**
+ * Whether a model serves requests at once, after a load, or not at all.
+ *
+ * @param loadPercent how far loading has come
+ * @param readiness with an explanation that suits the state
+ */
+public record Availability(ModelState state, int loadPercent, Readiness readiness) {
+    /** The share of a shard's progress that its download accounts for. */
+    private static final double FETCH_SHARE = 0.8;
+
+    /**
+     * Checks one model.
+     *
+     * @param holders at least the workers that serve or are preparing a shard of it
+     */
+    public static Availability of(
+            PoolState state,
+            ModelRecord model,
+            SortedMap<String, WorkerPresence> holders,
+            PlanOutcome plan,
+            long unixMillis) {
+        String name = model.manifest().name();
+        String reason = plan.reason(model.id());
+        Readiness readiness = Readiness.of(state, model, holders, reason);
+        if (plan.isDraining(model.id())) {
+            return waiting(name);
+        }
+        if (readiness.ready()) {
+            return new Availability(ModelState.MODEL_STATE_READY, 100, readiness);
+        }
+        List<Optional<ShardStatus>> shards = assignedShards(state, model, holders);
+        boolean stuck =
+                shards.stream()
+                                .flatMap(Optional::stream)
+                                .anyMatch(shard -> shard.phase() == ShardStatus.Phase.FAILED)
+                        || (!shards.isEmpty()
+                                && shards.stream()
+                                        .allMatch(shard ->
+                                                shard.filter(ShardStatus::serving).isPresent())
+                                && holders.values().stream()
+                                        .anyMatch(worker -> isUnreachable(worker, model)));
+        if (!reason.isEmpty() || stuck || plan.isFrozen()) {
+            return new Availability(ModelState.MODEL_STATE_UNAVAILABLE, 0, readiness);
+        }
+        if (!shards.isEmpty() || model.pinned() || model.phase().isIncomplete()) {
+            return new Availability(
+                    ModelState.MODEL_STATE_LOADING, percent(model, shards), readiness);
+        }
+        return model.usage().isWaiting(unixMillis)
+                ? waiting(name)
+                : new Availability(
+                        ModelState.MODEL_STATE_ON_DEMAND,
+                        0,
+                        new Readiness(
+                                false,
+                                0,
+                                List.of(),
+                                "%s is not loaded; a request loads it.".formatted(name)));
+    }
+
+    private static boolean isUnreachable(WorkerPresence worker, ModelRecord model) {
+        return (worker.reach() == WorkerPresence.Reach.UNREACHABLE
+                        || worker.reach() == WorkerPresence.Reach.TESTING)
+                && worker.shards().stream().anyMatch(shard -> shard.modelId().equals(model.id()));
+    }
+
+    private static Availability waiting(String name) {
+        return new Availability(
+                ModelState.MODEL_STATE_LOADING,
+                0,
+                new Readiness(
+                        false,
+                        0,
+                        List.of(),
+                        "%s is waiting for memory that another model uses.".formatted(name)));
+    }
+
+    /** Returns the report of each assigned shard; empty for one that is not reported yet. */
+    private static List<Optional<ShardStatus>> assignedShards(
+            PoolState state, ModelRecord model, SortedMap<String, WorkerPresence> holders) {
+        List<Optional<ShardStatus>> shards = new ArrayList<>();
+        state.placement()
+                .assignments()
+                .forEach((workerId, assigned) -> {
+                    WorkerPresence worker = holders.get(workerId);
+                    List<ShardStatus> reported = worker == null ? List.of() : worker.shards();
+                    assigned.stream()
+                            .filter(shard -> shard.modelId().equals(model.id()))
+                            .map(shard -> new ShardKey(shard.modelId(), shard.span()))
+                            .forEach(key ->
+                                    shards.add(
+                                            reported.stream()
+                                                    .filter(shard -> shard.key().equals(key))
+                                                    .findFirst()));
+                });
+        return shards;
+    }
+
+    /** Averages over the layers, each by the replica that has come furthest. */
+    private static int percent(ModelRecord model, List<Optional<ShardStatus>> shards) {
+        double[] layers = new double[model.manifest().blockCount()];
+        shards.stream()
+                .flatMap(Optional::stream)
+                .forEach(shard -> {
+                    double done =
+                            switch (shard.phase()) {
+                                case SERVING -> 1;
+                                case LOADING -> FETCH_SHARE;
+                                case FETCHING ->
+                                        FETCH_SHARE
+                                                * shard.bytesDone()
+                                                / Math.max(1, shard.bytesTotal());
+                                case DRAINING, FAILED -> 0;
+                            };
+                    for (int layer = shard.span().first(); layer < shard.span().end(); layer++) {
+                        layers[layer] = Math.max(layers[layer], done);
+                    }
+                });
+        return Math.clamp((long) (100 * Arrays.stream(layers).average().orElse(0)), 0, 99);
+    }
+
+    /**
+     * True if the model has no layers to miss, because it is only waiting for a request or a turn.
+     */
+    public boolean isUnloaded() {
+        return (state == ModelState.MODEL_STATE_ON_DEMAND
+                        || state == ModelState.MODEL_STATE_LOADING)
+                && readiness.missing().isEmpty();
+    }
+}

@@ -1,0 +1,109 @@
+package coop.sahkar.coordinator.routing;
+
+import coop.sahkar.coordinator.liveness.Liveness;
+import coop.sahkar.coordinator.state.ModelRecord;
+import coop.sahkar.coordinator.state.PoolView;
+import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.Ticket;
+import coop.sahkar.proto.v1.ModelState;
+import java.util.List;
+import java.util.function.LongSupplier;
+
+/** Tells the callers of a selector and a repairer when waiting for a model to load will help. */
+public final class OnDemandRoutes implements RouteSelector, RouteRepairer {
+    private static final int RETRY_MILLIS = 1000;
+
+    private final PoolView pool;
+    private final Liveness liveness;
+    private final PlanOutcome plan;
+    private final RouteSelector selector;
+    private final RouteRepairer repairer;
+    private final LongSupplier unixMillis;
+
+    public OnDemandRoutes(
+            PoolView pool,
+            Liveness liveness,
+            PlanOutcome plan,
+            RouteSelector selector,
+            RouteRepairer repairer,
+            LongSupplier unixMillis) {
+        this.pool = pool;
+        this.liveness = liveness;
+        this.plan = plan;
+        this.selector = selector;
+        this.repairer = repairer;
+        this.unixMillis = unixMillis;
+    }
+
+    /** A first download may take hours, so no request waits for it. */
+    @Override
+    public RouteResult select(RouteQuery request) {
+        List<ModelRecord> found = pool.state().modelsNamed(request.model());
+        if (found.size() != 1) {
+            return selector.select(request);
+        }
+        ModelRecord model = found.getFirst();
+        if (plan.isDraining(model.id())) {
+            return loading(availability(model));
+        }
+        RouteResult result = selector.select(request);
+        if (result instanceof RouteResult.NoRoute(Problem problem, var _)
+                && problem.kind() == Problem.Kind.MODEL_INCOMPLETE
+                && !model.phase().isIncomplete()) {
+            Availability availability = availability(model);
+            return switch (availability.state()) {
+                case MODEL_STATE_LOADING, MODEL_STATE_ON_DEMAND -> loading(availability);
+                case MODEL_STATE_READY -> selector.select(request); // It may have just become so.
+                default -> result;
+            };
+        }
+        return result;
+    }
+
+    /** A response whose model was unloaded, or has lost layers, waits for them to load. */
+    @Override
+    public RouteResult repair(RepairQuery query) {
+        RouteResult result = repairer.repair(query);
+        ModelRecord model = pool.state().models().get(query.current().modelId());
+        if (!(result instanceof RouteResult.NoRoute noRoute)
+                || model == null
+                || model.phase().isIncomplete()) {
+            return result;
+        }
+        Availability availability = availability(model);
+        if (availability.isUnloaded()) {
+            return loading(availability);
+        }
+        boolean reloading =
+                noRoute.outlook() == RouteOutlook.HEALING
+                        && availability.state() == ModelState.MODEL_STATE_LOADING;
+        return reloading
+                ? new RouteResult.NoRoute(noRoute.problem(), RouteOutlook.RELOADING)
+                : result;
+    }
+
+    public Availability availability(ModelRecord model) {
+        return Availability.of(
+                pool.state(), model, liveness.holders(model.id()), plan, unixMillis.getAsLong());
+    }
+
+    private static RouteResult loading(Availability availability) {
+        return new RouteResult.NoRoute(
+                new Problem(
+                        Problem.Kind.MODEL_INCOMPLETE,
+                        availability.readiness().explanation(),
+                        "",
+                        RETRY_MILLIS),
+                RouteOutlook.LOADING);
+    }
+
+    @Override
+    public boolean isGone(String workerId) {
+        return selector.isGone(workerId);
+    }
+
+    @Override
+    public void release(Ticket ticket) {
+        selector.release(ticket);
+    }
+}
