@@ -1,0 +1,82 @@
+package coop.sahkar.deploy.e2e;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.testing.SystemStage;
+import java.net.http.HttpResponse;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.Map;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** A pool of processes outlives its first donors, and says why it is down while it is. */
+@SystemStage
+class StayingUpIT {
+    private static final String MODEL = "sahkar-tiny-q8_0";
+
+    @Test
+    void theModelReturnsByItselfAfterEveryDonorIsReplaced(@TempDir Path scratch) throws Exception {
+        try (TestPool pool = TestPool.start(scratch).withDonorCopy()) {
+            Node first = pool.startWorker("first", "--name", "Kitchen <b>", "--owner", "asha");
+            Path file = Files.copy(Distribution.bundledModel(), scratch.resolve(MODEL + ".gguf"));
+            String id = pool.run("publish", file.toString()).strip();
+            Files.delete(file);
+            pool.awaitServed(id);
+            String key = pool.createKey("bela");
+            String before = pool.client().complete(Questions.steady(id)).text();
+
+            await().until(() ->
+                    Files.readString(scratch.resolve("first/worker/state"))
+                            .contains("Without this machine"));
+            assertThat(Pool.succeeded(pool.asDonor("first", "pause", "8h")))
+                    .contains("Without this machine, the pool cannot serve " + MODEL);
+            Node small = pool.withWorkers("2M", Map.of()).startWorker("small");
+            small.awaitOutput("more memory");
+            HttpResponse<String> toMember = new Http(pool.address()).chat(MODEL, key);
+            assertThat(toMember.statusCode()).isEqualTo(503);
+            assertThat(toMember.body())
+                    .contains("more memory", "Machine Kitchen <b> (asha)", "is paused until")
+                    .doesNotContain("publish the file");
+            assertThat(
+                            new Http(pool.address())
+                                    .post(
+                                            "/v1/completions",
+                                            "{\"model\":\"%s\",\"prompt\":\"a\"}".formatted(MODEL))
+                                    .body())
+                    .contains("A machine", "is paused until")
+                    .doesNotContain("Kitchen", "asha");
+
+            first.kill();
+            small.kill();
+            Pool.succeeded(pool.asDonor("first", "drain", "--retire", "keep"));
+            assertThat(pool.status().getWorkersList())
+                    .noneMatch(worker -> worker.getHello().getWorkerId().equals("first"));
+            pool.node(Pool.COORDINATOR).kill();
+            pool.startCoordinator();
+            pool.withWorkers("2G", Map.of()).startWorker("newcomer");
+            await().ignoreExceptions().until(pool::ready);
+            assertThat(pool.client().complete(Questions.steady(id)).text()).isEqualTo(before);
+        }
+    }
+
+    @Test
+    void publishSaysSoIfTheCoordinatorKeepsNoCopy(@TempDir Path scratch) throws Exception {
+        try (TestPool pool =
+                TestPool.start(
+                        scratch, Pool.LOOPBACK, new Distribution(scratch), "--model-disk=1M")) {
+            pool.startWorker("only");
+            String file = Distribution.bundledModel().toString();
+            pool.run("publish", file);
+            assertThat(pool.run("models"))
+                    .contains("the coordinator keeps no copy", "--model-disk");
+
+            Folders.delete(scratch.resolve("only/worker/shards"));
+            await().until(() -> !pool.status().getModels(0).getOnDisks());
+            assertThat(pool.fails("publish", file))
+                    .contains("on no worker's disk", "--keep-serving");
+        }
+    }
+}
