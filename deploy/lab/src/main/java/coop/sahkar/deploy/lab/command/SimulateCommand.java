@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.lab.command;
 
+import coop.sahkar.coordinator.capacity.PoolCapacity;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.Subcommand;
@@ -7,6 +8,7 @@ import coop.sahkar.deploy.lab.simulate.Scenario;
 import coop.sahkar.deploy.lab.simulate.Simulation;
 import coop.sahkar.deploy.lab.simulate.SimulationFailure;
 import coop.sahkar.deploy.lab.simulate.SimulationReport;
+import coop.sahkar.deploy.lab.simulate.WeekSimulation;
 import java.util.function.Consumer;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -34,6 +36,7 @@ import picocli.CommandLine.Option;
             "  sahkar simulate --seeds 1..1000",
             "  sahkar simulate --sessions --seeds 1..1000",
             "  sahkar simulate --seeds 42 --trace",
+            "  sahkar simulate --week --seeds 1",
             "  sahkar simulate --workers 10000 --models 100 --hours 1"
         })
 final class SimulateCommand extends Subcommand {
@@ -84,6 +87,12 @@ final class SimulateCommand extends Subcommand {
                     "Give workers owners, and restrict half of the chats to some of them with served_by.")
     private boolean restricted;
 
+    @Option(
+            names = "--week",
+            description =
+                    "Instead of faults, simulate a week of five donors on schedules and six models, of which two fit at once. Takes --hours.")
+    private boolean week;
+
     @Option(names = "--trace", description = "Print the full event trace.")
     private boolean trace;
 
@@ -110,6 +119,11 @@ final class SimulateCommand extends Subcommand {
     }
 
     private boolean run(long seed) {
+        if (week) {
+            out().println(WeekSimulation.run(seed, simulatedHours(PoolCapacity.WEEK_HOURS)).text());
+            out().flush();
+            return true;
+        }
         Consumer<String> traceSink = trace ? line -> out().println(line) : _ -> {};
         try {
             SimulationReport report =
@@ -137,11 +151,7 @@ final class SimulateCommand extends Subcommand {
                     ? Scenario.rough(seed)
                     : kept ? Scenario.withoutPublishers(seed) : Scenario.small(seed);
         }
-        double simulatedHours = hours == null ? 1 : hours;
-        if (!(simulatedHours > 0 && simulatedHours <= MAX_HOURS)) {
-            throw new CommandFailure(
-                    ExitCode.USAGE, "--hours takes a number above 0, at most " + MAX_HOURS + ".");
-        }
+        double simulatedHours = simulatedHours(1);
         try {
             return Scenario.sized(
                     seed,
@@ -151,5 +161,14 @@ final class SimulateCommand extends Subcommand {
         } catch (IllegalArgumentException e) {
             throw new CommandFailure(ExitCode.USAGE, "--" + e.getMessage());
         }
+    }
+
+    private double simulatedHours(double byDefault) {
+        double simulatedHours = hours == null ? byDefault : hours;
+        if (!(simulatedHours > 0 && simulatedHours <= MAX_HOURS)) {
+            throw new CommandFailure(
+                    ExitCode.USAGE, "--hours takes a number above 0, at most " + MAX_HOURS + ".");
+        }
+        return simulatedHours;
     }
 }

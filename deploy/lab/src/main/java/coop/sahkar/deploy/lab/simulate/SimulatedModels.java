@@ -32,7 +32,12 @@ final class SimulatedModels {
         long blockBytes = random.logUniform(20 * MEGABYTE, 160 * MEGABYTE);
         long embeddingBytes = random.logUniform(20 * MEGABYTE, 300 * MEGABYTE);
         int grain = random.happens(0.2) ? Math.min(blocks, 1 + random.below(4)) : 1;
-        long kvBytes = random.logUniform(1024, 8192);
+        return of(number, blocks, blockBytes, embeddingBytes, grain, random.logUniform(1024, 8192));
+    }
+
+    /** Returns the model with this number and these sizes. */
+    static ModelManifest of(
+            int number, int blocks, long blockBytes, long embeddingBytes, int grain, long kvBytes) {
         byte[] digest = new byte[SHA256_BYTES];
         digest[0] = (byte) (number >> 8);
         digest[1] = (byte) number;
