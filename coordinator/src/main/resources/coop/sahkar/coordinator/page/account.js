@@ -5,7 +5,7 @@ import { sendJson, signOut } from "./api.js";
 import { Copyable, Figures, section, Table } from "./controls.js";
 import { Devices } from "./devices.js";
 import { AccountStatus } from "./governance.js";
-import { bidiIsolate, formatCredits, formatNumber, formatTime, t } from "./i18n.js";
+import { bidiIsolate, formatBytes, formatCredits, formatNumber, formatTime, t } from "./i18n.js";
 import { Invitations } from "./invitations.js";
 import { LendMachine } from "./join.js";
 import { h, useState } from "./lib.js";
@@ -16,9 +16,10 @@ import { describeServedBy, ServedByInput, servedByField } from "./served-by.js";
 import { Snippets } from "./snippets.js";
 
 /** @typedef {{ id: string, label: string, created_at: number, current: boolean, served_by: string[] }} OwnKey */
-/** @typedef {{ id: string, joined_at: number, connected: boolean, unclaimed_micros: number }} OwnMachine */
+/** @typedef {{ id: string, name: string, memory_bytes: number, joined_at: number, connected: boolean, unclaimed_micros: number }} OwnMachine */
 
 const POLL_MILLIS = 5_000;
+const LEDGER_POLL_MILLIS = 15_000;
 
 function Usage() {
   const usage = useFetch("v1/usage", POLL_MILLIS);
@@ -42,12 +43,46 @@ function Usage() {
   );
 }
 
+/**
+ * What the account's machines have given, beside what it has used.
+ * @param {{ name: string }} props
+ */
+function Given({ name }) {
+  const ledger = useFetch(
+    `v1/ledger?${new URLSearchParams({ account: name })}`,
+    LEDGER_POLL_MILLIS,
+  ).value;
+  /** @type {OwnMachine[]} */
+  const machines = useFetch("v1/account/machines", LEDGER_POLL_MILLIS).value?.data ?? [];
+  const { earned_micros = 0, spent_micros = 0 } = ledger?.data[0] ?? {};
+  const lent = machines
+    .filter((machine) => machine.connected)
+    .reduce((sum, machine) => sum + machine.memory_bytes, 0);
+  const credits = (/** @type {number} */ micros) =>
+    formatNumber(micros / 1e6, { maximumSignificantDigits: 3 });
+  return (
+    (machines.length > 0 || earned_micros > 0) &&
+    section(
+      "given",
+      t("youGave"),
+      h(Figures, {
+        figures: [
+          [t("lentNow"), formatBytes(lent)],
+          [t("creditsEarned"), credits(earned_micros)],
+          [t("creditsUsed"), credits(spent_micros)],
+        ],
+      }),
+    )
+  );
+}
+
 function OwnKeys() {
   const list = useFetch("v1/account/keys");
   const action = useAction();
   const [latest, setLatest] = useState(/** @type {{ id: string, key: string } | null} */ (null));
   /** @type {OwnKey[]} */
   const keys = list.value?.data ?? [];
+  const [servedBy, setServedBy] = useState("");
   const create = (/** @type {any} */ event) => {
     event.preventDefault();
     const form = event.target;
@@ -56,10 +91,11 @@ function OwnKeys() {
       setLatest(
         await sendJson("POST", "v1/account/keys", {
           label,
-          ...servedByField(form.elements.served_by.value),
+          ...servedByField(servedBy),
         }),
       );
       form.reset();
+      setServedBy("");
       list.reload();
     });
   };
@@ -102,7 +138,7 @@ function OwnKeys() {
       "form",
       { class: "fields", onSubmit: create },
       h("label", {}, t("keyNote"), h("input", { name: "label", maxLength: 64 })),
-      h(ServedByInput, null),
+      h(ServedByInput, { value: servedBy, onChange: setServedBy }),
       h("button", { class: "primary", disabled: action.busy }, t("keyNew")),
     ),
     action.error,
@@ -143,10 +179,10 @@ function OwnMachines({ lends }) {
     h(Table, {
       name: "own-machines",
       titles: [t("machine"), t("status"), t("since"), ""],
-      rows: machines.map(({ id, connected, joined_at, unclaimed_micros }) => ({
+      rows: machines.map(({ id, name, connected, joined_at, unclaimed_micros }) => ({
         key: id,
         cells: [
-          [renderMachineName(id), unclaimed_micros > 0 && renderClaim(id, unclaimed_micros)],
+          [renderMachineName(name), unclaimed_micros > 0 && renderClaim(id, unclaimed_micros)],
           h(
             "span",
             { class: connected ? "good" : "state" },
@@ -155,7 +191,7 @@ function OwnMachines({ lends }) {
           formatTime(joined_at),
           h(ConfirmButton, {
             label: t("removeMachine"),
-            name: t("removeMachineNamed", { id }),
+            name: t("removeMachineNamed", { id: bidiIsolate(name) }),
             disabled: action.busy,
             onConfirm: () =>
               action.run(async () => {
@@ -186,6 +222,7 @@ export function AccountPage({ about, account, membership }) {
           h(AccountStatus, { account, promptKey: "accountNeedsKey" }),
           h(Usage, {}),
           (hasMemberRole(account) || account.role === "guest") && [
+            h(Given, { name: account.account }),
             h(OwnKeys, {}),
             membership && h(Devices, { membership }),
             h(OwnMachines, { lends: account.lends }),

@@ -2,18 +2,20 @@
 
 import { AboutPool, AccountRequired } from "./about.js";
 import { ApiError, getApiKey, getJson } from "./api.js";
+import { Absences } from "./capacity.js";
 import { activeRequests, chats, newId } from "./chats.js";
 import { requestCompletion } from "./completion.js";
 import { Composer, focusComposer } from "./composer.js";
 import { bidiIsolate, formatNumber, getLanguage, t } from "./i18n.js";
 import { h, useEffect, useLayoutEffect, useMemo, useRef, useState } from "./lib.js";
 import { ChatMessage } from "./message.js";
-import { SamplingSettings } from "./sampling.js";
+import { useFetch } from "./requests.js";
+import { defaultSampling, SamplingSettings } from "./sampling.js";
 import { ServedBySetting } from "./served-by.js";
 import { ChatList } from "./sidebar.js";
 
 /** @typedef {import("./chats.js").Chat} Chat */
-/** @typedef {{ id: string, name: string, ready: boolean, encoder?: boolean }} Model */
+/** @typedef {{ id: string, name: string, state: string, encoder?: boolean, sampling?: Record<string, number> }} Model */
 
 const POLL_MILLIS = 15_000;
 const RETRY_MILLIS = 3_000;
@@ -31,7 +33,7 @@ const STARTER_PROMPTS = /** @type {const} */ ([
 ]);
 
 /**
- * Polls for the models that are ready (null until loaded). `unreachable` is true if the coordinator is
+ * Polls for the models that can answer (null until loaded). `unreachable` is true if the coordinator is
  * unreachable.
  * @param {boolean} enabled
  */
@@ -45,7 +47,14 @@ function useModels(enabled) {
     const refresh = async () => {
       try {
         const list = await getJson("v1/models");
-        setModels(list.data.filter((/** @type {Model} */ model) => model.ready && !model.encoder));
+        /** @type {Model[]} */
+        const usable = list.data.filter(
+          (/** @type {Model} */ model) => model.state !== "unavailable" && !model.encoder,
+        );
+        // The first one is the default, which should not make another model give way.
+        const rank = (/** @type {Model} */ model) =>
+          model.id === "default" ? 0 : model.state === "ready" ? 1 : 2;
+        setModels(usable.sort((a, b) => rank(a) - rank(b)));
         setUnreachable(false);
       } catch (error) {
         setUnreachable(!(error instanceof ApiError));
@@ -248,8 +257,30 @@ function ChatSettings({ models, model, chat, onChange }) {
         onInput: (/** @type {any} */ event) => onChange({ system: event.target.value }),
       }),
     ),
-    h(SamplingSettings, {}),
+    h(SamplingSettings, { defaults: samplingOf(models, model) }),
     h(ServedBySetting, {}),
+  );
+}
+
+/**
+ * @param {Model[]} models
+ * @param {string} id
+ */
+function samplingOf(models, id) {
+  return defaultSampling(models.find((model) => model.id === id)?.sampling);
+}
+
+/** Why no model can answer, as far as this user may see it. */
+function Outage() {
+  /** @type {import("./pool.js").Pool | null} */
+  const pool = useFetch("v1/pool", POLL_MILLIS).value;
+  const model = pool?.models.find((candidate) => candidate.state === "unavailable");
+  return h(
+    "div",
+    { class: "error outage", role: "status" },
+    h("p", {}, t("noModel")),
+    pool &&
+      model && [h(Absences, { machines: pool.absent }), h("p", { lang: "en" }, model.explanation)],
   );
 }
 
@@ -304,7 +335,7 @@ export function ChatPage({ about, hidden }) {
   /** @param {import("./chats.js").Message[]} messages */
   const submit = (messages) => {
     chats.put({ ...chat, messages, changed: Date.now() });
-    requestCompletion(chat.id, model);
+    requestCompletion(chat.id, model, samplingOf(readyModels, model));
     if (chat === draft) {
       selectChat(chat.id, false);
       setDraft(newChat());
@@ -395,9 +426,7 @@ export function ChatPage({ about, hidden }) {
             `↓ ${t("jumpToLatest")}`,
           ),
         unreachable && h("p", { class: "error", role: "status" }, t("coordinatorOffline")),
-        !unreachable &&
-          models?.length === 0 &&
-          h("p", { class: "error", role: "status" }, t("noModel")),
+        !unreachable && models?.length === 0 && h(Outage, {}),
         h(Composer, {
           busy: activeRequest !== undefined,
           ready: model !== "",

@@ -95,15 +95,25 @@ class ResponseStream {
     if (event.state === "waiting") {
       const values = { position: event.place };
       this.setStatus(t(event.queue === "account" ? "queuedInAccount" : "queued", values));
+    } else if (event.state === "loading") {
+      this.setStatus(
+        t("loadingModel", { percent: formatPercent(event.percent, 100) }),
+        event.percent / 100,
+      );
     } else if (event.state === "reading") {
       const percent = formatPercent(event.done, event.total);
       this.setStatus(t("prefill", { percent }), event.done / Math.max(1, event.total));
     } else if (event.state === "mending") {
       this.setStatus(t("recovering"));
     } else if (event.route) {
-      const lost = replacedMachines(this.message.route ?? [], event.route);
+      /** @type {Stage[]} */
+      const route = event.route.map((/** @type {any} */ stage) => ({
+        machine: stage.name,
+        blocks: stage.blocks,
+      }));
+      const lost = replacedMachines(this.message.route ?? [], route);
       this.message.lost = [...(this.message.lost ?? []), ...lost];
-      this.message.route = event.route;
+      this.message.route = route;
       this.setStatus(this.message.text ? "" : t("awaitingFirstToken"));
       this.flush(true);
     }
@@ -145,8 +155,9 @@ class ResponseStream {
  * Requests a response to the chat's current messages.
  * @param {string} id the chat id
  * @param {string} model
+ * @param {Record<string, number>} sampling the fields that apply unless the user has set them
  */
-export async function requestCompletion(id, model) {
+export async function requestCompletion(id, model, sampling) {
   const chat = chats.get(id);
   if (!chat || activeRequests.has(id)) {
     return;
@@ -175,6 +186,7 @@ export async function requestCompletion(id, model) {
             ? [{ role: "system", content: chat.system }, ...apiMessages]
             : apiMessages,
           ...(chat.quick && { enable_thinking: false }),
+          ...sampling,
           ...samplingFields(),
           ...servedByField(),
           stream: true,

@@ -10,6 +10,7 @@ import { PolicyForm, settingValue, tierName } from "./policy.js";
 import { Proposal } from "./proposal.js";
 import { PublicRecord } from "./record.js";
 import { ConfirmButton, useAction, useFetch } from "./requests.js";
+import { Tabs, useSection } from "./tabs.js";
 
 /**
  * The account of this browser's API key.
@@ -21,6 +22,7 @@ import { ConfirmButton, useAction, useFetch } from "./requests.js";
  * @property {boolean} invites whether the account may create invitations
  */
 
+const SECTIONS = /** @type {const} */ (["votes", "rules", "members", "record"]);
 const POLL_MILLIS = 60_000;
 const MAX_DECIDED_SHOWN = 10;
 
@@ -109,6 +111,7 @@ function PolicySummary({ settings }) {
  */
 export function GovernancePage({ account, membership, proposals }) {
   const action = useAction();
+  const [selected, select] = useSection(SECTIONS);
   /** @type {import("./proposal.js").ProposalData[]} */
   const allProposals = proposals.value?.data ?? [];
   const open = allProposals.filter((proposal) => proposal.outcome === "open");
@@ -123,6 +126,7 @@ export function GovernancePage({ account, membership, proposals }) {
   const propose = async (/** @type {object} */ body) => {
     await sendJson("POST", "v1/proposals", body);
     proposals.reload();
+    select("votes");
     scrollTo({ top: 0 });
   };
   const renderProposal = (/** @type {import("./proposal.js").ProposalData} */ proposal) =>
@@ -133,13 +137,7 @@ export function GovernancePage({ account, membership, proposals }) {
       membership,
       onVoted: proposals.reload,
     });
-  return h(
-    "main",
-    { id: "content", class: "page" },
-    h("h1", {}, t("governanceTitle")),
-    h("p", { class: "lead" }, t("governanceIntro")),
-    h(AccountStatus, { account, promptKey: "keyToVote" }),
-    member && !mayPropose && h("p", {}, t(member.own_key ? "candidateNote" : "issuedKeyNote")),
+  const votes = [
     proposals.error,
     h("h2", {}, t("openVotes")),
     proposals.value && open.length === 0 && h("p", { class: "muted" }, t("noVotes")),
@@ -148,6 +146,17 @@ export function GovernancePage({ account, membership, proposals }) {
       h("h2", {}, t("motionTitle")),
       h(MotionForm, { members: members.value?.data ?? [], propose }),
     ],
+    decided.length > 0 && h("h2", {}, t("decidedVotes")),
+    h("ul", { class: "cards" }, decided.slice(0, MAX_DECIDED_SHOWN).map(renderProposal)),
+    decided.length > MAX_DECIDED_SHOWN &&
+      h(
+        "details",
+        {},
+        h("summary", {}, `${t("more")} (${formatNumber(decided.length - MAX_DECIDED_SHOWN)})`),
+        h("ul", { class: "cards" }, decided.slice(MAX_DECIDED_SHOWN).map(renderProposal)),
+      ),
+  ];
+  const rules = [
     h("h2", {}, t("policySummary")),
     policy.error,
     policy.value && [
@@ -166,22 +175,28 @@ export function GovernancePage({ account, membership, proposals }) {
         action.error,
       ),
     ],
-    decided.length > 0 && h("h2", {}, t("decidedVotes")),
-    h("ul", { class: "cards" }, decided.slice(0, MAX_DECIDED_SHOWN).map(renderProposal)),
-    decided.length > MAX_DECIDED_SHOWN &&
-      h(
-        "details",
-        {},
-        h("summary", {}, `${t("more")} (${formatNumber(decided.length - MAX_DECIDED_SHOWN)})`),
-        h("ul", { class: "cards" }, decided.slice(MAX_DECIDED_SHOWN).map(renderProposal)),
-      ),
-    members.error,
-    members.value && h(Members, { members: members.value.data }),
-    h(PublicRecord, {
+  ];
+  const content = {
+    votes,
+    rules,
+    members: [
+      members.error,
+      members.value && h(Members, { members: members.value.data }),
+      h(Contributors, { account }),
+    ],
+    record: h(PublicRecord, {
       signedIn,
       revision: open.map(({ id, yes, no }) => [id, yes, no]).join(),
       propose: mayPropose ? propose : null,
     }),
-    h(Contributors, { account }),
+  };
+  return h(
+    "main",
+    { id: "content", class: "page" },
+    h("h1", {}, t("governanceTitle")),
+    h("p", { class: "lead" }, t("governanceIntro")),
+    h(AccountStatus, { account, promptKey: "keyToVote" }),
+    member && !mayPropose && h("p", {}, t(member.own_key ? "candidateNote" : "issuedKeyNote")),
+    h(Tabs, { page: "together", selected, onSelect: select, content }),
   );
 }

@@ -1,6 +1,15 @@
 // The pool's machines, paginated because there may be ten thousand.
 
-import { formatBytes, formatLayers, formatNumber, formatPercent, formatTime, t } from "./i18n.js";
+import { describeAbsence } from "./capacity.js";
+import {
+  bidiIsolate,
+  formatBytes,
+  formatLayers,
+  formatNumber,
+  formatPercent,
+  formatTime,
+  t,
+} from "./i18n.js";
 import { h, useState } from "./lib.js";
 import { useFetch } from "./requests.js";
 import { renderMachineName } from "./ring.js";
@@ -21,13 +30,17 @@ const POLL_MILLIS = 10_000;
 /**
  * @typedef {object} Link
  * @property {string} to
+ * @property {string} name
  * @property {"direct" | "relayed" | "lan" | "public" | "dial_back" | "hole_punch" | "port_mapping"} kind
  * @property {number} one_way_micros
  */
 
 /**
  * @typedef {object} Machine
- * @property {string} machine
+ * @property {string} machine its id
+ * @property {string} name with its owner
+ * @property {boolean} paused
+ * @property {number} resumes_at
  * @property {"serving" | "preparing" | "failing" | "unreachable" | "spare" | "waiting" | "leaving" | "excluded" | "away"} doing
  * @property {number} since
  * @property {number} memory_bytes
@@ -43,6 +56,9 @@ const POLL_MILLIS = 10_000;
 
 /** @param {Machine} machine */
 function statusText(machine) {
+  if (machine.doing === "away") {
+    return describeAbsence(machine);
+  }
   const downloading = machine.parts.filter((part) => part.state === "fetching");
   const done = downloading.reduce((sum, part) => sum + part.bytes_done, 0);
   const total = downloading.reduce((sum, part) => sum + part.bytes_total, 0);
@@ -69,7 +85,7 @@ function renderLink(machine) {
         "div",
         { key: link.to },
         t("linkTo", {
-          to: link.to,
+          to: bidiIsolate(link.name),
           kind: t(`linkKind_${link.kind}`),
           millis: Math.ceil(link.one_way_micros / 1000),
         }),
@@ -85,7 +101,11 @@ function MachineRow({ machine, renderActions }) {
   return h(
     "tr",
     { class: machine.doing },
-    h("th", { scope: "row" }, renderMachineName(machine.machine)),
+    h(
+      "th",
+      { scope: "row" },
+      h("span", { title: machine.machine }, renderMachineName(machine.name)),
+    ),
     h(
       "td",
       { "data-label": t("status") },

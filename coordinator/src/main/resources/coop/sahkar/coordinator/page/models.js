@@ -1,8 +1,10 @@
-// Model management for operators: publishing and withdrawing.
+// Model management for operators: choosing, publishing, pinning and withdrawing.
 
 import { sendJson, withReason } from "./api.js";
+import { WhatFits } from "./capacity.js";
 import { formatBytes, formatPercent, formatTime, t } from "./i18n.js";
-import { h, useEffect, useState } from "./lib.js";
+import { h, useEffect, useRef, useState } from "./lib.js";
+import { ModelTitle } from "./pool.js";
 import { ConfirmButton, useAction, useFetch } from "./requests.js";
 
 /** @typedef {import("./pool.js").Model} Model */
@@ -105,6 +107,7 @@ function PublicationRow({ publication, model, busy, onStop }) {
 function Publishing({ models }) {
   const [busy, setBusy] = useState(false);
   const response = useFetch("v1/publications", busy ? ACTIVE_POLL_MILLIS : IDLE_POLL_MILLIS, busy);
+  const input = useRef(/** @type {HTMLInputElement | null} */ (null));
   const action = useAction();
   /** @type {Publication[]} */
   const publications = response.value?.data ?? [];
@@ -114,7 +117,7 @@ function Publishing({ models }) {
   const publish = async (/** @type {any} */ event) => {
     event.preventDefault();
     const form = event.target;
-    const request = { model: form.elements.model.value };
+    const request = { model: form.elements.model.value, replace: form.elements.replace.checked };
     if (await action.run(() => sendJson("POST", "v1/publications", request))) {
       form.reset();
       response.reload();
@@ -134,6 +137,7 @@ function Publishing({ models }) {
         {},
         t("model"),
         h("input", {
+          ref: input,
           name: "model",
           list: "files",
           required: true,
@@ -147,6 +151,12 @@ function Publishing({ models }) {
         "datalist",
         { id: "files" },
         files.map((file) => h("option", { value: file, key: file })),
+      ),
+      h(
+        "label",
+        { class: "tick" },
+        h("input", { type: "checkbox", name: "replace" }),
+        t("publishReplace"),
       ),
       h("button", { class: "primary", disabled: action.busy }, t("publishSubmit")),
     ),
@@ -169,6 +179,14 @@ function Publishing({ models }) {
         }),
       ),
     ),
+    h(WhatFits, {
+      onChoose: (reference) => {
+        if (input.current) {
+          input.current.value = reference;
+          input.current.focus();
+        }
+      },
+    }),
   ];
 }
 
@@ -193,8 +211,24 @@ export function Models({ models, membersDecide }) {
           h(
             "span",
             {},
-            h("bdi", {}, model.name),
+            h(ModelTitle, { model }),
             withdrawn && h("small", {}, t("withdrawn", { when: formatTime(model.withdrawn_at) })),
+          ),
+          h(
+            "button",
+            {
+              type: "button",
+              disabled: action.busy,
+              "aria-label": `${t(model.pinned ? "unpin" : "pin")}: ${model.name}`,
+              onClick: () =>
+                action.run(() =>
+                  sendJson(
+                    model.pinned ? "DELETE" : "POST",
+                    `v1/models/${encodeURIComponent(model.id)}/pin`,
+                  ),
+                ),
+            },
+            t(model.pinned ? "unpin" : "pin"),
           ),
           !membersDecide &&
             h(ConfirmButton, {

@@ -1,7 +1,8 @@
 // The form for proposals about models, members, operators and operators' actions.
 
+import { WhatFits } from "./capacity.js";
 import { t } from "./i18n.js";
-import { h, useState } from "./lib.js";
+import { h, useRef, useState } from "./lib.js";
 import { MAX_REASON_CHARS, useAction, useFetch } from "./requests.js";
 
 /** @typedef {import("./members.js").ListedMember} ListedMember */
@@ -13,6 +14,7 @@ const SUBJECT_LABELS = /** @type {const} */ ({
   appoint: "account",
   recall: "account",
   publish: "subjectModelReference",
+  replace: "subjectModelReference",
   withdraw: "model",
   overturn: "subjectEntry",
 });
@@ -39,6 +41,7 @@ export function MotionForm({ members, propose }) {
     kind === "withdraw"
       ? models.map((model) => model.id)
       : members.filter((member) => ELIGIBLE[kind]?.(member)).map((member) => member.name);
+  const subjectInput = useRef(/** @type {HTMLInputElement | null} */ (null));
   const submit = (/** @type {any} */ event) => {
     event.preventDefault();
     const { subject, why } = event.target.elements;
@@ -68,6 +71,7 @@ export function MotionForm({ members, propose }) {
         {},
         t(SUBJECT_LABELS[kind]),
         h("input", {
+          ref: subjectInput,
           name: "subject",
           list: "subjects",
           required: true,
@@ -92,5 +96,14 @@ export function MotionForm({ members, propose }) {
     ),
     action.error,
     h("p", { class: "muted" }, t("motionPolicyHint")),
+    kind === "publish" &&
+      h(WhatFits, {
+        onChoose: (reference) => {
+          if (subjectInput.current) {
+            subjectInput.current.value = reference;
+            subjectInput.current.focus();
+          }
+        },
+      }),
   ];
 }

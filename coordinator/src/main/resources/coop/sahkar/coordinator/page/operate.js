@@ -1,6 +1,7 @@
 // The operator page. Everything on it requires an operator's API key.
 
 import { apiFetch, sendJson, withReason } from "./api.js";
+import { Checklist } from "./checklist.js";
 import { Copyable, section } from "./controls.js";
 import { Findings } from "./findings.js";
 import { AccountStatus } from "./governance.js";
@@ -13,6 +14,7 @@ import { Models } from "./models.js";
 import { isAboutSetting, PolicyForm } from "./policy.js";
 import { AtAGlance } from "./pool.js";
 import { ConfirmButton, useAction, useFetch } from "./requests.js";
+import { Tabs, useSection } from "./tabs.js";
 
 const SECTIONS = /** @type {const} */ ([
   "overview",
@@ -63,8 +65,8 @@ function Workers({ pool, membersDecide }) {
   const action = useAction();
   const [completedActions, setCompletedActions] = useState(0);
   const renderAction = (/** @type {import("./machines.js").Machine} */ machine) => {
-    const machineName = machine.machine;
-    const path = `v1/workers/${encodeURIComponent(machineName)}`;
+    const machineName = machine.name;
+    const path = `v1/workers/${encodeURIComponent(machine.machine)}`;
     const handlerFor =
       (/** @type {(reason: string) => Promise<unknown>} */ request) =>
       (/** @type {string} */ reason) =>
@@ -128,45 +130,24 @@ function Backup() {
   );
 }
 
-/**
- * Shows one section at a time; the URL names it. The others stay mounted, so that unsaved edits and
- * new keys survive a look elsewhere.
- * @param {{ pool: import("./pool.js").Pool }} props
- */
+/** @param {{ pool: import("./pool.js").Pool }} props */
 function Sections({ pool }) {
-  const [selected, setSelected] = useState(
-    () => SECTIONS.find((name) => location.search === `?${name}`) ?? SECTIONS[0],
-  );
+  const [selected, select] = useSection(SECTIONS);
   const policy = useFetch("v1/policy/settings", 0, selected);
   const membersDecide = policy.value?.settings["votes.members_decide"] === "on";
   const content = {
-    overview: [h(AtAGlance, { pool }), h(Findings, { pool })],
+    overview: [
+      h(Checklist, { pool, revision: selected }),
+      h(AtAGlance, { pool }),
+      h(Findings, { pool }),
+    ],
     people: [h(Invitations, {}), h(Keys, { membersDecide })],
     models: h(Models, { models: pool.models, membersDecide }),
     machines: h(Workers, { pool, membersDecide }),
     settings: [h(PolicyEditor, { about: true }), h(PolicyEditor, { about: false })],
     backup: h(Backup, {}),
   };
-  const tab = (/** @type {(typeof SECTIONS)[number]} */ name) =>
-    h(
-      "a",
-      {
-        href: `operate?${name}`,
-        "aria-current": name === selected ? "true" : undefined,
-        onClick: (/** @type {MouseEvent} */ event) => {
-          if (!event.ctrlKey && !event.metaKey && !event.shiftKey) {
-            event.preventDefault();
-            history.replaceState(history.state, "", `?${name}`);
-            setSelected(name);
-          }
-        },
-      },
-      t(`section_${name}`),
-    );
-  return [
-    h("nav", { class: "tabs", "aria-label": t("sections") }, SECTIONS.map(tab)),
-    SECTIONS.map((name) => h("div", { key: name, hidden: name !== selected }, content[name])),
-  ];
+  return h(Tabs, { page: "operate", selected, onSelect: select, content });
 }
 
 /** @param {{ account: import("./governance.js").Account | null, pool: import("./pool.js").Pool | null }} props */

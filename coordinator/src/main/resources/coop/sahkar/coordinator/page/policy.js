@@ -25,6 +25,9 @@ export function tierName(tier) {
  */
 export function settingName(name) {
   const [group, tier, limit] = name.split(".");
+  if (group === "aliases") {
+    return t("rule_alias", { alias: bidiIsolate(name.slice(group.length + 1)) });
+  }
   return group === "tiers" && limit
     ? t("rule_tier", { tier: tierName(tier), limit: translateOr(`rule_tiers_${limit}`, limit) })
     : translateOr(`rule_${name.replace(".", "_")}`, name);
@@ -82,7 +85,7 @@ function formatChangeCount(count) {
  * @param {{ name: string, current: string, value: string, onChange: (value: string) => void }} props
  */
 function Field({ name, current, value, onChange }) {
-  const isText = isAboutSetting(name);
+  const isText = isAboutSetting(name) || name.startsWith("aliases.");
   const isToggle = !isText && (current === "on" || current === "off");
   return h(
     "li",

@@ -1,6 +1,7 @@
 // The page that shows the current state of the pool.
 
 import { AboutPool } from "./about.js";
+import { Absences, formatMemory } from "./capacity.js";
 import { Chart } from "./chart.js";
 import { Figures, Legend, ToggleGroup } from "./controls.js";
 import {
@@ -9,6 +10,7 @@ import {
   formatLayers,
   formatMachineCount,
   formatNumber,
+  formatPercent,
   formatTime,
   t,
 } from "./i18n.js";
@@ -25,6 +27,11 @@ import { Machines } from "./machines.js";
  * @property {string} id
  * @property {string} name
  * @property {boolean} ready
+ * @property {"ready" | "loading" | "on_demand" | "unavailable"} state
+ * @property {number} load_percent
+ * @property {boolean} pinned
+ * @property {boolean} name_is_taken whether its name refers to another model
+ * @property {number} needed_bytes
  * @property {number} file_bytes
  * @property {number} context_length
  * @property {number} block_count
@@ -43,7 +50,9 @@ import { Machines } from "./machines.js";
  * @property {{ known: number, present: number, failing: number, unreachable: number,
  *     relayed: number, excluded: number, lent_bytes: number }} machines
  * @property {Model[]} models
- * @property {{ at: number, what: import("./i18n.js").TextKey, machines: string[], count: number }[]} events
+ * @property {import("./capacity.js").AbsentMachine[]} absent
+ * @property {Record<string, number> | null} owners their numbers of machines; null for visitors
+ * @property {{ at: number, what: import("./i18n.js").TextKey, names: string[], count: number }[]} events
  * @property {[number, number, number][]} hour
  * @property {[number, number, number][]} day
  */
@@ -104,27 +113,29 @@ function ReplicationBar({ model }) {
   );
 }
 
+/**
+ * A model's name and state. A model whose name refers to another shows its short id.
+ * @param {{ model: Model }} props
+ */
+export function ModelTitle({ model }) {
+  const style = { ready: "good", loading: "state", on_demand: "state", unavailable: "bad" }[
+    model.state
+  ];
+  return [
+    h("bdi", {}, model.name_is_taken ? model.id.slice(0, model.name.length + 13) : model.name),
+    " ",
+    h(
+      "span",
+      { class: style },
+      t(`model_${model.state}`, { percent: formatPercent(model.load_percent, 100) }),
+    ),
+    model.pinned && [" ", h("span", { class: "state" }, t("pinned"))],
+  ];
+}
+
 /** @param {{ model: Model }} props */
-function ModelCard({ model }) {
-  return h(
-    "li",
-    { class: "card" },
-    h(
-      "h3",
-      {},
-      h("bdi", {}, model.name),
-      " ",
-      h("span", { class: model.ready ? "good" : "bad" }, t(model.ready ? "ready" : "notReady")),
-    ),
-    h(
-      "p",
-      { class: "muted" },
-      t("modelFacts", {
-        layers: model.block_count,
-        size: formatBytes(model.file_bytes),
-        context: model.context_length,
-      }),
-    ),
+function Layers({ model }) {
+  return [
     h(ReplicationBar, { model }),
     h(
       "div",
@@ -139,6 +150,28 @@ function ModelCard({ model }) {
     }),
     replicationMessages(model).map((message) => h("p", { key: message }, message)),
     model.explanation && h("p", { class: "muted", lang: "en" }, model.explanation),
+  ];
+}
+
+/** @param {{ model: Model, pool: Pool }} props */
+function ModelCard({ model, pool }) {
+  return h(
+    "li",
+    { class: "card" },
+    h("h3", {}, h(ModelTitle, { model })),
+    h(
+      "p",
+      { class: "muted" },
+      t("modelFacts", {
+        layers: model.block_count,
+        size: formatBytes(model.file_bytes),
+        context: model.context_length,
+      }),
+    ),
+    model.state === "on_demand"
+      ? h("p", {}, t("loadsOnRequest", { size: formatMemory(model.needed_bytes) }))
+      : h(Layers, { model }),
+    model.state === "unavailable" && h(Absences, { machines: pool.absent }),
     model.withdrawn_at > 0 &&
       h("p", { class: "error" }, t("withdrawn", { when: formatTime(model.withdrawn_at) })),
   );
@@ -169,8 +202,8 @@ function Events({ pool }) {
           "ol",
           { class: "events", tabIndex: 0, "aria-labelledby": "events" },
           pool.events.map((event, index) => {
-            const machineNames = event.machines.length
-              ? event.machines.map(bidiIsolate).join(", ")
+            const machineNames = event.names.length
+              ? event.names.map(bidiIsolate).join(", ")
               : formatMachineCount(event.count);
             return h(
               "li",
@@ -185,7 +218,7 @@ function Events({ pool }) {
 
 /** @param {{ pool: Pool }} props */
 export function AtAGlance({ pool }) {
-  const ready = pool.models.filter((model) => model.ready).length;
+  const ready = pool.models.filter((model) => model.ready || model.state === "on_demand").length;
   return h(Figures, {
     figures: [
       [t("figureMachines"), formatNumber(pool.machines.present)],
@@ -222,7 +255,7 @@ export function PoolPage({ about, pool }) {
     h(
       "ul",
       { class: "cards" },
-      pool.models.map((model) => h(ModelCard, { model, key: model.id })),
+      pool.models.map((model) => h(ModelCard, { model, pool, key: model.id })),
     ),
     h(Machines, { pool, revision: 0 }),
     h(

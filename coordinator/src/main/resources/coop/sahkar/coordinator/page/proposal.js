@@ -1,6 +1,7 @@
 // A proposal, either open for voting or decided.
 
 import { sendJson } from "./api.js";
+import { ModelFit } from "./capacity.js";
 import { bidiIsolate, formatNumber, formatTime, t } from "./i18n.js";
 import { h } from "./lib.js";
 import { describeChange } from "./policy.js";
@@ -69,6 +70,16 @@ function ContestedEntry({ index }) {
     : error;
 }
 
+/**
+ * What the proposal asks for, in one line.
+ * @param {ProposalData} proposal
+ */
+function titleOf({ kind, subject, changes }) {
+  return changes.length === 1
+    ? describeChange(changes[0].name, changes[0].value, null)
+    : describeMotion(kind, subject);
+}
+
 /** @param {{ proposal: ProposalData }} props */
 function Changes({ proposal }) {
   const open = proposal.outcome === "open";
@@ -78,7 +89,7 @@ function Changes({ proposal }) {
     h(
       "ul",
       { class: "changes" },
-      proposal.kind !== "policy" && h("li", {}, describeMotion(proposal.kind, proposal.subject)),
+
       proposal.changes.map(({ name, value, now }) =>
         h("li", { key: name }, describeChange(name, value, open ? now : null)),
       ),
@@ -168,7 +179,7 @@ export function Proposal({ listed, signedIn, membership, onVoted }) {
     h(
       "h3",
       {},
-      h("bdi", {}, proposal.why),
+      titleOf(proposal),
       " ",
       !open && h("span", { class: outcome === "adopted" ? "good" : "state" }, t(outcome)),
       proposal.overridden_at !== null && [" ", h("span", { class: "bad" }, t("overridden"))],
@@ -179,7 +190,12 @@ export function Proposal({ listed, signedIn, membership, onVoted }) {
       t("proposedBy", { who: bidiIsolate(proposal.author), when: formatTime(proposal.opened_at) }),
       ` · ${proposal.id}`,
     ),
-    h(Changes, { proposal }),
+    h("p", { dir: "auto" }, proposal.why),
+    proposal.changes.length > 0 && h(Changes, { proposal }),
+    open &&
+      signedIn &&
+      ["publish", "replace"].includes(proposal.kind) &&
+      h(ModelFit, { reference: proposal.subject }),
     open &&
       signedIn &&
       proposal.kind === "overturn" &&

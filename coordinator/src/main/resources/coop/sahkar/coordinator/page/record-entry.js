@@ -28,7 +28,11 @@ function formatAmounts(amounts) {
 /** What a proposal asks for, other than settings. @param {string} kind @param {string} [subject] */
 export function describeMotion(kind, subject = "") {
   const values = {
-    subject: bidiIsolate(kind === "admit" ? subject.replaceAll(",", ", ") : subject),
+    subject: bidiIsolate(
+      kind === "admit"
+        ? subject.replaceAll(",", ", ")
+        : subject.replace(/(@[0-9a-f]{12})[0-9a-f]{52}$/, "$1"),
+    ),
   };
   return textForCode("motion", kind, values) || `${kind} ${values.subject}`;
 }
@@ -66,7 +70,11 @@ function summarize(entry) {
     case "result":
       return t("entry_result", { ...values, outcome: t(entry.outcome), tally: t("tally", values) });
     case "action":
-      return textForCode("action", entry.action, { value: "–", ...values });
+      return textForCode(
+        "action",
+        entry.action === "pinned" ? `pinned_${entry.value}` : entry.action,
+        { value: "–", ...values },
+      );
     default:
       return textForCode("entry", entry.type, values);
   }

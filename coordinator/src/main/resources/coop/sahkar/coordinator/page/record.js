@@ -20,6 +20,7 @@ const REVERSIBLE_ACTIONS = [
   "draft_model",
   "exclude_worker",
   "issue_key",
+  "pinned",
   "policy",
   "publish",
   "readmit_worker",

@@ -15,6 +15,18 @@ const PARAMETERS = /** @type {const} */ ([
   { name: "seed", min: 0, max: 2 ** 31 - 1, whole: true, fallback: null },
 ]);
 
+/** For a model that recommends nothing. The API's own default, no truncation at all, rambles. */
+const DEFAULTS = { temperature: 0.7, top_k: 40, top_p: 0.9 };
+
+/**
+ * The request fields that apply unless the user sets others.
+ * @param {Record<string, number>} [recommended] by the model
+ * @returns {Record<string, number>}
+ */
+export function defaultSampling(recommended) {
+  return { ...DEFAULTS, ...recommended };
+}
+
 /** @returns {Record<string, string>} */
 function load() {
   try {
@@ -60,7 +72,8 @@ export function samplingFields() {
   );
 }
 
-export function SamplingSettings() {
+/** @param {{ defaults: Record<string, number> }} props */
+export function SamplingSettings({ defaults }) {
   const [, setShown] = useState(texts);
   const update = (/** @type {Record<string, string>} */ newTexts) => {
     save(newTexts);
@@ -77,7 +90,7 @@ export function SamplingSettings() {
         name,
         inputMode: whole ? "numeric" : "decimal",
         autocomplete: "off",
-        placeholder: fallback === null ? t("automatic") : formatNumber(fallback),
+        placeholder: fallback === null ? t("automatic") : formatNumber(defaults[name] ?? fallback),
         value: texts[name] ?? "",
         "aria-invalid": invalid,
         onInput: (/** @type {any} */ event) => update({ ...texts, [name]: event.target.value }),

@@ -1,7 +1,9 @@
 // Restricts requests to the workers of chosen accounts: the chat's setting, and a new key's field.
 
-import { bidiIsolate, t } from "./i18n.js";
+import { getApiKey } from "./api.js";
+import { bidiIsolate, formatMachineCount, t } from "./i18n.js";
 import { h, useEffect, useState } from "./lib.js";
+import { useFetch } from "./requests.js";
 
 const STORAGE_KEY = "sahkar.served_by";
 
@@ -41,8 +43,52 @@ export function describeServedBy(names = []) {
   return names.length > 0 ? t("servedByOnly", { names: bidiIsolate(names.join(", ")) }) : "";
 }
 
-/** @param {{ value?: string, onInput?: (event: any) => void }} props */
-export function ServedByInput(props) {
+/**
+ * The accounts that have machines, to tick. A visitor, who sees no names, types them.
+ * @param {{ value: string, onChange: (value: string) => void }} props `value` is a list of names
+ */
+export function ServedByInput({ value, onChange }) {
+  /** @type {Record<string, number> | undefined} */
+  const owners = useFetch(getApiKey() ? "v1/pool" : "").value?.owners;
+  if (!getApiKey()) {
+    return h(TypedNames, {
+      value,
+      onInput: (/** @type {any} */ event) => onChange(event.target.value),
+    });
+  }
+  const ticked = servedByField(value).served_by ?? [];
+  const names = [...new Set([...Object.keys(owners ?? {}), ...ticked])].sort();
+  const toggle = (/** @type {string} */ name) =>
+    onChange(
+      (ticked.includes(name) ? ticked.filter((other) => other !== name) : [...ticked, name]).join(
+        ",",
+      ),
+    );
+  return h(
+    "fieldset",
+    { class: "ticks" },
+    h("legend", {}, t("servedByAccounts")),
+    names.map((name) =>
+      h(
+        "label",
+        { key: name, class: "tick" },
+        h("input", {
+          type: "checkbox",
+          name: "served_by",
+          value: name,
+          checked: ticked.includes(name),
+          onChange: () => toggle(name),
+        }),
+        h("bdi", {}, name),
+        h("small", {}, formatMachineCount(owners?.[name] ?? 0)),
+      ),
+    ),
+    ticked.length === 0 && h("small", {}, t("servedByNoneTicked")),
+  );
+}
+
+/** @param {{ value: string, onInput: (event: any) => void }} props */
+function TypedNames(props) {
   return h(
     "label",
     {},
@@ -65,15 +111,16 @@ export function ServedBySetting() {
     addEventListener("storage", refresh);
     return () => removeEventListener("storage", refresh);
   }, []);
-  const onInput = (/** @type {any} */ event) => {
-    save(event.target.value);
-    setValue(event.target.value);
+  const [open, setOpen] = useState(false);
+  const onChange = (/** @type {string} */ text) => {
+    save(text);
+    setValue(text);
   };
   return h(
     "details",
-    { class: "served-by" },
+    { class: "served-by", onToggle: (/** @type {any} */ event) => setOpen(event.target.open) },
     h("summary", {}, describeServedBy(servedByField(value).served_by) || t("servedBySetting")),
-    h("div", { class: "fields" }, h(ServedByInput, { value, onInput })),
+    h("div", { class: "fields" }, open && h(ServedByInput, { value, onChange })),
     h("p", { class: "muted" }, t("servedByHint")),
   );
 }
