@@ -18,6 +18,7 @@ import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.proto.v1.GroupMember;
 import coop.sahkar.proto.v1.GroupReply;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -85,8 +86,11 @@ final class StartupSteps {
                             .formatted(options.dataDirectory()));
         }
         saveMembership(directory.path(), raftNode.self().endpoint(), false);
-        new ClusterClient(gateway, transport, time)
-                .join(raftNode.self().id(), raftNode.self().endpoint(), FeatureLevel.SUPPORTED);
+        ClusterClient cluster = new ClusterClient(gateway, transport, time);
+        for (GroupMember member : cluster.groupWithRetries().getMembersList()) {
+            log.members().addAddress(member.getId(), member.getRaft());
+        }
+        cluster.join(raftNode.self().id(), raftNode.self().endpoint(), FeatureLevel.SUPPORTED);
     }
 
     /** Waits until the log is ready, unless the others have removed this coordinator. */

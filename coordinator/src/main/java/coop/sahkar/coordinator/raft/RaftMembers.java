@@ -134,6 +134,15 @@ public final class RaftMembers {
     }
 
     /**
+     * Tells a joining node where a member is now. Ratis keeps the first address that it learns for
+     * a peer, and the log may begin with one that a sole member has left since.
+     */
+    public void addAddress(String id, String raft) {
+        server.getServerRpc()
+                .addRaftPeers(RaftPeer.newBuilder().setId(id).setAddress(raft).build());
+    }
+
+    /**
      * Adds a member and returns once it has caught up and votes. Does nothing if it is already a
      * member.
      *

@@ -32,7 +32,9 @@ import coop.sahkar.testing.ManualTime;
 import coop.sahkar.testing.TestDefaults;
 import io.grpc.ManagedChannel;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
+import java.io.IOException;
 import java.net.InetAddress;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -74,7 +76,7 @@ class GroupTest {
     }
 
     @Test
-    void membersJoinLeadRestartAndLeaveAndABackupRestores() {
+    void membersJoinLeadRestartAndLeaveAndABackupRestores() throws IOException {
         start("a", "");
         start("b", node("a").address());
         start("c", node("b").address());
@@ -172,7 +174,7 @@ class GroupTest {
         return record == null ? "" : record.gateway();
     }
 
-    private void assertBackupRestores(String source) {
+    private void assertBackupRestores(String source) throws IOException {
         byte[] backup = PoolBackup.write(node(source).coordinator().pool().state());
         Path target = directory.resolve("restored");
         BackupRestorer.restore(target, "r", backup, Map.of(), time);
@@ -184,6 +186,8 @@ class GroupTest {
                         BackupRestorer.restore(
                                 directory.resolve("torn"), "r", corrupt, Map.of(), time))
                 .hasMessageContaining("damaged");
+        // Without this file, it picks another Raft port than the one in the restored log.
+        Files.delete(target.resolve("surroundings"));
         try (Node restored = open("r", target, "")) {
             var before = node(source).coordinator().pool().state();
             var after = restored.coordinator().pool().state();
@@ -191,6 +195,12 @@ class GroupTest {
             try (Node second = open("s", directory.resolve("second"), restored.address())) {
                 assertThat(second.coordinator().pool().state().ticketKeys())
                         .containsAllEntriesOf(before.ticketKeys());
+                assertThat(
+                                new ClusterClient(second.address(), Transport.OPEN, time)
+                                        .group()
+                                        .getMembersList())
+                        .extracting(GroupMember::getRaft)
+                        .contains(LastKnownMembership.read(target).orElseThrow().raftEndpoint());
             }
         }
     }
