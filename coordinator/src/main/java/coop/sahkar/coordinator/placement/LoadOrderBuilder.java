@@ -79,13 +79,16 @@ final class LoadOrderBuilder {
     LoadOrder build(
             PlacementSnapshot snapshot, List<WorkerPresence> workers, Set<String> draining) {
         PoolState state = snapshot.state();
+        long now = snapshot.unixMillis();
         List<ModelRecord> models =
-                state.models().values().stream().filter(model -> !isPinned(state, model)).toList();
+                state.models().values().stream()
+                        .filter(model -> !state.staysLoaded(model, now))
+                        .toList();
         histories.keySet().retainAll(models.stream().map(ModelRecord::id).toList());
         if (models.isEmpty()) {
             return LoadOrder.EMPTY;
         }
-        long now = snapshot.unixMillis();
+
         readPlacement(state.placement());
         readReports(models, workers);
         models.forEach(model -> advance(model, draining.contains(model.id()), now));
@@ -112,11 +115,6 @@ final class LoadOrderBuilder {
                 oldestWait.isPresent()
                         || !draining.isEmpty()
                         || models.stream().anyMatch(model -> model.phase().isIncomplete()));
-    }
-
-    /** A pinned model must be able to give way to its own replacement. */
-    private static boolean isPinned(PoolState state, ModelRecord model) {
-        return model.pinned() && !state.isBeingReplaced(model);
     }
 
     private static Set<String> ids(List<ModelRecord> models, Predicate<ModelRecord> filter) {

@@ -71,7 +71,8 @@ final class Residency {
             // Nothing is loaded or unloaded until the responses have finished.
             resident =
                     Stream.concat(
-                                    pinned.stream(),
+                                    pinned.stream()
+                                            .filter(model -> order.placed().contains(model.id())),
                                     wanted.stream()
                                             .filter(order.placed()::contains)
                                             .map(this::model))
@@ -79,6 +80,11 @@ final class Residency {
         }
         Plan plan = planner.apply(withRoomForAll(input.withModels(resident)));
         SortedMap<String, String> shortfalls = new TreeMap<>(plan.shortfalls());
+        if (!draining.isEmpty() && !pinned.isEmpty()) {
+            // A pinned model that only waits for those responses lacks nothing.
+            pinned.forEach(model -> shortfalls.remove(model.id()));
+            shortfalls.putAll(planner.apply(input.withModels(pinned)).shortfalls());
+        }
         for (String id : order.models()) {
             if (!resident.contains(model(id)) || shortfalls.containsKey(id)) {
                 shortfalls.compute(

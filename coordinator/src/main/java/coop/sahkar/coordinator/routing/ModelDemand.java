@@ -85,14 +85,16 @@ public final class ModelDemand {
                 .removeIf(entry -> {
                     ModelRecord model = state.models().get(entry.getKey());
                     Requests requests = entry.getValue();
-                    if (model == null || (model.pinned() && !state.isBeingReplaced(model))) {
+                    boolean replaced = model != null && model.phase() == PublicationPhase.REPLACED;
+                    if (model == null
+                            || state.staysLoaded(model, now)
+                            || (replaced && !requests.waiting)) {
                         requests.waiting = false;
                         return requests.running == 0;
                     }
                     if (!isDue(state, model, requests, now)) {
                         return false;
                     }
-                    boolean replaced = model.phase() == PublicationPhase.REPLACED;
                     commands.add(
                             new UseModel(
                                     model.id(),

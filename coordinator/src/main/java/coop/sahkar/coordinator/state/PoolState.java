@@ -182,12 +182,22 @@ public record PoolState(
         return proposal != null && proposal.motion().kind() == Motion.Kind.REPLACE;
     }
 
-    /** True if another model is about to take this one's name. */
-    public boolean isBeingReplaced(ModelRecord model) {
-        return model.phase().hasName()
+    /**
+     * True if a model keeps its memory whatever else is requested. A pin yields to the model's
+     * replacement, and to the requests that still wait for the model that it has replaced.
+     */
+    public boolean staysLoaded(ModelRecord model, long unixMillis) {
+        return model.pinned()
                 && models.values().stream()
-                        .anyMatch(other ->
+                        .filter(other -> other.manifest().name().equals(model.manifest().name()))
+                        .filter(other -> !other.id().equals(model.id()))
+                        .noneMatch(other ->
                                 other.phase() == PublicationPhase.REPLACING
-                                        && other.manifest().name().equals(model.manifest().name()));
+                                        || (other.phase() == PublicationPhase.REPLACED
+                                                && Math.abs(
+                                                                unixMillis
+                                                                        - other.usage()
+                                                                                .usedAtMillis())
+                                                        < ModelUsage.WAIT_LEASE_MILLIS));
     }
 }

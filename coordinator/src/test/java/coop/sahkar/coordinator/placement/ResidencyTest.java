@@ -161,4 +161,17 @@ class ResidencyTest {
                                 .forEach(shard -> stored.add(shard.span())));
         assertThat(Chains.minStages(20, stored)).isPositive();
     }
+
+    @Test
+    void aNewlyPinnedModelWaitsForABusyOneWithoutAShortfall() {
+        List<String> all = List.of("a", "b", "c");
+        settle(all, "a", "b", "c");
+        busy = Set.of("a", "b");
+
+        Residency.Result result = settle(all, "a", "b");
+
+        assertThat(result.draining()).containsOnly("b");
+        assertThat(result.plan().shortfalls()).isEmpty();
+        assertThat(placed()).containsOnly("a", "b");
+    }
 }
