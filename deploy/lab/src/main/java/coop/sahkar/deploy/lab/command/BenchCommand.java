@@ -20,6 +20,7 @@ import coop.sahkar.deploy.lab.load.RecordBench;
 import coop.sahkar.deploy.lab.speed.BenchPlan;
 import coop.sahkar.deploy.lab.speed.BenchReport;
 import coop.sahkar.deploy.lab.speed.ChainBench;
+import coop.sahkar.deploy.lab.speed.ColdStartBench;
 import coop.sahkar.deploy.lab.speed.DraftBench;
 import coop.sahkar.deploy.lab.speed.EmbeddingBench;
 import coop.sahkar.deploy.lab.speed.HttpServerBench;
@@ -78,6 +79,7 @@ import picocli.CommandLine.Option;
             "  sahkar bench --model other.gguf --llama-server /opt/llama.cpp/bin/llama-server",
             "  sahkar bench --shared-load --model other.gguf --llama-server /opt/llama.cpp/bin/llama-server",
             "  sahkar bench --embeddings --model encoder.gguf --llama-server /opt/llama.cpp/bin/llama-server",
+            "  sahkar bench --cold-start --model other.gguf --llama-server /opt/llama.cpp/bin/llama-server",
             "  sahkar bench --rounding --model other.gguf",
             "  sahkar bench --gateway",
             "  sahkar bench --log",
@@ -210,6 +212,7 @@ final class BenchCommand extends Subcommand {
 
     @Mixin private DistanceBenchOptions distance = new DistanceBenchOptions();
 
+    @Mixin private ColdStartBenchOptions coldStart = new ColdStartBenchOptions();
     @Mixin private EmbeddingBenchOptions embeddings = new EmbeddingBenchOptions();
     @Mixin private RoundingBenchOptions rounding = new RoundingBenchOptions();
 
@@ -230,6 +233,9 @@ final class BenchCommand extends Subcommand {
         }
         if (embeddings.enabled()) {
             return benchEmbeddings();
+        }
+        if (coldStart.enabled()) {
+            return benchColdStart();
         }
         if (mechanisms) {
             return benchMechanisms();
@@ -330,6 +336,22 @@ final class BenchCommand extends Subcommand {
         writeJson(results);
         if (!"-".equals(json)) {
             out().print(EmbeddingBenchOptions.table(results));
+            out().flush();
+        }
+        return ExitCode.OK;
+    }
+
+    private int benchColdStart() throws IOException, InterruptedException {
+        ColdStartBench.Result result =
+                ColdStartBenchOptions.measure(
+                        trainedModel(),
+                        served.llamaServer(),
+                        workerConfig(),
+                        rounds,
+                        this::reportStep);
+        writeJson(result);
+        if (!"-".equals(json)) {
+            out().print(ColdStartBenchOptions.table(result));
             out().flush();
         }
         return ExitCode.OK;

@@ -1,0 +1,67 @@
+package coop.sahkar.deploy.lab.command;
+
+import coop.sahkar.coordinator.capacity.ModelSize;
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.deploy.cli.support.SahkarHome;
+import coop.sahkar.deploy.demo.DemoException;
+import coop.sahkar.deploy.demo.DemoPool;
+import coop.sahkar.deploy.lab.common.BenchException;
+import coop.sahkar.deploy.lab.speed.ColdStartBench;
+import coop.sahkar.deploy.lab.speed.LlamaServer;
+import coop.sahkar.deploy.terminal.Table;
+import coop.sahkar.governance.Policy;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Locale;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Option;
+
+/** The option and runner of {@code sahkar bench --cold-start}. */
+final class ColdStartBenchOptions {
+    @Option(
+            names = "--cold-start",
+            description =
+                    "With --llama-server: compare the time to the first token of a model that is on disk but not loaded.")
+    private boolean enabled;
+
+    boolean enabled() {
+        return enabled;
+    }
+
+    static ColdStartBench.Result measure(
+            Path model,
+            @Nullable Path llamaServer,
+            DemoPool.WorkerConfig workers,
+            int rounds,
+            Consumer<String> steps)
+            throws IOException, InterruptedException {
+        if (llamaServer == null) {
+            throw new CommandFailure(ExitCode.USAGE, "--cold-start requires --llama-server.");
+        }
+        try (DemoPool pool = DemoPool.start(Policy.DEFAULT)) {
+            pool.serve(SahkarHome.launcher(), model, workers, workers.workers(), steps);
+            LlamaServer.Setup peer =
+                    new LlamaServer.Setup(
+                            llamaServer,
+                            workers.workers() * workers.threads(),
+                            1,
+                            ModelSize.USEFUL_POSITIONS,
+                            List.of());
+            return ColdStartBench.run(pool, peer, model, rounds, steps);
+        } catch (DemoException | BenchException e) {
+            throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
+        }
+    }
+
+    static String table(ColdStartBench.Result result) {
+        Table table = new Table("", "pool", "llama-server");
+        table.row(
+                "seconds to the first token",
+                String.format(Locale.ROOT, "%.2f", result.pool()),
+                String.format(Locale.ROOT, "%.2f", result.llamaServer()));
+        return table.toString();
+    }
+}
