@@ -43,11 +43,11 @@ public record Webhook(URI url) {
                 message.length() > MAX_CHARS ? message.substring(0, MAX_CHARS) + "..." : message;
         HttpRequest.Builder request = HttpRequest.newBuilder(url).timeout(TIMEOUT);
         ObjectNode json = Json.object();
-        if (url.getPath().matches("/api(/v\\d+)?/webhooks/.*")) {
+        if (url.getPath().matches("^/api(/v\\d+)?/webhooks/.*")) {
             json.put("content", "```\n" + text.replace('`', '\'') + "\n```")
                     .putObject("allowed_mentions")
                     .putArray("parse");
-        } else if (url.getPath().startsWith("/services/")) {
+        } else if (url.getPath().matches("^/services/.*")) {
             json.put("text", text.replace("&", "&amp;").replace("<", "&lt;").replace(">", "&gt;"))
                     .put("mrkdwn", false)
                     .put("unfurl_links", false);

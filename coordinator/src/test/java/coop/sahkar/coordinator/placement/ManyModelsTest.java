@@ -69,7 +69,7 @@ class ManyModelsTest {
     void aFullPoolNamesTheMissingMemoryAndHowToFreeIt() {
         assertThat(publish(66, 2 * GIB).shortfalls()).isEmpty();
         assertThat(publish(1, 2 * GIB).shortfalls().get("tiny-66@1"))
-                .contains("needs 22.7 MiB more memory", "sahkar models withdraw");
+                .contains("needs 32.5 MiB more memory", "sahkar models unpin");
         models.removeFirst();
         assertThat(publish(0, 2 * GIB).shortfalls()).isEmpty();
     }

@@ -414,7 +414,7 @@ class PlannerTest {
         Plan small = plan(Placement.EMPTY, List.of(SIX), List.of(worker("a", 500_000, MB)));
         assertThat(small.shortfalls().get(SIX.id()))
                 .startsWith(
-                        "six needs 16.0 MiB more memory: it takes 16.4 MiB, and 1 worker lends 488.3 KiB");
+                        "six needs 61.6 MiB more memory: it takes 62.1 MiB, and 1 worker lends 488.3 KiB");
     }
 
     @Test

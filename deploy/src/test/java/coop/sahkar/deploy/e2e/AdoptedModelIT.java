@@ -50,6 +50,34 @@ class AdoptedModelIT {
             assertThat(pool.run("complete", "A worker", "--max-tokens", "4")).isNotBlank();
             assertThat(pool.fails("publish", file.toString(), "--name", "other"))
                     .contains("choose its models");
+            assertAVoteMovesTheName(pool, keys);
         }
+    }
+
+    private void assertAVoteMovesTheName(TestPool pool, List<String> keys) throws Exception {
+        String name = pool.client().models().getFirst().name();
+        Path corrected =
+                EditedModel.write(
+                        Distribution.bundledModel(),
+                        scratch.resolve("corrected.gguf"),
+                        "output_norm.weight",
+                        data -> data.putFloat(0, 1.5f));
+        String[] publish = {"publish", corrected.toString(), "--name", name, "--replace"};
+        String model = pool.fails(publish).replaceFirst("(?s).*?([\\w.-]+@[0-9a-f]{64}).*", "$1");
+        String id =
+                pool.run(
+                                "vote",
+                                "propose",
+                                "--reason",
+                                "it is corrected",
+                                "--replace",
+                                model,
+                                "--key",
+                                keys.getFirst())
+                        .strip();
+        keys.subList(0, 2).forEach(key -> pool.run("vote", "yes", id, "--key", key));
+
+        assertThat(pool.run(publish).strip()).isEqualTo(model);
+        assertThat(new Http(pool.address()).get("/v1/models/" + name).body()).contains(model);
     }
 }

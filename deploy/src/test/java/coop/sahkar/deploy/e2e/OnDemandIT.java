@@ -3,10 +3,18 @@ package coop.sahkar.deploy.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import com.sun.net.httpserver.HttpServer;
+import coop.sahkar.coordinator.alerts.AlertLoop;
+import coop.sahkar.coordinator.alerts.Webhook;
 import coop.sahkar.coordinator.gateway.core.Json;
+import coop.sahkar.coordinator.gateway.tls.CertificateStatus;
+import coop.sahkar.coordinator.page.PageVisibility;
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.proto.v1.DonorTerms;
 import coop.sahkar.proto.v1.ModelStatus;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.net.URI;
 import java.net.http.HttpResponse;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
@@ -15,8 +23,11 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.concurrent.ArrayBlockingQueue;
+import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
@@ -79,6 +90,8 @@ class OnDemandIT {
             assertThat(pool.run("models"))
                     .containsPattern("one .* on demand")
                     .contains("Qwen3-8B", "needs ");
+            assertThat(pool.run("models", "fit", Distribution.bundledModel().toString()))
+                    .containsPattern("sahkar-tiny.* apache-2.0 +512 +needs 16.0 MiB more");
             assertThat(json(http.get("/api/tags")).get("models")).hasSize(2);
             assertThat(json(http.get("/api/ps")).at("/not_loaded/0/state").asString())
                     .isEqualTo("on_demand");
@@ -176,6 +189,53 @@ class OnDemandIT {
                 assertThat(one.get()).isTrue();
             }
             assertThat(answered).hasSize(2);
+        }
+    }
+
+    @Test
+    void aWebhookHearsOfAnOutageAndOfTheRecovery() throws Exception {
+        BlockingQueue<String> messages = new ArrayBlockingQueue<>(8);
+        HttpServer service =
+                HttpServer.create(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), 0);
+        service.createContext(
+                "/topic",
+                exchange -> {
+                    messages.add(
+                            new String(
+                                    exchange.getRequestBody().readAllBytes(),
+                                    StandardCharsets.UTF_8));
+                    exchange.sendResponseHeaders(200, -1);
+                    exchange.close();
+                });
+        service.start();
+        Webhook webhook =
+                new Webhook(
+                        URI.create(
+                                "http://127.0.0.1:%d/topic"
+                                        .formatted(service.getAddress().getPort())));
+        try (InProcessPool pool = pool("one", "two");
+                AlertLoop _ =
+                        new AlertLoop(
+                                pool.coordinators().getFirst(),
+                                webhook,
+                                PageVisibility.POOL,
+                                () ->
+                                        new CertificateStatus(
+                                                CertificateStatus.Source.POOL, null, null))) {
+            Callable<String> next =
+                    () -> {
+                        pool.time().jump(Duration.ofSeconds(5));
+                        return messages.poll();
+                    };
+            pool.run("models", "pin", "two");
+            assertThat(await().until(next, Objects::nonNull))
+                    .startsWith("one is down.")
+                    .contains("more memory");
+
+            pool.run("models", "unpin", "two");
+            assertThat(await().until(next, Objects::nonNull)).isEqualTo("one is available again.");
+        } finally {
+            service.stop(0);
         }
     }
 }

@@ -113,10 +113,32 @@ class PublicCertificateIT {
 
             server = server("coordinator --timeout-factor 10");
             server.awaitOutput("it is renewed automatically");
+            moveToAnotherServer(server);
+            server = start("moved", Map.of(), "coordinator --timeout-factor 10");
+            server.awaitOutput("it is renewed automatically");
+            assertThat(member(pebble.root(), "invite" + pool + key))
+                    .contains("https://pool.test:" + port + "/invite#");
             server.stop();
             assertThat(pebble.orders()).isEqualTo(1);
         }
         checkOwnCertificate(pool + key);
+    }
+
+    private void moveToAnotherServer(Command old) throws Exception {
+        Path backup = scratch.resolve("pool.backup");
+        var _ = server(String.join(" ", "coordinator", "backup", backup.toString())).finish();
+        old.stop();
+        assertThat(
+                        start(
+                                        "moved",
+                                        Map.of(),
+                                        String.join(
+                                                " ", "coordinator", "restore", backup.toString()))
+                                .finish())
+                .contains("public name is pool.test", "Restored to");
+        Folders.copy(
+                scratch.resolve("server/coordinator/tls"),
+                scratch.resolve("moved/coordinator/tls"));
     }
 
     private void checkOwnCertificate(String pool) throws Exception {

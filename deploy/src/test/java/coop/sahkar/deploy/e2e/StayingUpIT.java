@@ -9,6 +9,7 @@ import java.net.http.HttpResponse;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Map;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -77,6 +78,30 @@ class StayingUpIT {
             await().until(() -> !pool.status().getModels(0).getOnDisks());
             assertThat(pool.fails("publish", file))
                     .contains("on no worker's disk", "--keep-serving");
+        }
+    }
+
+    @Test
+    void aFileInTheCoordinatorsFolderIsServedInPlace(@TempDir Path scratch) throws Exception {
+        Path folder = Files.createDirectory(scratch.resolve("models"));
+        Path file = Files.copy(Distribution.bundledModel(), folder.resolve(MODEL + ".gguf"));
+        try (TestPool pool =
+                TestPool.start(
+                        scratch,
+                        Pool.LOOPBACK,
+                        new Distribution(scratch),
+                        "--publish-from=" + folder)) {
+            Node first = pool.startWorker("first");
+            pool.awaitServed(pool.run("publish", file.toString()).strip());
+            first.kill();
+            await().until(() -> !pool.ready());
+
+            pool.startWorker("newcomer");
+
+            await().ignoreExceptions().until(pool::ready);
+            try (Stream<Path> files = Files.walk(scratch.resolve(Pool.COORDINATOR))) {
+                assertThat(files).noneMatch(path -> path.toString().contains(MODEL + "@"));
+            }
         }
     }
 }

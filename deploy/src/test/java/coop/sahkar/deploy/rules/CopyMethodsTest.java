@@ -111,7 +111,7 @@ class CopyMethodsTest {
     private final RandomValues random = new RandomValues(EXAMPLES);
 
     private static WorkerRecord worker(RandomValues random) {
-        int n = 1 + (int) (random.number() % 4000);
+        int n = 1 + random.number() % 4000;
         return new WorkerRecord(
                 "w" + n, "host:" + n, "s" + n, "l" + n, n, n, n, n, "o" + n, "m" + n);
     }

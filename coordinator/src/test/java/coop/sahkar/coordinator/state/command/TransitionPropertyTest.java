@@ -233,7 +233,10 @@ public class TransitionPropertyTest {
                     new CastVote(proposalId(random), accountId(random), random.nextBoolean(), 2);
             case 30 -> new CloseProposal(proposalId(random), random.nextLong(1L << 30));
             case 31 -> draftModel(random, state);
-            case 32 -> random.nextBoolean() ? draftModel(random, state) : onDemand(random, model);
+            case 32 ->
+                    random.nextBoolean()
+                            ? draftModel(random, state)
+                            : onDemand(random, model, state);
             case 33 -> new SetContextLength(model.id(), random.nextInt(3) * 200);
             case 36 -> new CreateInvitation(invitation(random));
             case 37 -> new RevokeInvitation("inv-" + random.nextInt(9));
@@ -515,7 +518,13 @@ public class TransitionPropertyTest {
         return new Placement(parent + 1, parent, assignments);
     }
 
-    private static Command onDemand(Random random, ModelManifest model) {
+    private static Command onDemand(Random random, ModelManifest model, PoolState state) {
+        String incomplete =
+                state.models().values().stream()
+                        .filter(one -> one.phase().isIncomplete())
+                        .map(ModelRecord::id)
+                        .findFirst()
+                        .orElse(model.id());
         return switch (random.nextInt(4)) {
             case 0 -> new SetPinned(model.id(), random.nextBoolean());
             case 1 ->
@@ -524,7 +533,7 @@ public class TransitionPropertyTest {
                             random.nextInt(20_000),
                             random.nextInt(3) - 1,
                             random.nextBoolean());
-            case 2 -> new CompletePublication(model.id(), 5);
+            case 2 -> new CompletePublication(incomplete, 5);
             default ->
                     new PublishModel(
                             model,
