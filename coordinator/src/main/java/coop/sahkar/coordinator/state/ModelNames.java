@@ -8,6 +8,9 @@ import java.util.function.Predicate;
 
 /** The forms in which people and programs name a model. */
 public final class ModelNames {
+    /** The alias for requests that name no model. */
+    public static final String DEFAULT_ALIAS = "default";
+
     /** The tag that Ollama clients append to an untagged name. */
     private static final String LATEST = ":latest";
 

@@ -18,9 +18,6 @@ public final class ModelResolver {
     /** Hash digits in the short id of a model whose name is ambiguous. */
     private static final int SHORT_HASH_CHARS = 12;
 
-    /** The alias for requests that name no model. */
-    public static final String DEFAULT_ALIAS = "default";
-
     /** The maximum number of models listed in an error message. */
     private static final int MAX_LISTED_MODELS = 10;
 
@@ -60,7 +57,7 @@ public final class ModelResolver {
     public JsonFields parseWithDefaultModel(byte[] body) {
         JsonFields fields = RequestBody.parse(body);
         String requested = fields.text("model", "");
-        String name = requested.isEmpty() ? DEFAULT_ALIAS : requested;
+        String name = requested.isEmpty() ? ModelNames.DEFAULT_ALIAS : requested;
         Optional<ModelStatus> chosen =
                 pool.aliases().isEmpty() || !pool.modelsNamed(name).isEmpty()
                         ? Optional.empty()

@@ -3,7 +3,7 @@ package coop.sahkar.deploy.cli.connect;
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.ModelInfo;
-import coop.sahkar.coordinator.gateway.core.ModelResolver;
+import coop.sahkar.coordinator.state.ModelNames;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.proto.SpokenStatus;
@@ -109,8 +109,8 @@ public final class PoolCalls {
         }
         if (status(pool.addresses(), pool.transport())
                 .getAliasesList()
-                .contains(ModelResolver.DEFAULT_ALIAS)) {
-            return ModelResolver.DEFAULT_ALIAS;
+                .contains(ModelNames.DEFAULT_ALIAS)) {
+            return ModelNames.DEFAULT_ALIAS;
         }
         if (ready.size() == 1) {
             return ready.getFirst().id();
