@@ -67,7 +67,7 @@ function Given({ name }) {
       t("youGave"),
       h(Figures, {
         figures: [
-          [t("lentNow"), formatBytes(lent)],
+          ...(machines.length > 0 ? [[t("lentNow"), formatBytes(lent)]] : []),
           [t("creditsEarned"), credits(earned_micros)],
           [t("creditsUsed"), credits(spent_micros)],
         ],

@@ -110,7 +110,7 @@ export function WhatFits({ onChoose }) {
   const known = list?.data ?? [];
   return [
     h("h3", {}, t("whatFits")),
-    list && h("p", {}, t("whatFitsIntro", { size: formatBytes(list.lent_bytes) })),
+
     h(
       "form",
       { class: "fields", onSubmit: check },
@@ -123,6 +123,7 @@ export function WhatFits({ onChoose }) {
       h("button", { disabled: action.busy }, t("checkFit")),
     ),
     action.error,
+    list && h("p", {}, t("whatFitsIntro", { size: formatBytes(list.lent_bytes) })),
     h(FitTable, {
       fits: [...checked, ...known.filter((fit) => fit.reference !== checked[0]?.reference)],
       onChoose,

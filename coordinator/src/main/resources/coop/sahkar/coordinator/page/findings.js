@@ -69,6 +69,7 @@ function localize(finding) {
 /** The problems that are visible in pool state. @param {Pool} pool @returns {Finding[]} */
 function poolFindings(pool) {
   const { known, present, failing, unreachable, excluded } = pool.machines;
+  const paused = pool.absent.filter((machine) => machine.paused).length;
   /** @type {Finding[]} */
   const findings = pool.led
     ? []
@@ -85,7 +86,7 @@ function poolFindings(pool) {
     [failing, "soon", "machinesFailing", "sahkar workers"],
     [unreachable, "soon", "machinesUnreachable", "sahkar worker --advertise HOST"],
     [excluded, "later", "machinesExcluded", "sahkar workers readmit ID"],
-    [known - present, "later", "machinesOffline", "sahkar workers forget ID"],
+    [known - present - paused, "later", "machinesOffline", "sahkar workers forget ID"],
   ];
   for (const [count, urgency, textKey, remedy] of machineProblems) {
     if (count > 0) {

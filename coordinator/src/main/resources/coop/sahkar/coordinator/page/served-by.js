@@ -83,7 +83,8 @@ export function ServedByInput({ value, onChange }) {
         h("small", {}, formatMachineCount(owners?.[name] ?? 0)),
       ),
     ),
-    ticked.length === 0 && h("small", {}, t("servedByNoneTicked")),
+    ticked.length === 0 &&
+      h("small", {}, t(owners && names.length === 0 ? "servedByNoOwners" : "servedByNoneTicked")),
   );
 }
 

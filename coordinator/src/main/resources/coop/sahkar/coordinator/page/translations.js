@@ -123,6 +123,10 @@ export const TEXTS = {
     "With none ticked, any machine may serve.",
     "कोई खाता न चुनने पर कोई भी मशीन उत्तर दे सकती है।",
   ],
+  servedByNoOwners: [
+    "No machine has a proven owner yet, so any machine may serve.",
+    "अभी किसी मशीन का मालिक प्रमाणित नहीं है, इसलिए कोई भी मशीन उत्तर दे सकती है।",
+  ],
   servedByHint: [
     "This applies to all chats in this browser, and a request fails if these machines cannot serve it. Their owners can read your text, and the coordinator still sees it.",
     "यह इस ब्राउज़र की सभी बातचीतों पर लागू है; ये मशीनें उत्तर न दे सकें तो अनुरोध विफल होता है। इनके मालिक आपका लिखा पढ़ सकते हैं, और समन्वयक भी उसे देखता है।",
@@ -726,8 +730,8 @@ export const TEXTS = {
   motionKind: ["Proposal", "प्रस्ताव"],
   motionSubmit: ["Put it to the vote", "मतदान के लिए रखें"],
   motionPolicyHint: [
-    "To propose a change to the rules, edit the settings below.",
-    "नियम बदलने का प्रस्ताव रखने के लिए नीचे की सेटिंग बदलें।",
+    "To propose a change to the rules, edit the settings under “Rules”.",
+    "नियम बदलने का प्रस्ताव रखने के लिए “नियम” में सेटिंग बदलें।",
   ],
   subjectAccounts: ["Accounts, separated by commas", "खाते, अल्पविराम से अलग"],
   subjectModelReference: ["The model’s hub name or URL", "हब पर मॉडल का नाम या URL"],

@@ -167,6 +167,7 @@ class BrowserPagesIT extends InBrowser {
             page.locator(".key-prompt .primary").click();
             page.getByText("You are \u2068asha\u2069.").waitFor();
 
+            selectTab(page, "Rules");
             page.getByText("All settings, and how to change one").click();
             page.getByText("Access and rate limits").click();
             page.getByLabel("Members, requests per minute").fill("6000");
@@ -181,6 +182,7 @@ class BrowserPagesIT extends InBrowser {
             assertThat(pool().run("vote")).contains(reason);
             proposal.getByText("It is unsigned").waitFor();
 
+            selectTab(page, "Rules");
             page.getByLabel("Members, requests per minute").fill("60");
             page.getByPlaceholder("Why?").fill("so that <b>more</b> can ask");
             page.getByText("Put 1 change to the vote").click();

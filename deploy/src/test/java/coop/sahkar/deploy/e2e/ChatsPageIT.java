@@ -77,6 +77,13 @@ class ChatsPageIT extends InBrowser {
                     .contains("\"served_by\":[]");
             field.clear();
             assertThat(requestBody(ila)).doesNotContain("served_by");
+
+            field.fill("asha, bela");
+            ila.setApiKey(pool().createKey("ticks"));
+            page.reload();
+            summary.click();
+            page.locator(".ticks").getByLabel("asha").click();
+            assertThat(requestBody(ila)).contains("\"served_by\":[\"bela\"]");
         }
     }
 

@@ -110,6 +110,7 @@ class GovernancePagesIT extends InBrowser {
         awaitGone(reminder);
 
         vote(members.get(3), reason, "Yes");
+        selectTab(members.get(3).page(), "Members");
         members.get(3).page().locator("#voters").getByText("farah").waitFor();
     }
 
@@ -206,7 +207,7 @@ class GovernancePagesIT extends InBrowser {
             operator.page().getByLabel("Pool name").fill("Desert");
             submit(operator.page().getByPlaceholder("Reason"), "dry & <i>hot</i>");
             operator.page().locator(".brand").getByText("Desert").waitFor();
-            operator.page().locator(".tabs").getByText("People").click();
+            selectTab(operator.page(), "People");
             Locator keys = operator.page().locator(".keys");
             keys.getByText("Revoke").click();
             keys.getByLabel("reason").waitFor();
@@ -218,6 +219,7 @@ class GovernancePagesIT extends InBrowser {
             page.reload();
             page.getByText("Sign in with my signing key").click();
             card(ila, "A name").getByText("overridden").waitFor();
+            selectTab(page, "Record");
             page.locator(".record").getByText("it leaked").waitFor();
             Locator override =
                     page.locator(
@@ -228,6 +230,7 @@ class GovernancePagesIT extends InBrowser {
             card(ila, "We chose Forest").getByText("Desert").waitFor();
             ila.screenshot("overturn");
             vote(ila, "We chose Forest", "Yes");
+            selectTab(page, "Record");
             page.locator(".record").getByText("was overturned").waitFor();
             assertThat(new Http(pool.address()).get("/v1/about").body()).contains("Forest");
 
@@ -250,7 +253,7 @@ class GovernancePagesIT extends InBrowser {
             confirm(page.locator(".rows"), "Keep it after all", "still in use");
             page.locator(".rows").getByLabel("Withdraw ").waitFor();
 
-            page.locator(".tabs").getByText("Machines").click();
+            selectTab(page, "Machines");
             Locator machines = page.locator("[aria-labelledby=machines]");
             confirm(machines, "Exclude", "wrong results");
             confirm(machines, "Readmit", "repaired");
@@ -303,7 +306,7 @@ class GovernancePagesIT extends InBrowser {
 
     /** Returns the text of all pages of the record, and checks that every entry is in words. */
     private static String readRecord(Visitor member) {
-        member.open("/together");
+        member.open("/together?record");
         Page page = member.page();
         Locator record = page.locator(".record");
         page.getByLabel("Include ballots").check();

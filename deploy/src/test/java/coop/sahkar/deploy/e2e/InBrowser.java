@@ -41,6 +41,10 @@ abstract class InBrowser extends WithPool {
         return new Visitor(chromium.browser(), origin, width, height, colours);
     }
 
+    static void selectTab(Page page, String label) {
+        page.locator(".tabs").getByText(label).click();
+    }
+
     static void signUp(Page page, String name) {
         page.locator("#signup-name").fill(name);
         page.locator("#signup-name").press("Enter");

@@ -35,7 +35,7 @@ import org.junit.jupiter.api.Test;
 
 /** Whatever the state machine accepts must verify, in a new pool and in upgraded ones. */
 class HonestRecordTest {
-    private static final int STEPS = 400;
+    private static final int STEPS = 500;
     private static final long START = Instant.parse("2027-01-01T00:00:00Z").toEpochMilli();
     private static final List<String> NAMES = List.of("ann", "ben", "cem", "dev", "eva");
     private static final List<String> SETTINGS =
@@ -92,7 +92,11 @@ class HonestRecordTest {
         assertThat(secretVotes).isGreaterThanOrEqualTo(3);
         assertThat(events)
                 .contains(
-                        "device_removed", "replacement_completed", "api_key_recovered", "posting");
+                        "pinned",
+                        "device_removed",
+                        "replacement_completed",
+                        "api_key_recovered",
+                        "posting");
         assertThat(
                         List.of(
                                 "policy",
@@ -168,7 +172,7 @@ class HonestRecordTest {
 
     private Command operatorCommand(PoolHistory pool, String id, String name, ModelRecord model) {
         long now = pool.nowMillis();
-        return switch (random.nextInt(11)) {
+        return switch (random.nextInt(12)) {
             case 0 -> new Command.ChangePolicy(List.of(setting()), List.of());
             case 1 -> new Command.PublishModel(model.manifest(), model.sources(), 0, now);
             case 2 ->
@@ -196,6 +200,7 @@ class HonestRecordTest {
                                     0,
                                     Optional.of(Role.OPERATOR),
                                     pick(NAMES)));
+            case 9 -> new Command.SetPinned(model.id(), random.nextBoolean());
             default -> new Command.AddKey(new ApiKey(id, keyHash(), name, "", now, 0));
         };
     }

@@ -41,6 +41,7 @@ final class PageHtml {
             body { margin: 0; background: var(--paper); color: var(--ink); }
             main { max-width: 42rem; margin: 0 auto; padding: 0 1rem 2rem; }
             iframe { width: 100%%; height: 19rem; border: 0; }
+            @media (max-width: 30rem) { iframe { height: 25rem; } }
             input, select, button { font: inherit; padding: .4rem .8rem; border: 1px solid var(--line);
                 border-radius: .5rem; background: var(--card); color: inherit; }
             .primary { border-color: var(--primary); background: var(--primary); color: var(--on-primary); }
@@ -134,7 +135,7 @@ final class PageHtml {
                 Schedule.parse(saved.isSet(Limit.HOURS) ? saved.text(Limit.HOURS) : "always");
         StringBuilder grid =
                 new StringBuilder(
-                        "<h2>Hours</h2><table class=\"week\" role=\"img\" aria-label=\"%s\"><tr><th colspan=\"3\"></th>"
+                        "<h2>Hours</h2><table class=\"week\" role=\"img\" aria-label=\"%s\"><tr><th colspan=\"3\">Day</th>"
                                 .formatted(escape(hours.toString())));
         for (int hour = 0; hour < DAY_HOURS; hour += HOURS_PER_LABEL) {
             grid.append("<th colspan=\"%d\">%d:00</th>".formatted(HOURS_PER_LABEL, hour));
