@@ -366,6 +366,27 @@ class ReleasedDataIT {
         });
     }
 
+    @Test
+    void format7KeepsPinsNamesAliasesAndAddresses() throws IOException {
+        Path backup = Path.of("src/test/resources/released/7/backup").toAbsolutePath();
+        assertThat(PoolBackup.read(Files.readAllBytes(backup)).workers().values())
+                .map(WorkerRecord::name)
+                .containsExactly("रसोई PC");
+        run(Map.of(), "coordinator", "restore", backup.toString(), "--id", "alpha");
+        assertThat(data().resolve("coordinator/addresses")).hasContent("listen=127.0.0.1:7711");
+
+        withCoordinator(address -> {
+            assertThat(runAsOperator(address, "models"))
+                    .containsPattern("(?m)^tiny .*, pinned$")
+                    .doesNotContainPattern("(?m)^spare .*pinned");
+            assertThat(runAsOperator(address, "models", "unpin", "tiny"))
+                    .startsWith("tiny@66f65c27");
+            assertThat(runAsOperator(address, "policy"))
+                    .contains("aliases.default=tiny,spare", "models.min_keep_alive_seconds=60");
+            assertThat(runAsOperator(address, "record", "verify")).contains("is valid");
+        });
+    }
+
     private void copyCoordinator(Fixture fixture) throws IOException {
         for (String name : List.of("coordinator", "backups")) {
             Path folder = fixture.resolve("data/" + name);
