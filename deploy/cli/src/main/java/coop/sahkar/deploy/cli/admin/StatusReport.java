@@ -234,7 +234,7 @@ public final class StatusReport {
                             .toList();
             String notReady = isServed(model) ? "failing" : "not ready";
             table.row(
-                    modelName(model.getModelId()),
+                    label(model.getModelId(), model.getNameIsTaken()),
                     model.getBlockCount(),
                     HumanFormat.blocks(missing),
                     isReady(model) ? "ready" : pendingState(model).orElse(notReady));
@@ -372,5 +372,10 @@ public final class StatusReport {
     public static String modelName(String modelId) {
         int at = modelId.indexOf('@');
         return at < 0 ? modelId : modelId.substring(0, at);
+    }
+
+    /** Returns a model's name, or a shortened id if that name refers to another model. */
+    public static String label(String modelId, boolean nameIsTaken) {
+        return nameIsTaken ? modelId.replaceFirst("(@.{12}).*", "$1") : modelName(modelId);
     }
 }

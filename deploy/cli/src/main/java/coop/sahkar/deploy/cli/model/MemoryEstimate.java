@@ -98,7 +98,9 @@ public final class MemoryEstimate {
                                 pinned == 0
                                         ? ""
                                         : ", of which pinned models keep "
-                                                + ByteSizes.format(pinned));
+                                                + (pinned < capacity.lentBytes()
+                                                        ? ByteSizes.formatRoundedUp(pinned)
+                                                        : ByteSizes.format(pinned)));
         long missing = size.neededBytes() - (capacity.lentBytes() - pinned);
         if (missing > 0) {
             return "%s It needs %s more.".formatted(lent, ByteSizes.formatRoundedUp(missing));

@@ -80,8 +80,6 @@ import picocli.CommandLine.Parameters;
 public final class ModelsCommand extends Subcommand {
     private static final Pattern CONTEXT_LENGTH = Pattern.compile("([1-9][0-9]{0,9})([kK]?)");
 
-    private static final int SHORT_DIGEST_CHARS = 12;
-
     enum Action {
         LIST,
         WITHDRAW,
@@ -305,10 +303,7 @@ public final class ModelsCommand extends Subcommand {
         for (ModelInfo model : models) {
             ModelCoverage coverage = details.apply(model);
             table.row(
-                    coverage.getNameIsTaken()
-                            ? model.id()
-                                    .substring(0, model.name().length() + 1 + SHORT_DIGEST_CHARS)
-                            : model.name(),
+                    StatusReport.label(model.id(), coverage.getNameIsTaken()),
                     model.architecture(),
                     model.quantization(),
                     ByteSizes.format(model.fileBytes()),
