@@ -154,7 +154,10 @@ public final class Gateway implements AutoCloseable {
             GatewayPool pool, GatewayOptions options, OperatorTools tools) {
         GenerationRunner runner =
                 new GenerationRunner(
-                        pool, options.timeouts(), new ModelResolver(pool, options.aliases()));
+                        pool,
+                        options.timeouts(),
+                        new ModelResolver(pool, options.aliases()),
+                        options.visitorVisibility());
         GatewayMetrics metrics = new GatewayMetrics(pool, runner);
         WorkerPseudonyms names = new WorkerPseudonyms(HmacSecret.generate(new SecureRandom()));
         PoolMonitor poolMonitor = new PoolMonitor(pool, runner, metrics, names);

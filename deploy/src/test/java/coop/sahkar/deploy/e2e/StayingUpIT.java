@@ -41,22 +41,21 @@ class StayingUpIT {
             assertThat(toMember.body())
                     .contains("more memory", "Machine Kitchen <b> (asha)", "is paused until")
                     .doesNotContain("publish the file");
-            assertThat(
-                            new Http(pool.address())
-                                    .post(
-                                            "/v1/completions",
-                                            "{\"model\":\"%s\",\"prompt\":\"a\"}".formatted(MODEL))
-                                    .body())
+            assertThat(complete(pool))
                     .contains("A machine", "is paused until")
                     .doesNotContain("Kitchen", "asha");
+
+            pool.node(Pool.COORDINATOR).kill();
+            pool.startCoordinator("--public-visibility=none");
+            assertThat(new Http(pool.address()).chat(MODEL, key).body())
+                    .contains("Machine Kitchen");
+            assertThat(complete(pool)).contains("model_incomplete").doesNotContain("A machine");
 
             first.kill();
             small.kill();
             Pool.succeeded(pool.asDonor("first", "drain", "--retire", "keep"));
             assertThat(pool.status().getWorkersList())
                     .noneMatch(worker -> worker.getHello().getWorkerId().equals("first"));
-            pool.node(Pool.COORDINATOR).kill();
-            pool.startCoordinator();
             pool.withWorkers("2G", Map.of()).startWorker("newcomer");
             await().ignoreExceptions().until(pool::ready);
             assertThat(pool.client().complete(Questions.steady(id)).text()).isEqualTo(before);
@@ -103,5 +102,11 @@ class StayingUpIT {
                 assertThat(files).noneMatch(path -> path.toString().contains(MODEL + "@"));
             }
         }
+    }
+
+    private static String complete(TestPool pool) throws Exception {
+        return new Http(pool.address())
+                .post("/v1/completions", "{\"model\":\"%s\",\"prompt\":\"a\"}".formatted(MODEL))
+                .body();
     }
 }

@@ -1,7 +1,6 @@
 package coop.sahkar.coordinator.gateway.generation;
 
 import coop.sahkar.coordinator.accounts.Caller;
-import coop.sahkar.coordinator.capacity.Outages;
 import coop.sahkar.coordinator.gateway.core.GatewayPool;
 import coop.sahkar.coordinator.gateway.core.Problems;
 import coop.sahkar.coordinator.gateway.generation.AdmissionQueue.Flow;
@@ -411,8 +410,7 @@ public final class GenerationRun implements AdmissionController.Applicant {
         }
         GenerationEvent.Builder explained = event.toBuilder();
         var problem = explained.getFailedBuilder().getProblemBuilder();
-        problem.setMessage(
-                problem.getMessage() + Outages.absences(pool.status(), caller.authenticated()));
+        problem.setMessage(problem.getMessage() + runner.absences(caller));
         return explained.build();
     }
 

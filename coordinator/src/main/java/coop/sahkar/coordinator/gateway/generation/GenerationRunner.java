@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.gateway.generation;
 
 import coop.sahkar.coordinator.accounts.Caller;
+import coop.sahkar.coordinator.capacity.Outages;
 import coop.sahkar.coordinator.common.HmacSecret;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.GatewayPool;
@@ -13,6 +14,7 @@ import coop.sahkar.coordinator.gateway.prefix.PrefixHasher;
 import coop.sahkar.coordinator.gateway.prefix.PrefixReuse;
 import coop.sahkar.coordinator.gateway.prefix.SharedPrefix;
 import coop.sahkar.coordinator.limits.Workload;
+import coop.sahkar.coordinator.page.PageVisibility;
 import coop.sahkar.coordinator.state.ModelUsage;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RelayEndpoint;
@@ -49,13 +51,19 @@ public final class GenerationRunner implements AutoCloseable {
     private final HmacSecret chatKey = HmacSecret.generate(new SecureRandom());
     private final Set<GenerationRun> running = ConcurrentHashMap.newKeySet();
     private final CountDownLatch drained = new CountDownLatch(1);
+    private final PageVisibility visitors;
     private volatile boolean closing;
 
     public GenerationRunner(GatewayPool pool, GatewayTimeouts timeouts) {
-        this(pool, timeouts, new ModelResolver(pool, Map.of()));
+        this(pool, timeouts, new ModelResolver(pool, Map.of()), PageVisibility.POOL);
     }
 
-    public GenerationRunner(GatewayPool pool, GatewayTimeouts timeouts, ModelResolver models) {
+    public GenerationRunner(
+            GatewayPool pool,
+            GatewayTimeouts timeouts,
+            ModelResolver models,
+            PageVisibility visitors) {
+        this.visitors = visitors;
         this.models = models;
         this.pool = pool;
         this.time = pool.time();
@@ -231,5 +239,13 @@ public final class GenerationRunner implements AutoCloseable {
         }
         heads.close();
         timer.shutdownNow();
+    }
+
+    /** Says which machines are missing, as far as the caller may know. */
+    String absences(Caller caller) {
+        return caller.authenticated() || visitors != PageVisibility.NOTHING
+                ? Outages.absences(
+                        pool.status(), caller.authenticated() || visitors == PageVisibility.NAMES)
+                : "";
     }
 }
