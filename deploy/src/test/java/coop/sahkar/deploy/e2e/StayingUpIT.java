@@ -45,17 +45,17 @@ class StayingUpIT {
                     .contains("A machine", "is paused until")
                     .doesNotContain("Kitchen", "asha");
 
-            pool.node(Pool.COORDINATOR).kill();
-            pool.startCoordinator("--public-visibility=none");
-            assertThat(new Http(pool.address()).chat(MODEL, key).body())
-                    .contains("Machine Kitchen");
-            assertThat(complete(pool)).contains("model_incomplete").doesNotContain("A machine");
-
             first.kill();
             small.kill();
             Pool.succeeded(pool.asDonor("first", "drain", "--retire", "keep"));
             assertThat(pool.status().getWorkersList())
-                    .noneMatch(worker -> worker.getHello().getWorkerId().equals("first"));
+                    .map(worker -> worker.getHello().getWorkerId())
+                    .containsExactly("small");
+            pool.node(Pool.COORDINATOR).kill();
+            pool.startCoordinator("--public-visibility=none");
+            assertThat(new Http(pool.address()).chat(MODEL, key).body()).contains("Machine small");
+            assertThat(complete(pool)).contains("model_incomplete").doesNotContain("A machine");
+
             pool.withWorkers("2G", Map.of()).startWorker("newcomer");
             await().ignoreExceptions().until(pool::ready);
             assertThat(pool.client().complete(Questions.steady(id)).text()).isEqualTo(before);

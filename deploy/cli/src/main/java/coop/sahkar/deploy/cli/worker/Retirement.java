@@ -13,6 +13,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
 
 /** Tells a pool that a worker is being uninstalled, so that its lists no longer show it. */
 final class Retirement {
@@ -29,7 +30,11 @@ final class Retirement {
         Optional<String> id = WorkerIdentity.readId(folder);
         NodeMembership membership = NodeMembership.load(folder);
         List<String> coordinators =
-                KnownCoordinators.load(folder).mergeWith(membership.coordinators());
+                Stream.concat(
+                                KnownCoordinators.load(folder).all().stream(),
+                                membership.coordinators().stream())
+                        .distinct()
+                        .toList();
         if (id.isEmpty() || coordinators.isEmpty()) {
             return Optional.empty();
         }
