@@ -27,16 +27,18 @@ function NewKeyForm({ onCreated }) {
   const [latest, setLatest] = useState(
     /** @type {{ account: string, secret: string } | null} */ (null),
   );
+  const [servedBy, setServedBy] = useState("");
   const create = async (/** @type {any} */ event) => {
     event.preventDefault();
     const form = event.target;
-    const { reason, served_by, ...fields } = Object.fromEntries(new FormData(form));
-    const request = { ...fields, ...servedByField(String(served_by)) };
+    const { reason, account, role, label } = Object.fromEntries(new FormData(form));
+    const request = { account, role, label, ...servedByField(servedBy) };
     const succeeded = await action.run(async () =>
       setLatest(await sendJson("POST", withReason("v1/keys", String(reason)), request)),
     );
     if (succeeded) {
       form.reset();
+      setServedBy("");
       onCreated();
     }
   };
@@ -56,7 +58,7 @@ function NewKeyForm({ onCreated }) {
         ),
       ),
       h("label", {}, t("keyNote"), h("input", { name: "label", maxLength: 64 })),
-      h(ServedByInput, null),
+      h(ServedByInput, { value: servedBy, onChange: setServedBy }),
       h(ReasonInput, null),
       h("button", { class: "primary", disabled: action.busy }, t("keyNew")),
     ),
