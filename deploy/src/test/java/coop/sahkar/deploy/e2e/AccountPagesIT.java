@@ -196,9 +196,20 @@ class AccountPagesIT extends InBrowser {
                         unclaimed.set(0);
                         route.fulfill(new Route.FulfillOptions().setBody("{}"));
                     });
+            page.route(
+                    "**/v1/pool",
+                    route ->
+                            route.fulfill(
+                                    new Route.FulfillOptions()
+                                            .setBody(
+                                                    route.fetch()
+                                                            .text()
+                                                            .replace(
+                                                                    "\"owners\":{}",
+                                                                    "\"owners\":{\"ila\":1}"))));
             ila.setApiKey(pool().createKey("ila"));
             ila.open("/account");
-            page.locator("main.page").getByLabel("Only machines of").fill("ila");
+            page.locator("main.page .ticks").getByLabel("ila").check();
             page.getByText("Make a key").click();
             page.locator(".keys").getByText("Only machines of \u2068ila").waitFor();
 
@@ -213,7 +224,7 @@ class AccountPagesIT extends InBrowser {
     }
 
     private static String machineList(long unclaimedMicros) {
-        return "{\"data\":[{\"id\":\"attic\",\"joined_at\":1,\"connected\":true,\"unclaimed_micros\":%s}]}"
+        return "{\"data\":[{\"id\":\"attic\",\"name\":\"Attic\",\"memory_bytes\":1,\"joined_at\":1,\"connected\":true,\"unclaimed_micros\":%s}]}"
                 .formatted(unclaimedMicros);
     }
 

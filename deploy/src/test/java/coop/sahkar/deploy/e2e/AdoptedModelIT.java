@@ -77,6 +77,7 @@ class AdoptedModelIT {
                         .strip();
         keys.subList(0, 2).forEach(key -> pool.run("vote", "yes", id, "--key", key));
 
+        await().until(() -> pool.run("vote", "show", id).contains("adopted"));
         assertThat(pool.run(publish).strip()).isEqualTo(model);
         assertThat(new Http(pool.address()).get("/v1/models/" + name).body()).contains(model);
     }

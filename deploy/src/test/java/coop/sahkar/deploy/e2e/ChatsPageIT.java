@@ -116,8 +116,8 @@ class ChatsPageIT extends InBrowser {
                     page.waitForRequest("**/v1/chat/completions", () -> starter.press("Enter"))
                             .postData();
             assertThat(request)
-                    .contains(prompt, "\"temperature\":0.5", "\"max_tokens\":3")
-                    .doesNotContain("top_p", "seed");
+                    .contains(prompt, "\"temperature\":0.5", "\"max_tokens\":3", "\"top_p\":0.9,")
+                    .doesNotContain("seed");
             hema.awaitReply();
 
             page.getByText("Sampling (2 set)").click();

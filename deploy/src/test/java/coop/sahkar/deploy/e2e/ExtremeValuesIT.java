@@ -142,7 +142,9 @@ class ExtremeValuesIT extends WithPool {
                     .doesNotContain("worker-");
         }
         for (String path : List.of("/api/tags", "/api/ps")) {
-            assertThat(http.get(path).body().contains("\"digest\"")).as(path).isEqualTo(ready);
+            assertThat(http.get(path).body().contains("\"models\":[]"))
+                    .as(path)
+                    .isNotEqualTo(ready);
         }
         int count = ready ? 1 : 0;
         assertThat(http.get("/health").body()).contains("\"models_ready\":" + count);

@@ -294,6 +294,7 @@ class PageContentIT extends InBrowser {
                                 List.of(part)));
         fields.put("relayed", true);
         fields.put("links", List.of());
+        fields.put("name", name);
         return fields;
     }
 
@@ -303,6 +304,7 @@ class PageContentIT extends InBrowser {
         summary.put("led", true);
         summary.put("running", 0);
         summary.put("waiting", 0);
+        summary.put("absent", List.of());
         summary.put("machines", Map.of("known", 1, "present", 1, "relayed", 1, "lent_bytes", 1));
         summary.put(
                 "models",
@@ -314,6 +316,8 @@ class PageContentIT extends InBrowser {
                                 name,
                                 "ready",
                                 true,
+                                "state",
+                                "ready",
                                 "file_bytes",
                                 1,
                                 "context_length",
@@ -328,7 +332,7 @@ class PageContentIT extends InBrowser {
                                 0)));
         summary.put(
                 "events",
-                List.of(Map.of("at", 1, "what", "joined", "machines", List.of(name), "count", 1)));
+                List.of(Map.of("at", 1, "what", "joined", "names", List.of(name), "count", 1)));
         summary.put(
                 "hour",
                 IntStream.range(0, 60).mapToObj(at -> List.of(1, 12 * at, at / 50)).toList());

@@ -113,13 +113,13 @@ class PublicCertificateIT {
 
             server = server("coordinator --timeout-factor 10");
             server.awaitOutput("it is renewed automatically");
+            assertThat(pebble.orders()).isEqualTo(1);
             moveToAnotherServer(server);
             server = start("moved", Map.of(), "coordinator --timeout-factor 10");
-            server.awaitOutput("it is renewed automatically");
+            server.awaitOutput("new certificate for pool.test");
             assertThat(member(pebble.root(), "invite" + pool + key))
                     .contains("https://pool.test:" + port + "/invite#");
             server.stop();
-            assertThat(pebble.orders()).isEqualTo(1);
         }
         checkOwnCertificate(pool + key);
     }

@@ -2,6 +2,7 @@ package coop.sahkar.deploy.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.testing.StricterInCampaign;
 import coop.sahkar.testing.SystemStage;
@@ -52,7 +53,10 @@ class StreamErrorIT {
 
     @Test
     void aMiddleThatStaysDeadIsAnError() throws Exception {
-        running = TestPool.tight(TestPool.start(scratch).withProxies(), 3);
+        running =
+                TestPool.tight(
+                        TestPool.withoutCopies(scratch, new Distribution(scratch)).withProxies(),
+                        3);
         pool().slowLinks();
         StreamResult result = streamWithFault(1, Node::kill);
         assertError(result.events());
@@ -63,7 +67,10 @@ class StreamErrorIT {
     @Test
     @CampaignOnly
     void aTailThatStaysDeadIsAnError() throws Exception {
-        running = TestPool.tight(TestPool.start(scratch).withProxies(), 3);
+        running =
+                TestPool.tight(
+                        TestPool.withoutCopies(scratch, new Distribution(scratch)).withProxies(),
+                        3);
         pool().slowLinks();
         StreamResult result = streamWithFault(2, Node::kill);
         assertError(result.events());
@@ -76,7 +83,10 @@ class StreamErrorIT {
     void aTailThatIsStoppedIsAnError() throws Exception {
         running =
                 TestPool.tight(
-                        TestPool.withDefaultTimeouts(scratch, Pool.LOOPBACK).withProxies(), 3);
+                        TestPool.withoutCopies(
+                                        scratch, new Distribution(scratch).withDefaultTimeouts())
+                                .withProxies(),
+                        3);
         pool().slowLinks();
         String tail = pool().chain().get(2);
         try {

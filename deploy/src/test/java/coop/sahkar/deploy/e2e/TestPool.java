@@ -71,17 +71,24 @@ final class TestPool extends Pool {
         return start(scratch, host, sahkar, "--expose-without-encryption");
     }
 
+    /**
+     * Starts a pool in which a lost worker's layers are lost, since the coordinator has no copy.
+     */
+    static TestPool withoutCopies(Path scratch, Distribution sahkar) throws IOException {
+        return start(scratch, LOOPBACK, sahkar, "--model-disk=0");
+    }
+
     /** Starts a pool whose coordinator logs at the highest level. */
     static TestPool verbose(Path scratch) throws IOException {
         return start(scratch, LOOPBACK, new Distribution(scratch), "-vv");
     }
 
-    /** Starts a pool of this distribution, whose coordinator gets one more option. */
-    static TestPool start(Path scratch, String host, Distribution sahkar, String option)
+    /** Starts a pool of this distribution, whose coordinator gets more options. */
+    static TestPool start(Path scratch, String host, Distribution sahkar, String... options)
             throws IOException {
         TestPool pool = new TestPool(scratch, host, sahkar);
         try {
-            pool.startCoordinator(option);
+            pool.startCoordinator(options);
             pool.awaitFeatures();
             return pool;
         } catch (RuntimeException | Error e) {

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.client.InferenceException;
+import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.testing.StricterInCampaign;
 import coop.sahkar.testing.SystemStage;
@@ -47,7 +48,10 @@ class WorkerLossIT {
     /** Serves the model on workers that have memory for one shard each. */
     @BeforeAll
     void start(@TempDir Path scratch) throws Exception {
-        pool = TestPool.tight(TestPool.start(scratch).withProxies(), STAGES);
+        pool =
+                TestPool.tight(
+                        TestPool.withoutCopies(scratch, new Distribution(scratch)).withProxies(),
+                        STAGES);
         baseline = Questions.steadyText(scratch);
     }
 
