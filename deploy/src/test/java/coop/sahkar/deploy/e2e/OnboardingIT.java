@@ -335,7 +335,9 @@ class OnboardingIT {
         member.screenshot("onboarding");
 
         member.open("/pool");
-        page.locator("span.relayed").nth(1).waitFor();
+        // Both donors are behind NAT, and have punched a hole by now.
+        page.locator(".machines tbody tr").nth(1).waitFor();
+        page.waitForCondition(() -> page.locator("span.relayed").count() == 0);
         screenshot(member, "public-pool", 1340);
         member.open("/account");
         page.locator("#snippet").getByText("smollm2").waitFor();
