@@ -18,6 +18,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** What members see on a desktop and a phone, before and after the donor of a model goes to bed. */
 class BedtimePagesIT extends InBrowser {
     private static final String MODEL = "sahkar-tiny-q8_0";
+    private static final Candidate WANTED = WellKnownModels.ALL.getFirst();
 
     @Override
     void populate(InProcessPool empty) {
@@ -28,24 +29,7 @@ class BedtimePagesIT extends InBrowser {
     void thePagesNameThePausedMachineAndTheMissingMemory(@TempDir Path folder) throws Exception {
         try (TestPool pool = TestPool.start(folder)) {
             String key = pool.createKey("asha", "--role", "operator");
-            String user = pool.createKey("bela");
-            pool.startWorker(
-                    "kitchen", "--name", "Kitchen <b>PC", "--owner", "asha", "--hours", "always");
-            pool.withWorkers("2M", Map.of())
-                    .startWorker(
-                            "attic", "--name", "Attic", "--owner", "bela", "--hours", "Mon-Sun");
-            pool.run("publish", Distribution.bundledModel().toString());
-            pool.run("complete", "A worker", "--max-tokens", "8", "--key", user);
-            Candidate wanted = WellKnownModels.ALL.getFirst();
-            pool.run(
-                    "vote",
-                    "propose",
-                    "--reason",
-                    "It is better at code",
-                    "--publish",
-                    wanted.reference(),
-                    "--key",
-                    key);
+            serveAndPropose(pool, key);
             try (Visitor desktop = visitor(pool, 1100, 1300, ColorScheme.LIGHT);
                     Visitor phone = visitor(pool, 360, 1300, ColorScheme.DARK)) {
                 Map<String, Visitor> screens = Map.of("desktop", desktop, "phone", phone);
@@ -65,7 +49,7 @@ class BedtimePagesIT extends InBrowser {
                                 "/join",
                                 "would make possible",
                                 "/together",
-                                wanted.licence(),
+                                WANTED.licence(),
                                 "/account",
                                 "What you gave"));
                 visitWorker(pool, "healthy", MODEL);
@@ -93,6 +77,25 @@ class BedtimePagesIT extends InBrowser {
                 visitWorker(pool, "bedtime", "cannot serve " + MODEL);
             }
         }
+    }
+
+    private static void serveAndPropose(TestPool pool, String key) throws Exception {
+        String user = pool.createKey("bela");
+        pool.startWorker(
+                "kitchen", "--name", "Kitchen <b>PC", "--owner", "asha", "--hours", "always");
+        pool.withWorkers("2M", Map.of())
+                .startWorker("attic", "--name", "Attic", "--owner", "bela", "--hours", "Mon-Sun");
+        pool.run("publish", Distribution.bundledModel().toString());
+        pool.run("complete", "A worker", "--max-tokens", "8", "--key", user);
+        pool.run(
+                "vote",
+                "propose",
+                "--reason",
+                "It is better at code",
+                "--publish",
+                WANTED.reference(),
+                "--key",
+                key);
     }
 
     /** Opens each path, and waits for its text. */
