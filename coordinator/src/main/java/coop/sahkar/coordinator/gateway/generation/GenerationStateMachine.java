@@ -486,14 +486,15 @@ public final class GenerationStateMachine {
     private void onNoRoute(RouteResult.NoRoute noRoute) {
         Problem problem = noRoute.problem();
         if (state != State.QUEUED && noRoute.outlook() == RouteOutlook.LOADING) {
-            awaitCapacity();
+            // A worker that refused the session may only have unloaded the model.
+            awaitCapacity(Set.of());
         } else if (state != State.QUEUED) {
             boolean reloading = noRoute.outlook() == RouteOutlook.RELOADING;
             boolean recovering = reloading || noRoute.outlook() == RouteOutlook.HEALING;
             ResumePlan.Decision decision = plan.onNoRoute(problem, recovering, nowMillis);
             if (decision instanceof ResumePlan.Decision.GiveUp
                     && (reloading || plan.waitsForCapacity(problem))) {
-                awaitCapacity();
+                awaitCapacity(reloading ? Set.of() : plan.workersToAvoid(nowMillis));
             } else {
                 retryOrGiveUp(decision, "");
             }
@@ -505,10 +506,10 @@ public final class GenerationStateMachine {
     }
 
     /** Pauses a generation for which its stages have no room; they may keep it cached. */
-    private void awaitCapacity() {
+    private void awaitCapacity(Set<String> avoid) {
         transitionTo(State.QUEUED);
         releaseRoute();
-        RouteQuery query = routeQuery(plan.workersToAvoid(nowMillis));
+        RouteQuery query = routeQuery(avoid);
         Ticket last = plan.ticket();
         emit(
                 new RoutingAction.AwaitCapacity(
@@ -751,7 +752,7 @@ public final class GenerationStateMachine {
         String workerId = failed.getWorkerId().isEmpty() ? call.workerId() : failed.getWorkerId();
         Problem problem = Problems.fromHead(Wire.fromWire(failed.getProblem()), workerId);
         if (plan.waitsForCapacity(problem)) {
-            awaitCapacity();
+            awaitCapacity(plan.workersToAvoid(nowMillis));
         } else if (failed.getNoSpare()) {
             retryOrGiveUp(plan.onHeadFoundNoRoute(problem, workerId, nowMillis), workerId);
         } else {

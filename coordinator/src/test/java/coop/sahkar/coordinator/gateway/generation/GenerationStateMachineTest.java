@@ -15,6 +15,7 @@ import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.Report;
 import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.RoutingAction;
 import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.State;
 import coop.sahkar.coordinator.routing.PreferredStage;
+import coop.sahkar.coordinator.routing.RouteOutlook;
 import coop.sahkar.coordinator.routing.RouteResult;
 import coop.sahkar.coordinator.routing.SignedRoute;
 import coop.sahkar.proto.KvTerms;
@@ -191,6 +192,23 @@ class GenerationStateMachineTest {
         assertThat(handle(new Event.Routed(new RouteResult.NoRoute(full))))
                 .last()
                 .isInstanceOf(RoutingAction.AwaitCapacity.class);
+    }
+
+    @Test
+    void aWaitForALoadDoesNotExcludeTheWorkerThatUnloadedTheModel() {
+        streamFirstToken();
+        handle(new Event.CallClosed(CALL_A, Problems.workerLost("unloaded"), false));
+        handle(new Event.RetryDue());
+
+        Problem unloaded = Problem.of(Problem.Kind.MODEL_INCOMPLETE, "It is not loaded.");
+        assertThat(
+                        handle(
+                                new Event.Routed(
+                                        new RouteResult.NoRoute(unloaded, RouteOutlook.LOADING))))
+                .last()
+                .isInstanceOfSatisfying(
+                        RoutingAction.AwaitCapacity.class,
+                        wait -> assertThat(wait.query().avoid()).isEmpty());
     }
 
     @Test
