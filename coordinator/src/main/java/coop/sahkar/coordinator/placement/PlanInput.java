@@ -5,6 +5,7 @@ import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.proto.memory.KvMode;
 import java.util.List;
 import java.util.SortedMap;
+import java.util.TreeMap;
 import java.util.stream.Stream;
 
 /**
@@ -129,5 +130,14 @@ public record PlanInput(
     PlanInput withModels(List<PlanModel> newModels) {
         return new PlanInput(
                 workers, leaving, newModels, current, kvPositions, minKvPositions, distances);
+    }
+
+    /** Returns the input as it will be once a model is unloaded. */
+    PlanInput withoutShardsOf(String modelId) {
+        SortedMap<String, List<AssignedShard>> others = new TreeMap<>(current.assignments());
+        others.replaceAll((_, shards) ->
+                shards.stream().filter(shard -> !shard.modelId().equals(modelId)).toList());
+        others.values().removeIf(List::isEmpty);
+        return afterApplying(new Plan(others, new TreeMap<>()));
     }
 }

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.placement;
 
+import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.proto.Span;
 import java.util.List;
 import java.util.Map;
@@ -32,6 +33,9 @@ final class Residency {
 
     /** By model id, why it does not fit even with only the pinned models; empty text if it fits. */
     private final Map<String, String> shortfallsAlone = new TreeMap<>();
+
+    /** By model id, the KV cache that it would get if loaded anew beside only the pinned models. */
+    private final Map<String, Integer> cellsAlone = new TreeMap<>();
 
     /**
      * A plan, with a shortfall for each model that no request could load.
@@ -103,10 +107,13 @@ final class Residency {
             Map<String, Integer> next = weightsFit(trial) ? quality(trial) : Map.of();
             int cells = next.getOrDefault(id, 0) % FROM_DISK;
             boolean mayBeSmall = first || order.placed().contains(id);
-            if (isNoWorse(next, quality) && cells >= (mayBeSmall ? 1 : usefulCells(model(id)))) {
+            if (isNoWorse(next, quality)
+                    && (mayBeSmall
+                            ? isLargeEnough(model(id), cells)
+                            : cells >= usefulCells(model(id)))) {
                 resident = trial;
                 quality = next;
-            } else if (first && shortfallAlone(id).isEmpty()) {
+            } else if (first && cells == 0 && shortfallAlone(id).isEmpty()) {
                 return trial; // Only the planner's local search finds room for it.
             }
         }
@@ -132,6 +139,26 @@ final class Residency {
 
     private int usefulCells(PlanModel model) {
         return model.usefulPositions(input.kvPositions());
+    }
+
+    /**
+     * False for a KV cache that repairs have left smaller than a new load would make it. Such a
+     * model is unloaded, so that the next request gets a useful cache.
+     */
+    private boolean isLargeEnough(PlanModel model, int cells) {
+        return cells >= usefulCells(model)
+                || pinned.contains(model)
+                || (cells > 0 && cells >= cellsAlone.computeIfAbsent(model.id(), this::planAlone));
+    }
+
+    private int planAlone(String id) {
+        PlanInput alone = input.withModels(plus(pinned, id)).withoutShardsOf(id);
+        return planner.apply(alone).assignments().values().stream()
+                .flatMap(List::stream)
+                .filter(shard -> shard.modelId().equals(id))
+                .mapToInt(AssignedShard::kvCells)
+                .min()
+                .orElse(0);
     }
 
     /**
@@ -170,14 +197,17 @@ final class Residency {
                 });
     }
 
-    /** True if every model gets a useful KV cache, or keeps the one that it has. */
+    /** True if every model gets a useful KV cache, or keeps one that cannot be larger. */
     private boolean allFit(PlanInput trial) {
         return weightsFit(trial.models())
                 && Planner.cover(KvCacheSizer.cap(trial, Integer.MAX_VALUE)).values().stream()
                         .allMatch(model ->
                                 model.isCovered()
                                         && (model.kvCells() >= usefulCells(model.spec())
-                                                || !model.initialShards().isEmpty()));
+                                                || (!model.initialShards().isEmpty()
+                                                        && isLargeEnough(
+                                                                model(model.id()),
+                                                                model.kvCells()))));
     }
 
     /** Halves all contexts, down to the policy's KV cache, while that helps a model to fit. */

@@ -16,6 +16,7 @@ import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.Test;
@@ -173,5 +174,26 @@ class ResidencyTest {
         assertThat(result.draining()).containsOnly("b");
         assertThat(result.plan().shortfalls()).isEmpty();
         assertThat(placed()).containsOnly("a", "b");
+    }
+
+    @Test
+    void aModelWhoseCacheARepairHasShrunkIsLoadedAgain() {
+        List<String> all = List.of("a", "b", "c");
+        settle(all, "a", "b", "c");
+        SortedMap<String, List<AssignedShard>> shrunk = new TreeMap<>(current.assignments());
+        shrunk.replaceAll((_, shards) ->
+                shards.stream()
+                        .map(shard -> shard.modelId().equals("a") ? shard.withKvCells(2048) : shard)
+                        .toList());
+        current = new Placement(current.generation() + 1, current.generation(), shrunk);
+
+        busy = Set.of("a");
+        assertThat(settle(all, "a", "b", "c").draining()).containsOnly("a");
+        busy = Set.of();
+        settle(all, "a", "b", "c");
+
+        assertThat(placed()).containsOnly("a", "b");
+        assertThat(current.assignments().values().stream().flatMap(List::stream))
+                .allSatisfy(shard -> assertThat(shard.kvCells()).isGreaterThanOrEqualTo(4096));
     }
 }
