@@ -58,18 +58,28 @@ public final class PoolCapacity {
         return online.size();
     }
 
-    /** The memory of pinned models, other than those of this name, which would be replaced. */
+    /**
+     * The lent memory that pinned models keep, except those of this name, which would be replaced.
+     */
     public long pinnedBytes(String name) {
-        return models.stream()
-                .filter(model ->
-                        model.getPinned() && model.getState() != ModelState.MODEL_STATE_UNAVAILABLE)
-                .filter(model -> !ModelNames.of(model.getModelId()).equals(name))
-                .mapToLong(ModelCoverage::getNeededBytes)
-                .sum();
+        long pinned =
+                models.stream()
+                        .filter(model ->
+                                model.getPinned()
+                                        && model.getState() != ModelState.MODEL_STATE_UNAVAILABLE)
+                        .filter(model -> !ModelNames.of(model.getModelId()).equals(name))
+                        .mapToLong(ModelCoverage::getNeededBytes)
+                        .sum();
+        return Math.min(pinned, lentBytes);
+    }
+
+    /** The memory that donors must lend for a model of this size to run beside the pinned ones. */
+    public long requiredBytes(String name, long modelBytes) {
+        return modelBytes + pinnedBytes(name);
     }
 
     public Fit fit(String name, ModelSize size) {
-        long needed = size.neededBytes() + Math.min(pinnedBytes(name), lentBytes);
+        long needed = requiredBytes(name, size.neededBytes());
         long missing = Math.max(0, Math.max(needed - lentBytes, size.unitBytes() - largestBytes));
         return new Fit(
                 missing,

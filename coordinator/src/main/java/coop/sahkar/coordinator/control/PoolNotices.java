@@ -42,8 +42,9 @@ final class PoolNotices {
                 .forEach(model ->
                         neededBytes.put(
                                 model.getModelId(),
-                                model.getNeededBytes()
-                                        + capacity.pinnedBytes(ModelNames.of(model.getModelId()))));
+                                capacity.requiredBytes(
+                                        ModelNames.of(model.getModelId()),
+                                        model.getNeededBytes())));
     }
 
     /**

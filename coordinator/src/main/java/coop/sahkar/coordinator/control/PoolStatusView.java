@@ -200,8 +200,12 @@ public final class PoolStatusView {
                                 ModelCard.of(ManifestReader.metadata(model.manifest()))));
     }
 
+    private boolean isFailing(ModelRecord model, Availability availability) {
+        return availability.readiness().ready() && !modelFaults.cause(model.id()).isEmpty();
+    }
+
     private ModelState state(ModelRecord model, Availability availability) {
-        return availability.readiness().ready() && !modelFaults.cause(model.id()).isEmpty()
+        return isFailing(model, availability)
                 ? ModelState.MODEL_STATE_UNAVAILABLE
                 : availability.state();
     }
@@ -274,7 +278,7 @@ public final class PoolStatusView {
     /** A model is ready if it has a complete route and no fault. */
     private ModelStatus modelStatus(PoolState state, ModelRecord model, Availability availability) {
         Readiness readiness = availability.readiness();
-        boolean failing = readiness.ready() && !modelFaults.cause(model.id()).isEmpty();
+        boolean failing = isFailing(model, availability);
         ModelManifest manifest = model.manifest();
         return ModelStatus.newBuilder()
                 .setModelId(model.id())

@@ -195,7 +195,7 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
         } else {
             tokenize.setText(request.getPrompt()).setAddSpecial(true);
         }
-        return heads.tokenize(request.getModel(), caller.servedBy(), tokenize)
+        return heads.tokenize(request.getModel(), caller, tokenize)
                 .thenApply(reply ->
                         reply.hasProblem()
                                 ? CountTokensReply.newBuilder()

@@ -1011,7 +1011,7 @@ export const TEXTS = {
   checkName: ["Give the pool a name", "पूल को नाम दें"],
   checkMachine: ["Lend a machine", "एक मशीन जोड़ें"],
   checkModel: ["Publish a model that fits", "ऐसा मॉडल प्रकाशित करें जो चल सके"],
-  checkInvite: ["Invite somebody", "किसी को आमंत्रित करें"],
+  checkInvite: ["Invite a member", "किसी सदस्य को आमंत्रित करें"],
   checkSpare: [
     "Add a second machine, so that one may be switched off",
     "दूसरी मशीन जोड़ें, ताकि एक बंद की जा सके",

@@ -98,7 +98,7 @@ public final class CompletionDispatcher {
         FillInMiddle fillInMiddle = original.prompts().fillInMiddle();
         if (fillInMiddle != null) {
             return HttpResponse.of(
-                    fillIn.apply(resolved, fillInMiddle, caller.servedBy())
+                    fillIn.apply(resolved, fillInMiddle, caller)
                             .thenApply(filled -> start(filled, format, caller))
                             .exceptionally(thrown ->
                                     format.errorResponse(InvalidRequestException.unwrap(thrown))));

@@ -44,8 +44,7 @@ final class SessionSizer {
     CompletableFuture<Integer> measure(GenerateRequest request, int context) {
         String model = request.getModel();
         return heads.tokenize(
-                        model,
-                        request.getServedByList(),
+                        heads.selectRoute(model, request.getServedByList()),
                         TokenizeRequest.newBuilder().setChat(PROBE))
                 .thenCompose(probe -> {
                     if (!probe.hasProblem()) {
@@ -55,8 +54,7 @@ final class SessionSizer {
                         templateTokens.put(model, probe.getTokensCount());
                     }
                     return heads.tokenize(
-                            model,
-                            request.getServedByList(),
+                            heads.selectRoute(model, request.getServedByList()),
                             TokenizeRequest.newBuilder().setChat(request.getChat()));
                 })
                 .thenApply(reply ->

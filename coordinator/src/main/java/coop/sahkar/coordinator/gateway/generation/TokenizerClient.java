@@ -23,7 +23,6 @@ import io.grpc.Status;
 import io.grpc.stub.StreamObserver;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BiConsumer;
 import java.util.function.Function;
@@ -51,8 +50,8 @@ public final class TokenizerClient {
     }
 
     public CompletableFuture<TokenizeReply> tokenize(
-            String model, List<String> servedBy, TokenizeRequest.Builder request) {
-        return awaitLoaded(model, servedBy).thenCompose(route -> tokenize(route, request));
+            String model, Caller caller, TokenizeRequest.Builder request) {
+        return awaitRoute(model, caller).thenCompose(route -> tokenize(route, request));
     }
 
     /** Tokenizes at the head of a route from {@link #awaitRoute}. */
@@ -66,8 +65,8 @@ public final class TokenizerClient {
     }
 
     public CompletableFuture<DetokenizeReply> detokenize(
-            String model, List<String> servedBy, DetokenizeRequest.Builder request) {
-        return awaitLoaded(model, servedBy)
+            String model, Caller caller, DetokenizeRequest.Builder request) {
+        return awaitRoute(model, caller)
                 .thenCompose(route ->
                         call(
                                 route,
@@ -104,45 +103,6 @@ public final class TokenizerClient {
             runner.admission().release(applicant);
             return route;
         });
-    }
-
-    /** Like {@link #selectRoute}, but first has the model loaded if that is possible. */
-    public CompletableFuture<RouteResult> awaitLoaded(String model, List<String> servedBy) {
-        CompletableFuture<RouteResult> result = new CompletableFuture<>();
-        pollUntilLoaded(
-                modelId(model),
-                servedBy,
-                runner.time().monotonicMillis() + GatewayLimits.MAX_LOAD_WAIT_MILLIS,
-                result);
-        return result;
-    }
-
-    private void pollUntilLoaded(
-            String modelId,
-            List<String> servedBy,
-            long deadlineMillis,
-            CompletableFuture<RouteResult> result) {
-        RouteResult route = selectRoute(modelId, servedBy);
-        boolean loading =
-                route instanceof RouteResult.NoRoute(var _, var outlook)
-                        && outlook == RouteOutlook.LOADING;
-        if (!loading || runner.time().monotonicMillis() >= deadlineMillis) {
-            result.complete(route);
-            return;
-        }
-        runner.pool().demand().onWaiting(modelId);
-        try {
-            var _ =
-                    runner.timer()
-                            .schedule(
-                                    () ->
-                                            pollUntilLoaded(
-                                                    modelId, servedBy, deadlineMillis, result),
-                                    AdmissionController.POLL_MILLIS,
-                                    TimeUnit.MILLISECONDS);
-        } catch (RejectedExecutionException _) {
-            result.complete(new RouteResult.NoRoute(Problems.coordinatorStopping()));
-        }
     }
 
     /** A route for any number of questions, or why there is none right now. */

@@ -119,7 +119,7 @@ public final class TokenizerService extends JsonService {
                     .setParseSpecial(fields.flag("parse_special", true));
         }
         return tokenizer
-                .tokenize(model, caller.servedBy(), request)
+                .tokenize(model, caller, request)
                 .thenApply(reply ->
                         reply.hasProblem()
                                 ? errorResponse(Wire.fromWire(reply.getProblem()))
@@ -184,7 +184,7 @@ public final class TokenizerService extends JsonService {
             request.addTokens(token.intValue());
         }
         return tokenizer
-                .detokenize(model, caller.servedBy(), request)
+                .detokenize(model, caller, request)
                 .thenApply(reply ->
                         reply.hasProblem()
                                 ? errorResponse(Wire.fromWire(reply.getProblem()))

@@ -91,7 +91,7 @@ public final class CompletionService extends JsonService {
         if (request.prompts().echo()) {
             return HttpResponse.of(
                     echoResolver
-                            .resolve(request, caller.servedBy())
+                            .resolve(request, caller)
                             .thenApply(echoed ->
                                     dispatcher.start(
                                             echoed, format(echoed, identity, null), caller))

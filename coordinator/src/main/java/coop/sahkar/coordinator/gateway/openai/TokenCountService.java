@@ -80,7 +80,7 @@ public final class TokenCountService extends JsonService {
         return tokenizer
                 .tokenize(
                         request.getModel(),
-                        caller.servedBy(),
+                        caller,
                         TokenizeRequest.newBuilder().setChat(request.getChat()))
                 .thenApply(reply ->
                         reply.hasProblem()

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.request;
 
+import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.generation.TokenizerClient;
 import coop.sahkar.proto.Problem;
@@ -43,10 +44,10 @@ public final class EchoResolver {
      * Returns the request with its echoes resolved; fails with {@link InvalidRequestException} if
      * no head can tokenize.
      */
-    public CompletableFuture<OpenAiRequest> resolve(OpenAiRequest request, List<String> servedBy) {
+    public CompletableFuture<OpenAiRequest> resolve(OpenAiRequest request, Caller caller) {
         List<CompletableFuture<EchoedPrompt>> futures = new ArrayList<>();
         for (int i = 0; i <= request.prompts().others().size(); i++) {
-            futures.add(resolve(request.generate(i), servedBy));
+            futures.add(resolve(request.generate(i), caller));
         }
         boolean promptOnly = request.prompts().promptOnly();
         return TokenizerClient.allOf(futures)
@@ -58,14 +59,13 @@ public final class EchoResolver {
                                 resolved.stream().map(EchoedPrompt::echo).toList()));
     }
 
-    private CompletableFuture<EchoedPrompt> resolve(
-            GenerateRequest request, List<String> servedBy) {
+    private CompletableFuture<EchoedPrompt> resolve(GenerateRequest request, Caller caller) {
         if (request.hasTokens()) {
             List<Integer> tokens = request.getTokens().getTokensList();
             return tokenizer
                     .detokenize(
                             request.getModel(),
-                            servedBy,
+                            caller,
                             DetokenizeRequest.newBuilder().addTokens(tokens.getFirst()))
                     .thenApply(reply -> {
                         throwIf(reply.hasProblem(), Wire.fromWire(reply.getProblem()));
@@ -83,7 +83,7 @@ public final class EchoResolver {
                         .setParseSpecial(true)
                         .setWithPieces(true);
         return tokenizer
-                .tokenize(request.getModel(), servedBy, tokenizeRequest)
+                .tokenize(request.getModel(), caller, tokenizeRequest)
                 .thenApply(reply -> {
                     throwIf(reply.hasProblem(), Wire.fromWire(reply.getProblem()));
                     return withForcedPrompt(

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.request;
 
+import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.generation.TokenizerClient;
 import coop.sahkar.proto.Wire;
@@ -64,25 +65,22 @@ public final class InfillPrompter {
      * if the model does not support FIM.
      */
     public CompletableFuture<OpenAiRequest> apply(
-            OpenAiRequest request, FillInMiddle fillInMiddle, List<String> servedBy) {
+            OpenAiRequest request, FillInMiddle fillInMiddle, Caller caller) {
         String model = request.generate().getModel();
-        return infillTokensOf(model, servedBy)
+        return infillTokensOf(model, caller)
                 .thenCompose(infillTokens -> {
                     List<CompletableFuture<GenerateRequest>> prompts = new ArrayList<>();
                     for (int i = 0; i <= request.prompts().others().size(); i++) {
-                        prompts.add(
-                                apply(request.generate(i), fillInMiddle, servedBy, infillTokens));
+                        prompts.add(apply(request.generate(i), fillInMiddle, caller, infillTokens));
                     }
                     return TokenizerClient.allOf(prompts);
                 })
                 .thenApply(request::withInfillPrompts);
     }
 
-    private CompletableFuture<InfillTokens> infillTokensOf(String model, List<String> servedBy) {
+    private CompletableFuture<InfillTokens> infillTokensOf(String model, Caller caller) {
         Optional<InfillTokens> cached = tokensByModel.get(model);
-        return (cached == null
-                        ? detect(model, servedBy)
-                        : CompletableFuture.completedFuture(cached))
+        return (cached == null ? detect(model, caller) : CompletableFuture.completedFuture(cached))
                 .thenApply(infillTokens ->
                         infillTokens.orElseThrow(() ->
                                 new InvalidRequestException(
@@ -92,10 +90,10 @@ public final class InfillPrompter {
                                                 + " use a code model that supports it.")));
     }
 
-    private CompletableFuture<Optional<InfillTokens>> detect(String model, List<String> servedBy) {
+    private CompletableFuture<Optional<InfillTokens>> detect(String model, Caller caller) {
         return TokenizerClient.allOf(
                         KNOWN_MARKERS.stream()
-                                .map(markers -> tokenize(model, servedBy, markers.text(), true))
+                                .map(markers -> tokenize(model, caller, markers.text(), true))
                                 .toList())
                 .thenApply(tokenized -> {
                     Optional<InfillTokens> infillTokens = firstSingleTokenMatch(tokenized);
@@ -123,7 +121,7 @@ public final class InfillPrompter {
     private CompletableFuture<GenerateRequest> apply(
             GenerateRequest request,
             FillInMiddle fillInMiddle,
-            List<String> servedBy,
+            Caller caller,
             InfillTokens infillTokens) {
         if (request.hasTokens()) {
             throw new InvalidRequestException(
@@ -136,10 +134,10 @@ public final class InfillPrompter {
         }
         return TokenizerClient.allOf(
                         List.of(
-                                tokenize(model, servedBy, files.toString(), false),
-                                tokenize(model, servedBy, request.getPrompt(), false),
-                                tokenize(model, servedBy, fillInMiddle.suffix(), false),
-                                tokenize(model, servedBy, fillInMiddle.completionPrefix(), false)))
+                                tokenize(model, caller, files.toString(), false),
+                                tokenize(model, caller, request.getPrompt(), false),
+                                tokenize(model, caller, fillInMiddle.suffix(), false),
+                                tokenize(model, caller, fillInMiddle.completionPrefix(), false)))
                 .thenApply(tokenized -> {
                     List<Integer> markers = infillTokens.tokens();
                     TokenList.Builder prompts =
@@ -160,7 +158,7 @@ public final class InfillPrompter {
 
     /** Tokenizes a text; if {@code special}, also parses special tokens and adds BOS. */
     private CompletableFuture<List<Integer>> tokenize(
-            String model, List<String> servedBy, String text, boolean special) {
+            String model, Caller caller, String text, boolean special) {
         if (text.isEmpty()) {
             return CompletableFuture.completedFuture(List.of());
         }
@@ -170,7 +168,7 @@ public final class InfillPrompter {
                         .setAddSpecial(special)
                         .setParseSpecial(special);
         return tokenizer
-                .tokenize(model, servedBy, request)
+                .tokenize(model, caller, request)
                 .thenApply(reply -> {
                     if (reply.hasProblem()) {
                         throw new InvalidRequestException(Wire.fromWire(reply.getProblem()));

@@ -88,7 +88,7 @@ public final class MemoryEstimate {
                             ? "."
                             : ". No worker is connected: the model is ready once workers lend that much.");
         }
-        long pinned = Math.min(capacity.pinnedBytes(name), capacity.lentBytes());
+        long pinned = capacity.pinnedBytes(name);
         String lent =
                 "%s; %s %s%s."
                         .formatted(
@@ -101,7 +101,7 @@ public final class MemoryEstimate {
                                                 + (pinned < capacity.lentBytes()
                                                         ? ByteSizes.formatRoundedUp(pinned)
                                                         : ByteSizes.format(pinned)));
-        long missing = size.neededBytes() - (capacity.lentBytes() - pinned);
+        long missing = capacity.requiredBytes(name, size.neededBytes()) - capacity.lentBytes();
         if (missing > 0) {
             return "%s It needs %s more.".formatted(lent, ByteSizes.formatRoundedUp(missing));
         }
