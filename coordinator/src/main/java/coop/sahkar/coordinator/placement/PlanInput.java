@@ -133,7 +133,7 @@ public record PlanInput(
     }
 
     /** Returns the input as it will be once a model is unloaded. */
-    PlanInput withoutShardsOf(String modelId) {
+    PlanInput afterUnloading(String modelId) {
         SortedMap<String, List<AssignedShard>> others = new TreeMap<>(current.assignments());
         others.replaceAll((_, shards) ->
                 shards.stream().filter(shard -> !shard.modelId().equals(modelId)).toList());

@@ -152,7 +152,7 @@ final class Residency {
     }
 
     private int planAlone(String id) {
-        PlanInput alone = input.withModels(plus(pinned, id)).withoutShardsOf(id);
+        PlanInput alone = input.withModels(plus(pinned, id)).afterUnloading(id);
         return planner.apply(alone).assignments().values().stream()
                 .flatMap(List::stream)
                 .filter(shard -> shard.modelId().equals(id))
@@ -174,10 +174,15 @@ final class Residency {
                 <= lentBytes;
     }
 
-    /** Rates how each model is covered if all contexts are shortened to the policy's KV cache. */
+    /**
+     * Rates how each model is covered if all contexts are shortened to the policy's KV cache. Like
+     * the planner, it does without workers whose hours end soon.
+     */
     private Map<String, Integer> quality(List<PlanModel> models) {
         Map<String, Integer> quality = new TreeMap<>();
-        Planner.cover(KvCacheSizer.cap(input.withModels(models), input.kvPositions()))
+        Planner.cover(
+                        KvCacheSizer.cap(
+                                input.withModels(models).atScheduledStop(), input.kvPositions()))
                 .forEach((id, model) ->
                         quality.put(
                                 id,

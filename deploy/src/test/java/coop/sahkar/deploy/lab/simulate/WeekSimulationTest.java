@@ -17,6 +17,9 @@ class WeekSimulationTest {
             assertThat(week.waitSeconds()).as(week.text()).hasSizeGreaterThan(200);
             assertThat(week.answeredShare()).as(week.text()).isGreaterThanOrEqualTo(0.999);
             assertThat(week.interrupted()).as(week.text()).isZero();
+            assertThat(week.moved())
+                    .as(week.text())
+                    .isLessThanOrEqualTo(week.waitSeconds().size() / 1_000);
             assertThat(week.loads()).as(week.text()).isBetween(10, week.waitSeconds().size() / 2);
             assertThat(week.waitSeconds(1)).as(week.text()).isLessThan(20 * 60);
         }

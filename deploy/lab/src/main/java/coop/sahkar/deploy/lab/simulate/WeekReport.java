@@ -9,7 +9,9 @@ import java.util.Locale;
  *
  * @param failed the requests that failed although the online donors had the memory
  * @param lackedMemory the requests that failed while they had not
- * @param interrupted the responses that lost a stage although its worker stayed
+ * @param interrupted the responses whose model was unloaded under them
+ * @param moved the responses that outlasted the drain of a shard that was replaced, and got a new
+ *     route
  * @param waitSeconds how long each answered request waited for its route, in ascending order
  */
 public record WeekReport(
@@ -18,6 +20,7 @@ public record WeekReport(
         int failed,
         int lackedMemory,
         int interrupted,
+        int moved,
         int loads,
         int loadsWithDownload,
         long downloadedBytes,
@@ -40,7 +43,7 @@ public record WeekReport(
                 """
                 seed %d, %.0f hours
                 answered: %d of %d requests for which memory allowed it (%.2f %%); %d more lacked memory
-                responses interrupted by a swap or a move: %d
+                responses interrupted by a swap: %d; rerouted after their layers moved: %d
                 loads: %.1f per hour; %d of %d needed a download; %s downloaded in all
                 wait: median %d s, 99th percentile %d s, longest %d s\
                 """,
@@ -51,6 +54,7 @@ public record WeekReport(
                 100 * answeredShare(),
                 lackedMemory,
                 interrupted,
+                moved,
                 loads / hours,
                 loadsWithDownload,
                 loads,

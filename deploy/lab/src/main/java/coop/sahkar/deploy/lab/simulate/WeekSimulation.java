@@ -49,7 +49,6 @@ import java.util.Set;
 import java.util.SplittableRandom;
 import java.util.TreeMap;
 import java.util.TreeSet;
-import java.util.function.ToIntFunction;
 import java.util.random.RandomGenerator;
 import java.util.stream.IntStream;
 
@@ -94,6 +93,7 @@ public final class WeekSimulation implements PlanOutcome {
     private int failed;
     private int lackedMemory;
     private int interrupted;
+    private int moved;
     private int loads;
     private int loadsWithDownload;
 
@@ -162,6 +162,7 @@ public final class WeekSimulation implements PlanOutcome {
                 week.failed,
                 week.lackedMemory,
                 week.interrupted,
+                week.moved,
                 week.loads,
                 week.loadsWithDownload,
                 week.downloadedBytes(),
@@ -232,22 +233,23 @@ public final class WeekSimulation implements PlanOutcome {
         donor.stream = donor.stream == 0 ? leases.attached(donor.id, true, now) : donor.stream;
         boolean stopsSoon = !donor.hours.isOpen(time.plusSeconds(WorkerTraits.NOTICE_SECONDS));
         leases.setTraits(donor.id, donor.stream, new WorkerTraits(true, stopsSoon, true, true));
-        ToIntFunction<AssignedShard> sessions =
-                shard ->
-                        (int)
-                                chats.stream()
-                                        .filter(chat -> chat.modelId.equals(shard.modelId()))
-                                        .filter(chat ->
-                                                chat.route.stream()
-                                                        .anyMatch(stage ->
-                                                                stage.workerId().equals(donor.id)
-                                                                        && stage.span()
-                                                                                .equals(
-                                                                                        shard
-                                                                                                .span())))
-                                        .count();
-        donor.advance(state, sessions);
-        donor.report(leases, state.placement().generation(), sessions, now);
+        donor.advance(state, shard -> sessions(donor, shard));
+        report(donor);
+    }
+
+    private void report(ScheduledDonor donor) {
+        donor.report(leases, state.placement().generation(), shard -> sessions(donor, shard), now);
+    }
+
+    private int sessions(ScheduledDonor donor, AssignedShard shard) {
+        return (int)
+                chats.stream()
+                        .filter(chat -> chat.modelId.equals(shard.modelId()))
+                        .flatMap(chat -> chat.route.stream())
+                        .filter(stage ->
+                                stage.workerId().equals(donor.id)
+                                        && stage.span().equals(shard.span()))
+                        .count();
     }
 
     /** Popular models are asked for more often, and people sleep from 1 to 6. */
@@ -306,7 +308,12 @@ public final class WeekSimulation implements PlanOutcome {
                             .findFirst()
                             .orElseThrow();
             if (!donor.holds(chat.modelId, stage.span())) {
-                interrupted += donor.stream != 0 ? 1 : 0;
+                boolean placed =
+                        state.placement().assignments().values().stream()
+                                .flatMap(List::stream)
+                                .anyMatch(shard -> shard.modelId().equals(chat.modelId));
+                interrupted += donor.stream != 0 && !placed ? 1 : 0;
+                moved += donor.stream != 0 && placed ? 1 : 0;
                 chat.route = List.of();
                 return;
             }
@@ -319,6 +326,8 @@ public final class WeekSimulation implements PlanOutcome {
             case RouteResult.Found(var found) -> {
                 chat.route = found.ticket().ticket().stages();
                 routes.release(found.ticket().ticket());
+                // The gateway counts a session from its route on, and not from the next report.
+                donors.stream().filter(donor -> donor.stream != 0).forEach(this::report);
                 yield true;
             }
             case RouteResult.NoRoute(var problem, var outlook) -> {
