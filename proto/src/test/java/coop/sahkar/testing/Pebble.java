@@ -133,6 +133,11 @@ public final class Pebble implements AutoCloseable {
         return URI.create("https://" + acme.address() + "/dir");
     }
 
+    /** The content of its directory. */
+    public String directoryJson() throws IOException, InterruptedException {
+        return send(HttpRequest.newBuilder(directory()));
+    }
+
     /** The value for {@code --acme-ca}. */
     public Path directoryRoot() {
         return folder.resolve("api.pem");

@@ -12,6 +12,7 @@ import coop.sahkar.proto.v1.RendezvousReply;
 import coop.sahkar.proto.v1.RendezvousRequest;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.StreamObserver;
+import java.net.Inet6Address;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Optional;
@@ -104,6 +105,7 @@ public final class DirectLinksService extends DirectLinksGrpc.DirectLinksImplBas
                 RendezvousCall.newBuilder()
                         .setPeerId(request.getWorkerId())
                         .setMethodValue(request.getMethodValue())
+                        .setIpv6(sender.origin.address() instanceof Inet6Address)
                         .build());
         return Optional.empty();
     }

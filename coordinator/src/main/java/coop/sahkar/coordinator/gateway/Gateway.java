@@ -390,12 +390,17 @@ public final class Gateway implements AutoCloseable {
             get(builder, path, (context, _) -> browser.page(context));
         }
         get(builder, BrowserPages.ASSET_PATH, (context, _) -> browser.file(context));
+
         builder.serviceUnder(
                 "/",
                 (context, _) ->
-                        ApiDialect.of(context.path())
-                                .httpError(
-                                        404, HttpErrorHandler.NOT_FOUND_MESSAGE, "unknown_path"));
+                        BrowserPages.repairInvitation(context)
+                                .orElseGet(() ->
+                                        ApiDialect.of(context.path())
+                                                .httpError(
+                                                        404,
+                                                        HttpErrorHandler.NOT_FOUND_MESSAGE,
+                                                        "unknown_path")));
     }
 
     /** Mounts the chat and text completion endpoints and their token counting. */

@@ -85,7 +85,12 @@ public final class CoordinatorIdentity implements AutoCloseable {
             CertificateAuthority authority = folder.authority(new SecureRandom()).orElse(null);
             NodeTls tls = new NodeTls(credentials, time::unixMillis);
             CoordinatorIdentity identity = new CoordinatorIdentity(folder, tls, authority, time);
-            if (authority != null && !isValid(credentials, time)) {
+            if (authority != null) {
+                folder.publish(authority);
+            }
+            if (authority != null
+                    && !(isValid(credentials, time)
+                            && CertificateAuthority.hasKeyIdentifiers(credentials.certificate()))) {
                 // The log connects to itself with this certificate, before renewal starts.
                 var _ = identity.renew(tls, null, List.of());
             }

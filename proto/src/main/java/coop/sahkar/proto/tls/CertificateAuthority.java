@@ -15,9 +15,11 @@ import java.security.cert.CertificateException;
 import java.security.cert.X509Certificate;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.Date;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
 import javax.security.auth.x500.X500Principal;
 import org.bouncycastle.asn1.x509.BasicConstraints;
 import org.bouncycastle.asn1.x509.ExtendedKeyUsage;
@@ -28,6 +30,7 @@ import org.bouncycastle.asn1.x509.KeyPurposeId;
 import org.bouncycastle.asn1.x509.KeyUsage;
 import org.bouncycastle.cert.CertIOException;
 import org.bouncycastle.cert.jcajce.JcaX509CertificateConverter;
+import org.bouncycastle.cert.jcajce.JcaX509ExtensionUtils;
 import org.bouncycastle.cert.jcajce.JcaX509v3CertificateBuilder;
 import org.bouncycastle.operator.OperatorCreationException;
 import org.bouncycastle.operator.jcajce.JcaContentSignerBuilder;
@@ -49,6 +52,7 @@ public final class CertificateAuthority {
     private static final int SERIAL_BITS = 127;
     private static final String SIGNATURE = "SHA256withECDSA";
     private static final int MAX_HOSTS = 16;
+    private static final String PIN_PREFIX = "urn:sahkar:pin:";
 
     private final String coop;
     private final PrivateKey key;
@@ -68,25 +72,91 @@ public final class CertificateAuthority {
             throws GeneralSecurityException {
         KeyPair pair = Credentials.newKey();
         X500Principal name = new X500Principal("CN=Sahkar " + coop + ",OU=authority,O=" + coop);
+        Date notAfter = Date.from(Instant.ofEpochMilli(nowMillis + CA_LIFETIME_MILLIS));
+        Date notBefore = Date.from(Instant.ofEpochMilli(nowMillis - SKEW_MILLIS));
+        var builder =
+                new JcaX509v3CertificateBuilder(
+                        name, serial(random), notBefore, notAfter, name, pair.getPublic());
+        return new CertificateAuthority(coop, pair.getPrivate(), selfSign(builder, pair), random);
+    }
+
+    private static X509Certificate selfSign(JcaX509v3CertificateBuilder builder, KeyPair pair)
+            throws GeneralSecurityException {
         try {
-            var builder =
-                    new JcaX509v3CertificateBuilder(
-                            name,
-                            serial(random),
-                            Date.from(Instant.ofEpochMilli(nowMillis - SKEW_MILLIS)),
-                            Date.from(Instant.ofEpochMilli(nowMillis + CA_LIFETIME_MILLIS)),
-                            name,
-                            pair.getPublic());
             builder.addExtension(Extension.basicConstraints, true, new BasicConstraints(0));
             builder.addExtension(
                     Extension.keyUsage,
                     true,
                     new KeyUsage(KeyUsage.keyCertSign | KeyUsage.cRLSign));
-            X509Certificate caCertificate = sign(builder, pair.getPrivate());
-            return new CertificateAuthority(coop, pair.getPrivate(), caCertificate, random);
+            addKeyIdentifiers(builder, pair.getPublic(), pair.getPublic());
+            return sign(builder, pair.getPrivate());
         } catch (CertIOException e) {
             throw new GeneralSecurityException(e);
         }
+    }
+
+    /** RFC 5280 requires them, and strict clients such as Python 3.13 insist. */
+    private static void addKeyIdentifiers(
+            JcaX509v3CertificateBuilder builder, PublicKey subject, PublicKey issuer)
+            throws GeneralSecurityException, CertIOException {
+        JcaX509ExtensionUtils extensions = new JcaX509ExtensionUtils();
+        builder.addExtension(
+                Extension.subjectKeyIdentifier,
+                false,
+                extensions.createSubjectKeyIdentifier(subject));
+        builder.addExtension(
+                Extension.authorityKeyIdentifier,
+                false,
+                extensions.createAuthorityKeyIdentifier(issuer));
+    }
+
+    /** False for a certificate that strict clients reject. */
+    public static boolean hasKeyIdentifiers(X509Certificate certificate) {
+        return certificate.getExtensionValue(Extension.subjectKeyIdentifier.getId()) != null;
+    }
+
+    /**
+     * Returns a CA certificate that strict clients accept. Tokens and links pin the bytes of the
+     * original, so one without key identifiers gets a second certificate with the same name and
+     * key, which states that pin.
+     */
+    public X509Certificate certificateForClients() throws GeneralSecurityException {
+        if (hasKeyIdentifiers(certificate)) {
+            return certificate;
+        }
+        X500Principal name = certificate.getSubjectX500Principal();
+        var builder =
+                new JcaX509v3CertificateBuilder(
+                        name,
+                        serial(random),
+                        certificate.getNotBefore(),
+                        certificate.getNotAfter(),
+                        name,
+                        certificate.getPublicKey());
+        GeneralName pin =
+                new GeneralName(
+                        GeneralName.uniformResourceIdentifier,
+                        PIN_PREFIX + InvitationLink.pinOf(certificate));
+        try {
+            builder.addExtension(Extension.subjectAlternativeName, false, new GeneralNames(pin));
+        } catch (CertIOException e) {
+            throw new GeneralSecurityException(e);
+        }
+        return selfSign(builder, new KeyPair(certificate.getPublicKey(), key));
+    }
+
+    /**
+     * Returns the pin of the pool that a CA certificate belongs to. It believes the certificate, so
+     * never pass one that a server has sent.
+     */
+    public static String pinOfTrusted(X509Certificate authority) throws CertificateException {
+        return Stream.ofNullable(authority.getSubjectAlternativeNames())
+                .flatMap(Collection::stream)
+                .map(name -> String.valueOf(name.get(1)))
+                .filter(name -> name.startsWith(PIN_PREFIX))
+                .map(name -> name.substring(PIN_PREFIX.length()))
+                .findFirst()
+                .orElseGet(() -> InvitationLink.pinOf(authority));
     }
 
     /** Reads a CA saved by {@link #write}. */
@@ -158,6 +228,7 @@ public final class CertificateAuthority {
                             }));
             builder.addExtension(
                     Extension.subjectAlternativeName, false, subjectAltNames(name, hosts));
+            addKeyIdentifiers(builder, tlsKey, certificate.getPublicKey());
             return sign(builder, key);
         } catch (CertIOException e) {
             throw new GeneralSecurityException(e);

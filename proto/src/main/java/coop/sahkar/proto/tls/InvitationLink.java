@@ -28,7 +28,10 @@ public record InvitationLink(String baseUrl, String secret, String pin) {
     private static final int MAX_CHARS = 4096;
     private static final String FRAGMENT = "([\\w-]{22})(?:\\.([\\w-]{43}))?";
     private static final Pattern LINK =
-            Pattern.compile("(?i:(https?://[\\w.:\\[\\]-]+))/invite/?(?:#|%23)" + FRAGMENT);
+            Pattern.compile(
+                    "(?i:(https?://[\\w.:\\[\\]-]+))/invite/?(?:\\?[^#\\s]{0,512}?)?(?:#|%23)"
+                            + FRAGMENT);
+    private static final Pattern ESCAPE = Pattern.compile("%(?:25)?(\\p{XDigit}{2})");
     private static final Pattern LINK_IN_TEXT =
             Pattern.compile(LINK.pattern() + "(?![\\w-]|\\.[\\w-])");
 
@@ -49,7 +52,8 @@ public record InvitationLink(String baseUrl, String secret, String pin) {
     }
 
     /**
-     * Parses a link as people paste it: quoted, inside a sentence, or wrapped over several lines.
+     * Parses a link as people paste it: quoted, inside a sentence, wrapped over several lines, or
+     * inside a link checker's address.
      *
      * @throws IllegalArgumentException if it is malformed; the message does not reveal its contents
      */
@@ -57,11 +61,23 @@ public record InvitationLink(String baseUrl, String secret, String pin) {
         String bounded = text.substring(0, Math.min(text.length(), MAX_CHARS));
         return find(bounded)
                 .or(() -> find(WRAPPING.matcher(bounded).replaceAll("")))
+                .or(() -> find(unescape(WRAPPING.matcher(bounded).replaceAll(""))))
                 .orElseThrow(() ->
                         new IllegalArgumentException(
                                 bounded.contains("/invite")
                                         ? "the invitation link is incomplete or mistyped; copy all of it, including the part after #"
                                         : "that is not an invitation link; one looks like https://HOST/invite#..."));
+    }
+
+    /**
+     * Link checkers of mail services put a link, escaped once or twice, in a parameter of their
+     * own.
+     */
+    private static String unescape(String text) {
+        return ESCAPE.matcher(text)
+                .replaceAll(escape ->
+                        Matcher.quoteReplacement(
+                                Character.toString(Integer.parseInt(escape.group(1), 16))));
     }
 
     private static Optional<InvitationLink> find(String text) {

@@ -9,6 +9,7 @@ import coop.sahkar.proto.v1.CertificateReply;
 import coop.sahkar.proto.v1.CertificateRequest;
 import coop.sahkar.proto.v1.CertificateWish;
 import coop.sahkar.proto.v1.IdentityGrpc;
+import coop.sahkar.proto.web.EnvProxySelector;
 import io.grpc.ManagedChannel;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
@@ -176,7 +177,7 @@ public final class Joining {
             ManagedChannel channel =
                     channelFactory
                             .apply(address)
-                            .proxyDetector(target -> null)
+                            .proxyDetector(EnvProxySelector.forPools(System.getenv())::tunnelTo)
                             .maxInboundMessageSize(MAX_RESPONSE_BYTES)
                             .disableRetry()
                             .build();

@@ -6,6 +6,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.security.SecureRandom;
+import java.security.cert.X509Certificate;
 import java.util.List;
 import java.util.Optional;
 
@@ -92,7 +93,9 @@ public final class NodeFolder {
     public void keep(Credentials credentials, List<String> coordinators) throws IdentityException {
         try {
             PrivateFiles.folder(folder);
-            Files.writeString(publicCertificate(), Pem.encode(credentials.authority()));
+            if (!hasStrictCertificateOf(credentials.authority())) {
+                Files.writeString(publicCertificate(), Pem.encode(credentials.authority()));
+            }
             if (!coordinators.isEmpty()) {
                 Files.writeString(
                         folder.resolve("coordinators"), String.join("\n", coordinators) + "\n");
@@ -100,6 +103,29 @@ public final class NodeFolder {
             credentials.write(folder.resolve(CREDENTIALS));
         } catch (IOException | GeneralSecurityException e) {
             throw unusable(folder, e);
+        }
+    }
+
+    /** Makes {@link #publicCertificate} one that strict clients accept, unless it is already. */
+    public void publish(CertificateAuthority authority) throws IdentityException {
+        try {
+            if (!hasStrictCertificateOf(authority.certificate())) {
+                Files.writeString(
+                        publicCertificate(), Pem.encode(authority.certificateForClients()));
+            }
+        } catch (IOException | GeneralSecurityException e) {
+            throw unusable(publicCertificate(), e);
+        }
+    }
+
+    private boolean hasStrictCertificateOf(X509Certificate authority) {
+        try {
+            return Pem.certificates(PrivateFiles.read(publicCertificate())).stream()
+                    .anyMatch(saved ->
+                            saved.getPublicKey().equals(authority.getPublicKey())
+                                    && CertificateAuthority.hasKeyIdentifiers(saved));
+        } catch (IOException | GeneralSecurityException e) {
+            return false; // It is written again.
         }
     }
 

@@ -9,8 +9,16 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
+import java.nio.file.attribute.AclEntry;
+import java.nio.file.attribute.AclEntryFlag;
+import java.nio.file.attribute.AclEntryPermission;
+import java.nio.file.attribute.AclEntryType;
+import java.nio.file.attribute.AclFileAttributeView;
 import java.nio.file.attribute.FileAttribute;
 import java.nio.file.attribute.PosixFilePermissions;
+import java.nio.file.attribute.UserPrincipal;
+import java.util.List;
+import java.util.Set;
 
 /** Files that only their owner can read, written atomically. */
 @Internal
@@ -25,6 +33,7 @@ public final class PrivateFiles {
     public static void folder(Path folder) throws IOException {
         if (!Files.isDirectory(folder)) {
             Files.createDirectories(folder, mode("rwx------"));
+            restrictAcl(folder);
         }
     }
 
@@ -33,6 +42,7 @@ public final class PrivateFiles {
         Path partial = file.resolveSibling(file.getFileName() + ".partial");
         Files.deleteIfExists(partial);
         Files.createFile(partial, mode("rw-------"));
+        restrictAcl(partial);
         try (FileChannel channel = FileChannel.open(partial, StandardOpenOption.WRITE)) {
             ByteBuffer buffer = ByteBuffer.wrap(content);
             while (buffer.hasRemaining()) {
@@ -53,6 +63,43 @@ public final class PrivateFiles {
             throw new IOException(file + " is too long to be a key or a certificate");
         }
         return Files.readAllBytes(file);
+    }
+
+    /** On Windows, replaces the inherited access rights by full access for this user alone. */
+    public static void restrictAcl(Path path) throws IOException {
+        AclFileAttributeView view = Files.getFileAttributeView(path, AclFileAttributeView.class);
+        if (POSIX
+                || view == null
+                || !Files.getFileStore(path)
+                        .supportsFileAttributeView(AclFileAttributeView.class)) {
+            return;
+        }
+        UserPrincipal user;
+        try {
+            // Not the owner, which in an elevated terminal is the group of administrators.
+            user =
+                    path.getFileSystem()
+                            .getUserPrincipalLookupService()
+                            .lookupPrincipalByName(
+                                    System.getenv().getOrDefault("USERDOMAIN", "")
+                                            + "\\"
+                                            + System.getProperty("user.name"));
+        } catch (IOException e) {
+            user = view.getOwner();
+        }
+        view.setAcl(
+                List.of(
+                        AclEntry.newBuilder()
+                                .setType(AclEntryType.ALLOW)
+                                .setPrincipal(user)
+                                .setPermissions(AclEntryPermission.values())
+                                .setFlags(
+                                        Files.isDirectory(path)
+                                                ? Set.of(
+                                                        AclEntryFlag.FILE_INHERIT,
+                                                        AclEntryFlag.DIRECTORY_INHERIT)
+                                                : Set.of())
+                                .build()));
     }
 
     private static FileAttribute<?>[] mode(String permissions) {

@@ -2,6 +2,7 @@ package coop.sahkar.proto.tls;
 
 import coop.sahkar.proto.Internal;
 import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.web.EnvProxySelector;
 import io.grpc.ClientInterceptor;
 import io.grpc.netty.shaded.io.grpc.netty.GrpcSslContexts;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
@@ -22,6 +23,8 @@ import org.jspecify.annotations.Nullable;
 public final class Transport {
     /** Plaintext, without authentication. */
     public static final Transport OPEN = new Transport(null, null, false);
+
+    private static final EnvProxySelector PROXIES = EnvProxySelector.forPools(System.getenv());
 
     private final @Nullable NodeTls tls;
     private final @Nullable Function<PeerRule, SslContext> clientContexts;
@@ -121,10 +124,18 @@ public final class Transport {
         return secure(NettyChannelBuilder.forTarget(target), expected);
     }
 
-    /** Applies this transport's security to a channel builder. */
+    /**
+     * Applies this transport's security to a channel builder. TLS to a coordinator honours {@code
+     * https_proxy}.
+     */
     @Internal
     public NettyChannelBuilder secure(NettyChannelBuilder builder, PeerRule expected) {
         builder.intercept(interceptors);
+        if (clientContexts != null
+                && expected.equals(PeerRule.COORDINATOR)
+                && PROXIES.isConfigured()) {
+            builder.proxyDetector(PROXIES::tunnelTo);
+        }
         return clientContexts == null
                 ? builder.usePlaintext()
                 : builder.useTransportSecurity().sslContext(clientContexts.apply(expected));

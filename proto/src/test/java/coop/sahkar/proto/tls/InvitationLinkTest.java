@@ -3,6 +3,8 @@ package coop.sahkar.proto.tls;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import java.net.URLEncoder;
+import java.nio.charset.StandardCharsets;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -59,5 +61,20 @@ class InvitationLinkTest {
                     .hasMessageNotContaining(LINK.secret());
         }
         assertThat(LINK.toString()).doesNotContain(LINK.secret());
+    }
+
+    @Test
+    void readsLinksThatMailServicesAndChatAppsHaveRewritten() {
+        String escaped = URLEncoder.encode(LINK.text(), StandardCharsets.UTF_8);
+        for (String rewritten :
+                List.of(
+                        LINK.text().replace("#", "%23"),
+                        LINK.text().replace("#", "?fbclid=IwAR3&utm_source=x#"),
+                        "https://checker.example.com/?url=" + escaped + "&data=05%7C02",
+                        "https://checker.example.com/url?q="
+                                + escaped.replace("%", "%25")
+                                + "&sa=D")) {
+            assertThat(InvitationLink.parse(rewritten)).as(rewritten).isEqualTo(LINK);
+        }
     }
 }

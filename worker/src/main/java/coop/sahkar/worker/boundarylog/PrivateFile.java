@@ -1,5 +1,6 @@
 package coop.sahkar.worker.boundarylog;
 
+import coop.sahkar.proto.tls.PrivateFiles;
 import java.io.EOFException;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -30,6 +31,7 @@ final class PrivateFile implements PageFile {
         if (Files.getFileAttributeView(directory, PosixFileAttributeView.class) != null) {
             Files.setPosixFilePermissions(directory, PosixFilePermissions.fromString("rwx------"));
         }
+        PrivateFiles.restrictAcl(directory);
         try (DirectoryStream<Path> leftovers = Files.newDirectoryStream(directory, PREFIX + "*")) {
             for (Path file : leftovers) {
                 Files.delete(file);

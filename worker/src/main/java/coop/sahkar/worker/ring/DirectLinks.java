@@ -20,9 +20,11 @@ import io.grpc.StatusRuntimeException;
 import io.grpc.netty.shaded.io.netty.channel.ChannelFuture;
 import io.grpc.netty.shaded.io.netty.handler.ssl.SslContext;
 import java.io.IOException;
+import java.net.Inet6Address;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.Socket;
+import java.net.UnknownHostException;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -170,7 +172,16 @@ final class DirectLinks implements AutoCloseable {
     void onCall(String coordinator, RendezvousCall call) {
         if (METHODS.contains(call.getMethod()) && invited.tryAcquire()) {
             runInBackground(
-                    invited, () -> attempt(coordinator, call.getPeerId(), call.getMethod(), null));
+                    invited,
+                    () ->
+                            attempt(
+                                    coordinator,
+                                    call.getIpv6()
+                                            ? overIpv6(coordinator).orElse(coordinator)
+                                            : coordinator,
+                                    call.getPeerId(),
+                                    call.getMethod(),
+                                    null));
         }
     }
 
@@ -210,16 +221,24 @@ final class DirectLinks implements AutoCloseable {
             RelayEndpoint relay =
                     RelayEndpoint.read(upgrade.peer.endpoint())
                             .orElseThrow(() -> new IOException(upgrade.peer + " has no relay"));
-            for (DirectLinkMethod method : METHODS) {
-                upgrade.method = method;
-                boolean tried =
-                        attempt(
-                                local.coordinators.dialedAddress(relay),
-                                upgrade.peer.workerId(),
-                                method,
-                                upgrade);
-                if (upgrade.moved.await(tried ? ATTEMPT_MILLIS : 0, TimeUnit.MILLISECONDS)) {
-                    return;
+            String coordinator = local.coordinators.dialedAddress(relay);
+            // The JDK prefers IPv4, and behind carrier-grade NAT only IPv6 leads to a home.
+            for (String target :
+                    Stream.concat(Stream.of(coordinator), overIpv6(coordinator).stream())
+                            .toList()) {
+                for (DirectLinkMethod method : METHODS) {
+                    upgrade.method = method;
+                    boolean tried =
+                            (target.equals(coordinator) || !isMapped(method))
+                                    && attempt(
+                                            coordinator,
+                                            target,
+                                            upgrade.peer.workerId(),
+                                            method,
+                                            upgrade);
+                    if (upgrade.moved.await(tried ? ATTEMPT_MILLIS : 0, TimeUnit.MILLISECONDS)) {
+                        return;
+                    }
                 }
             }
             LOG.info("No direct path to {} was found; the link stays on the relay", upgrade.peer);
@@ -230,20 +249,41 @@ final class DirectLinks implements AutoCloseable {
     }
 
     /**
+     * Returns a coordinator's IPv6 address; empty unless its name has addresses of both families.
+     */
+    private static Optional<String> overIpv6(String coordinator) throws UnknownHostException {
+        int colon = coordinator.lastIndexOf(':');
+        List<InetAddress> addresses =
+                List.of(InetAddress.getAllByName(coordinator.substring(0, Math.max(0, colon))));
+        return addresses.stream()
+                .filter(address ->
+                        address instanceof Inet6Address
+                                && !(addresses.getFirst() instanceof Inet6Address))
+                .filter(address -> !address.isLoopbackAddress())
+                .map(address -> "[" + address.getHostAddress() + "]" + coordinator.substring(colon))
+                .findFirst();
+    }
+
+    /**
      * Does this worker's part of one method.
      *
+     * @param target the address at which the coordinator is called
      * @param upgrade null if this worker is the link's receiver
      * @return whether a connection may result
      */
     private boolean attempt(
-            String coordinator, String peerId, DirectLinkMethod method, @Nullable Upgrade upgrade)
+            String coordinator,
+            String target,
+            String peerId,
+            DirectLinkMethod method,
+            @Nullable Upgrade upgrade)
             throws IOException, InterruptedException {
         try (Socket reserved = RingEventLoop.reservePort()) {
             int port = reserved.getLocalPort();
             RendezvousRequest own = request(coordinator, peerId, method, upgrade != null, port);
             // The connection stays open while punching, so that the router keeps its external port.
             ManagedChannel channel =
-                    loop.configure(transport.to(coordinator, PeerRule.COORDINATOR), port)
+                    loop.configure(transport.to(target, PeerRule.COORDINATOR), port)
                             .disableRetry()
                             .proxyDetector(_ -> null)
                             .build();

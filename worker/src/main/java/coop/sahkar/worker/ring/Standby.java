@@ -1,5 +1,6 @@
 package coop.sahkar.worker.ring;
 
+import com.google.protobuf.ByteString;
 import coop.sahkar.proto.v1.LinkKind;
 import coop.sahkar.proto.v1.LinkWelcome;
 import coop.sahkar.proto.v1.RingMessage;
@@ -10,6 +11,9 @@ import java.util.function.Consumer;
  * end lets it affect a session, so it may fail without harm.
  */
 record Standby(SocketLink socket, LinkOffer offer, LinkWelcome welcome, LinkKind kind) {
+    /** More than two Ethernet frames. */
+    private static final ByteString PADDING = ByteString.copyFrom(new byte[4096]);
+
     /**
      * Sends the hello on a connected socket.
      *
@@ -34,7 +38,10 @@ record Standby(SocketLink socket, LinkOffer offer, LinkWelcome welcome, LinkKind
                         socket.abort();
                     }
                 });
-        socket.send(RingMessage.newBuilder().setHello(offer.hello().setStandby(true)).build());
+        socket.send(
+                RingMessage.newBuilder()
+                        .setHello(offer.hello().setStandby(true).setPadding(PADDING))
+                        .build());
         socket.request();
     }
 }

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.web;
 
+import coop.sahkar.proto.web.EnvProxySelector;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpHeaders;
@@ -15,16 +16,6 @@ import java.util.Optional;
 public final class WebClient implements AutoCloseable {
     /** Maximum redirects followed for one request. */
     public static final int MAX_REDIRECTS = 10;
-
-    private static final String DISABLED_TUNNEL_AUTH_PROPERTY =
-            "jdk.http.auth.tunneling.disabledSchemes";
-
-    static {
-        // By default, the JDK does not send Basic credentials to a proxy when tunneling HTTPS.
-        if (System.getProperty(DISABLED_TUNNEL_AUTH_PROPERTY) == null) {
-            System.setProperty(DISABLED_TUNNEL_AUTH_PROPERTY, "");
-        }
-    }
 
     private final HubEndpoint hub;
     private final EnvProxySelector proxies;
@@ -71,17 +62,11 @@ public final class WebClient implements AutoCloseable {
      */
     public HttpRequest.Builder newRequest(URI address) {
         HttpRequest.Builder builder =
-                HttpRequest.newBuilder(address)
+                proxies.newRequest(address)
                         .header("User-Agent", "sahkar")
                         .header("Accept-Encoding", "identity");
         hub.tokenFor(address)
                 .ifPresent(token -> builder.header("Authorization", "Bearer " + token));
-        String proxyAuthorization = proxies.authorizationFor(address);
-        if (proxyAuthorization != null) {
-            builder.header(
-                    "Proxy-Authorization",
-                    proxyAuthorization); // the JDK sends this only to the proxy
-        }
         return builder;
     }
 

@@ -12,6 +12,9 @@ import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.coordinator.page.PageFiles;
 import coop.sahkar.coordinator.page.PageFiles.PageFile;
 import java.util.List;
+import java.util.Optional;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /** Serves the web UI, which shows nothing that the HTTP API does not also provide. */
@@ -32,6 +35,9 @@ public final class BrowserPages {
                     + " connect-src 'self'; base-uri 'none'; form-action 'none';"
                     + " frame-ancestors 'none'; require-trusted-types-for 'script';"
                     + " trusted-types dompurify sahkar";
+
+    private static final Pattern ESCAPED_INVITATION =
+            Pattern.compile("/invite/?%(?:25)?23([\\w.-]{1,128})");
 
     private static final String CACHE_FOREVER = "public, max-age=31536000, immutable";
 
@@ -56,6 +62,25 @@ public final class BrowserPages {
     /** Serves the single-page shell, which selects its view from the URL. */
     public HttpResponse page(ServiceRequestContext context) {
         return response(context, files().shell(), "no-cache");
+    }
+
+    /**
+     * Sends a browser on to an invitation link in which a mail program has escaped the {@code #},
+     * or added a slash.
+     */
+    public static Optional<HttpResponse> repairInvitation(ServiceRequestContext context) {
+        Matcher link = ESCAPED_INVITATION.matcher(context.path());
+        boolean escaped = link.lookingAt();
+        return escaped || context.path().equals("/invite/")
+                ? Optional.of(
+                        HttpResponse.of(
+                                ResponseHeaders.builder(303)
+                                        .set(
+                                                HttpHeaderNames.LOCATION,
+                                                escaped ? "/invite#" + link.group(1) : "/invite")
+                                        .set(HttpHeaderNames.CACHE_CONTROL, "no-store")
+                                        .build()))
+                : Optional.empty();
     }
 
     /** Serves a static asset. */

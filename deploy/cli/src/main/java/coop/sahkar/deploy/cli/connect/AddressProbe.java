@@ -4,10 +4,12 @@ import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.NodeName;
 import coop.sahkar.proto.tls.NodeTls;
+import coop.sahkar.proto.web.EnvProxySelector;
 import java.io.IOException;
 import java.net.ConnectException;
 import java.net.InetSocketAddress;
 import java.net.Socket;
+import java.net.SocketTimeoutException;
 import java.nio.charset.StandardCharsets;
 import java.security.GeneralSecurityException;
 import java.security.cert.CertificateException;
@@ -40,6 +42,13 @@ public enum AddressProbe {
     TLS_PROXY,
     /** A plaintext HTTP server that is not a coordinator, or does not pass on HTTP/2. */
     HTTP_PROXY,
+    /**
+     * The host accepts connections, but a TLS handshake gets no reply, as if large packets were
+     * lost.
+     */
+    STALLED,
+    /** Connections go through the environment's proxy, so nothing was probed. */
+    BEHIND_PROXY,
     /** Something other than a coordinator listens on the port. */
     OTHER_SERVICE;
 
@@ -68,6 +77,9 @@ public enum AddressProbe {
      * time}.
      */
     public static AddressProbe probe(CoordinatorAddress address, Time time) {
+        if (EnvProxySelector.ofPool(address.toString()).isPresent()) {
+            return BEHIND_PROXY;
+        }
         String statusLine;
         try {
             String request = "GET /health/ready HTTP/1.1\r\nHost: %s\r\n\r\n".formatted(address);
@@ -147,6 +159,9 @@ public enum AddressProbe {
             }
         } catch (IOException | GeneralSecurityException e) {
             LOG.debug("TLS probe handshake with {} ended", address, e);
+            if (e instanceof SocketTimeoutException && detector.result == null) {
+                return Optional.of(STALLED);
+            }
             // A coordinator accepts this hello. A proxy may lack TLS 1.3, HTTP/2 or the host name.
             if (String.valueOf(e.getMessage()).contains("Received fatal alert")) {
                 return Optional.of(TLS_PROXY);

@@ -7,8 +7,10 @@ import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.proto.NetworkErrors;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.proto.web.EnvProxySelector;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
+import java.net.URI;
 import java.util.List;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
@@ -101,6 +103,13 @@ public final class ConnectionDiagnosis {
             case NO_RESPONSE ->
                     "No coordinator answers at %s: the host does not respond; check that it is up and that no firewall blocks it."
                             .formatted(address);
+            case STALLED -> stalled(address.toString());
+            case BEHIND_PROXY ->
+                    serverMessage.isEmpty()
+                            ? behindProxy(
+                                    address.toString(),
+                                    EnvProxySelector.ofPool(address.toString()).orElseThrow())
+                            : withServerMessage(address, serverMessage);
             case OTHER_SERVICE ->
                     "No coordinator answers at %s: something else listens there; check --coordinator."
                             .formatted(address);
@@ -117,6 +126,16 @@ public final class ConnectionDiagnosis {
                                     .formatted(address)
                             : plaintextUnavailable(address, probe, serverMessage);
         };
+    }
+
+    static String stalled(String address) {
+        return "No coordinator answers at %s: the host accepts the connection, and then nothing arrives. Either it is overloaded or no coordinator, or this line drops large packets, as some VPNs and routers do: then lower this machine's MTU to 1280, or enable MSS clamping in the router."
+                .formatted(address);
+    }
+
+    static String behindProxy(String address, URI proxy) {
+        return "No coordinator answers at %s through the proxy %s:%d, which https_proxy names. Check the proxy's password and that it allows CONNECT to that port, or add the pool's host to no_proxy."
+                .formatted(address, proxy.getHost(), EnvProxySelector.port(proxy));
     }
 
     private static String tlsRequired(CoordinatorAddress address) {

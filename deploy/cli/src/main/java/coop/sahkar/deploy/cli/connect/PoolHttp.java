@@ -1,15 +1,19 @@
 package coop.sahkar.deploy.cli.connect;
 
+import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.Json;
+import coop.sahkar.proto.tls.CertificateAuthority;
 import coop.sahkar.proto.tls.InvitationLink;
 import coop.sahkar.proto.tls.JoinToken;
 import coop.sahkar.proto.tls.NodeTls;
 import coop.sahkar.proto.tls.Role;
+import coop.sahkar.proto.web.EnvProxySelector;
 import java.io.IOException;
 import java.io.InputStream;
 import java.net.ConnectException;
+import java.net.HttpURLConnection;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpConnectTimeoutException;
@@ -25,6 +29,7 @@ import java.security.cert.X509Certificate;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.function.BiFunction;
 import java.util.function.UnaryOperator;
 import javax.net.ssl.SSLContext;
@@ -46,6 +51,7 @@ public final class PoolHttp {
     private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(60);
     private static final int MAX_RESPONSE_BYTES = 1 << 20;
     private static final JsonMapper MAPPER = new JsonMapper();
+    private static final EnvProxySelector PROXIES = EnvProxySelector.forPools(System.getenv());
 
     private final String scheme;
     private final List<String> addresses;
@@ -114,7 +120,7 @@ public final class PoolHttp {
 
     static String pinOf(Path caFile) {
         try (InputStream in = Files.newInputStream(caFile)) {
-            return InvitationLink.pinOf(
+            return CertificateAuthority.pinOfTrusted(
                     (X509Certificate)
                             CertificateFactory.getInstance("X.509").generateCertificate(in));
         } catch (IOException | GeneralSecurityException e) {
@@ -139,6 +145,7 @@ public final class PoolHttp {
     private static HttpClient.Builder newClient() {
         return HttpClient.newBuilder()
                 .version(HttpClient.Version.HTTP_1_1)
+                .proxy(PROXIES)
                 .connectTimeout(CONNECT_TIMEOUT);
     }
 
@@ -208,7 +215,7 @@ public final class PoolHttp {
             String address, String method, String path, @Nullable Map<String, ?> body) {
         try {
             HttpRequest.Builder request =
-                    HttpRequest.newBuilder(URI.create(scheme + address + path))
+                    PROXIES.newRequest(URI.create(scheme + address + path))
                             .timeout(REQUEST_TIMEOUT)
                             .header("content-type", "application/json")
                             .method(
@@ -229,6 +236,9 @@ public final class PoolHttp {
 
     private static JsonNode read(String address, HttpResponse<InputStream> response)
             throws IOException {
+        if (response.statusCode() == HttpURLConnection.HTTP_PROXY_AUTH) {
+            throw new ConnectException("the proxy demands other credentials"); // It has no body.
+        }
         JsonNode json;
         try (InputStream in = response.body()) {
             json = MAPPER.readTree(in.readNBytes(MAX_RESPONSE_BYTES));
@@ -256,6 +266,17 @@ public final class PoolHttp {
         if (failure instanceof SSLException) {
             return "The server at %s could not be verified as this pool's, so nothing was sent to it; check the address and, for a link, that it was copied exactly."
                     .formatted(address);
+        }
+        Optional<URI> proxy = EnvProxySelector.ofPool(address);
+        if (proxy.isPresent()) {
+            return ConnectionDiagnosis.behindProxy(address, proxy.get());
+        }
+        if (failure instanceof HttpConnectTimeoutException
+                && AddressProbe.probe(
+                                CoordinatorAddress.parse(
+                                        address.matches(".*:\\d+") ? address : address + ":443"))
+                        == AddressProbe.STALLED) {
+            return ConnectionDiagnosis.stalled(address);
         }
         return failedBeforeSending(failure)
                 ? "No pool responds at %s; check the address and your network, or ask the pool's operator whether it is running."

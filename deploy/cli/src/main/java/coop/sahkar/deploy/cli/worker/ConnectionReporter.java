@@ -135,6 +135,8 @@ final class ConnectionReporter {
             }
             case UNKNOWN_HOST,
                     CONNECTION_REFUSED,
+                    STALLED,
+                    BEHIND_PROXY,
                     NO_RESPONSE,
                     TLS_PROXY,
                     HTTP_PROXY,
