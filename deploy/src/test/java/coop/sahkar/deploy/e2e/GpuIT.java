@@ -43,13 +43,47 @@ class GpuIT {
             pool.awaitPresent(3);
             pool.publish(Distribution.bundledModel(), 3);
             pool.awaitTwoReplicas(3);
-            gpuWorker.awaitOutput("offloading 999 layers");
+            gpuWorker.awaitOutput(", as requested");
             assertThat(gpuWorker.output()).doesNotContain("GPU disabled, falling back to the CPU");
 
             Completion onGpu = pool.client().complete(question(pool));
             assertThat(onGpu.answering().route()).extracting(RouteStage::workerId).contains("gpu");
             assertMatchesTheCpu(onGpu);
             assertSurvives(pool, gpuWorker, _ -> gpuWorker.kill());
+        }
+    }
+
+    /**
+     * The emulated GPU is listed twice. Each gets a share of the limit that is too small for all
+     * layers.
+     */
+    @Test
+    void twoCardsShareAShardAndVulkanStandsInForACudaThatDoesNotLoad() throws Exception {
+        Path llama = scratch.resolve("llama");
+        Folders.copy(Distribution.folder().resolve("lib/llama/linux-x64"), llama);
+        Files.writeString(llama.resolve("cards/libggml-cuda.so"), "not a library");
+        try (TestPool pool = TestPool.start(scratch)) {
+            Node worker =
+                    pool.startWorkerIn(
+                            command -> withGpu(command, "GGML_VK_VISIBLE_DEVICES=0,0"),
+                            "gpu",
+                            "--llama",
+                            llama.toString(),
+                            "--vram",
+                            "100M",
+                            "--gpu-cards",
+                            "vulkan0, Vulkan1, Voodoo");
+            pool.awaitPresent(1);
+            Assumptions.assumeTrue(worker.output().contains("iB of GPU memory"), "no GPU");
+            pool.publish(Distribution.bundledModel(), 1);
+
+            assertMatchesTheCpu(pool.client().complete(question(pool)));
+            assertThat(worker.output())
+                    .containsPattern(
+                            "libggml-cuda.so cannot be loaded: .+\\. Vulkan is used instead")
+                    .contains("no card is called 'Voodoo'")
+                    .containsPattern("[1-5] on Vulkan[01], [1-5] on Vulkan[01]")
+                    .doesNotContain("GPU disabled");
         }
     }
 

@@ -20,7 +20,8 @@ final class AbiVersioned extends LlamaAbi {
     /** An empty, NULL-terminated device list. */
     private static final MemorySegment NO_DEVICES = Arena.global().allocate(ADDRESS);
 
-    // enum llama_flash_attn_type; with AUTO, it is off on a GPU that lacks the kernel.
+    // enum llama_flash_attn_type; with AUTO, it is off on a GPU that lacks the kernel, unless
+    // the KV cache has 8 bits, which needs it.
     private static final int FLASH_ATTENTION_AUTO = -1;
     private static final int FLASH_ATTENTION_OFF = 0;
     private static final int FLASH_ATTENTION_ON = 1;
@@ -100,6 +101,16 @@ final class AbiVersioned extends LlamaAbi {
         params.set("load_mode", LOAD_MODE_READ);
         if (placement.gpuLayers() == 0) {
             params.set("devices", NO_DEVICES);
+        } else if (!placement.shares().isEmpty()) {
+            // Left to itself, llama.cpp divides layers by their number, and not by their size.
+            MemorySegment devices = arena.allocate(ADDRESS, placement.shares().size() + 1L);
+            MemorySegment split = arena.allocate(JAVA_FLOAT, placement.shares().size());
+            for (int i = 0; i < placement.shares().size(); i++) {
+                WeightPlacement.Share share = placement.shares().get(i);
+                devices.setAtIndex(ADDRESS, i, MemorySegment.ofAddress(share.card().handle()));
+                split.setAtIndex(JAVA_FLOAT, i, share.layers());
+            }
+            params.set("devices", devices).set("tensor_split", split);
         }
     }
 

@@ -6,19 +6,19 @@ import java.util.Locale;
 import java.util.Optional;
 
 /** Locates the llama.cpp release that the build bundled with the distribution, if any. */
-final class BundledRelease {
+public final class BundledRelease {
     private BundledRelease() {}
 
     /**
      * The release's folder in the distribution at {@code home}; empty if this platform has none.
      */
-    static Optional<Path> find(Path home) {
+    public static Optional<Path> find(Path home) {
         return Optional.of(home.resolve("lib/llama").resolve(currentPlatform()))
                 .filter(Files::isDirectory);
     }
 
     /** The build's name for this machine's OS and CPU architecture. */
-    static String currentPlatform() {
+    public static String currentPlatform() {
         return platformName(System.getProperty("os.name"), System.getProperty("os.arch"));
     }
 

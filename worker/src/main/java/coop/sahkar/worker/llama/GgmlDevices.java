@@ -7,7 +7,6 @@ import static java.lang.foreign.ValueLayout.JAVA_LONG;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.invoke.MethodHandle;
-import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 
@@ -17,7 +16,13 @@ final class GgmlDevices {
     private static final int DEVICE_TYPE_GPU = 1;
     private static final int DEVICE_TYPE_IGPU = 2;
 
-    private final MethodHandle load;
+    /** Of {@code ggml_backend_dev_props}: room for it, and the offset of {@code device_id}. */
+    private static final int PROPERTIES_BYTES = 256;
+
+    private static final int BUS_ID_OFFSET = 40;
+
+    private final MethodHandle backends;
+    private final MethodHandle properties;
     private final MethodHandle count;
     private final MethodHandle get;
     private final MethodHandle type;
@@ -26,7 +31,8 @@ final class GgmlDevices {
     private final MethodHandle memory;
 
     GgmlDevices(Symbols symbols) {
-        load = symbols.of("ggml_backend_load", ADDRESS, ADDRESS);
+        backends = symbols.of("ggml_backend_reg_count", JAVA_LONG);
+        properties = symbols.ofVoid("ggml_backend_dev_get_props", ADDRESS, ADDRESS);
         count = symbols.of("ggml_backend_dev_count", JAVA_LONG);
         get = symbols.of("ggml_backend_dev_get", ADDRESS, JAVA_LONG);
         type = symbols.of("ggml_backend_dev_type", JAVA_INT, ADDRESS);
@@ -35,12 +41,10 @@ final class GgmlDevices {
         memory = symbols.ofVoid("ggml_backend_dev_memory", ADDRESS, ADDRESS, ADDRESS);
     }
 
-    /** Loads a ggml backend library and registers its devices; false if loading fails. */
-    boolean load(Path backend) {
-        try (Arena arena = Arena.ofConfined()) {
-            MemorySegment path = arena.allocateFrom(backend.toString());
-            MemorySegment loaded = (MemorySegment) load.invokeExact(path);
-            return loaded.address() != 0;
+    /** The number of backends that are loaded. */
+    long backendCount() {
+        try {
+            return (long) backends.invokeExact();
         } catch (Throwable t) {
             throw Symbols.unchecked(t);
         }
@@ -70,15 +74,22 @@ final class GgmlDevices {
                 memory.invokeExact(device, free, total);
                 MemorySegment nameString = (MemorySegment) name.invokeExact(device);
                 MemorySegment descriptionString = (MemorySegment) description.invokeExact(device);
+                MemorySegment details = arena.allocate(PROPERTIES_BYTES, Long.BYTES);
+                properties.invokeExact(device, details);
+                MemorySegment busId = details.get(ADDRESS, BUS_ID_OFFSET);
                 gpus.add(
                         new Gpu(
                                 nameString.reinterpret(Long.MAX_VALUE).getString(0),
                                 descriptionString.reinterpret(Long.MAX_VALUE).getString(0),
                                 free.get(JAVA_LONG, 0),
                                 total.get(JAVA_LONG, 0),
-                                deviceType == DEVICE_TYPE_IGPU));
+                                deviceType == DEVICE_TYPE_IGPU,
+                                busId.address() == 0
+                                        ? ""
+                                        : busId.reinterpret(Long.MAX_VALUE).getString(0),
+                                device.address()));
             }
-            return gpus;
+            return Gpu.distinct(gpus);
         } catch (Throwable t) {
             throw Symbols.unchecked(t);
         }

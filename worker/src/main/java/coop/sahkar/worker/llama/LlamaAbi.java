@@ -128,7 +128,8 @@ abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
         try (Arena arena = Arena.ofConfined()) {
             Struct params = modelDefaults(arena.allocate(modelLayout));
             setModelParams(params, placement, arena);
-            return (MemorySegment) loadModel.invokeExact(arena.allocateFrom(path), params.memory());
+            return (MemorySegment)
+                    loadModel.invokeExact(Symbols.path(arena, path), params.memory());
         } catch (Throwable t) {
             throw Symbols.unchecked(t);
         }

@@ -5,9 +5,7 @@ import static java.lang.foreign.ValueLayout.ADDRESS;
 import coop.sahkar.worker.stage.StageException;
 import java.io.IOException;
 import java.lang.foreign.Arena;
-import java.lang.foreign.MemorySegment;
 import java.lang.foreign.SymbolLookup;
-import java.lang.invoke.MethodHandle;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -43,6 +41,17 @@ public final class LlamaLibrary {
             Pattern.compile("(lib)?ggml(\\.[a-z]+)?(\\.v?[0-9.]+)?\\.(so|dylib|dll)(\\.[0-9.]+)?");
 
     private static final Pattern CPU_BACKEND = Pattern.compile("(lib)?ggml-cpu.*\\.(so|dylib|dll)");
+
+    /**
+     * Libraries that come with a backend, in load order. Windows does not look for them beside it.
+     */
+    private static final List<Pattern> WINDOWS_RUNTIMES =
+            Stream.of("libomp", "cudart64", "cublasLt64", "cublas64")
+                    .map(name -> Pattern.compile(name + ".*\\.dll"))
+                    .toList();
+
+    private static final Pattern GPU_BACKEND =
+            Pattern.compile("(?:lib)?ggml-([a-z]+)\\.(so|dylib|dll)");
 
     /** Where the libraries are in an unpacked release, a source build and an installation. */
     private static final List<String> LIBRARY_SUBDIRS =
@@ -80,8 +89,8 @@ public final class LlamaLibrary {
     }
 
     /**
-     * Loads the release bundled with the distribution, or falls back to b4916 if there is none for
-     * this platform or it does not load.
+     * Loads the downloaded release, or else the one bundled with the distribution, or falls back to
+     * b4916 if there is none for this platform or it does not load.
      *
      * @param home the distribution's directory; null if there is none
      * @param cache where b4916 is extracted
@@ -130,10 +139,20 @@ public final class LlamaLibrary {
     }
 
     private static LlamaLibrary current(Path home) throws StageException {
+        Optional<Path> downloaded = DownloadedRelease.of(home).current();
+        if (downloaded.isPresent()) {
+            try {
+                return inDirectory(downloaded.get());
+            } catch (StageException e) {
+                LOG.warn(
+                        "The bundled llama.cpp is used, because {}. 'sahkar llama' downloads the other one again.",
+                        e.getMessage());
+            }
+        }
         Optional<Path> release = BundledRelease.find(home);
         if (release.isEmpty()) {
             throw new StageException(
-                    "this build has no current llama.cpp for %s; build again on this system with network access, or pass a release with --llama"
+                    "this build has no current llama.cpp for %s; download one with 'sahkar llama', or pass a release with --llama"
                             .formatted(BundledRelease.currentPlatform()));
         }
         return inDirectory(release.get());
@@ -172,6 +191,7 @@ public final class LlamaLibrary {
             if (llama.isPresent()) {
                 // Dependencies come first, because Windows would not search this folder for them.
                 List<Path> files = new ArrayList<>();
+                files.addAll(runtimesIn(folder));
                 find(folder, GGML_BASE).ifPresent(files::add);
                 find(folder, GGML).ifPresent(files::add);
                 files.add(llama.get());
@@ -182,6 +202,14 @@ public final class LlamaLibrary {
                 "no llama.cpp library (libllama.so, libllama.dylib or llama.dll) in "
                         + directory
                         + "; specify the folder of an unpacked llama.cpp release");
+    }
+
+    private static List<Path> runtimesIn(Path folder) throws StageException {
+        List<Path> files = new ArrayList<>();
+        for (Pattern runtime : WINDOWS_RUNTIMES) {
+            find(folder, runtime).ifPresent(files::add);
+        }
+        return files;
     }
 
     private static Optional<Path> find(Path folder, Pattern name) throws StageException {
@@ -240,14 +268,24 @@ public final class LlamaLibrary {
     }
 
     private static void initBackends(Symbols symbols, @Nullable Path backends) {
+        if (backends != null && symbols.has("ggml_backend_load_all_from_path")) {
+            loadBackends(symbols, backends);
+        }
+        try {
+            symbols.ofVoid("llama_backend_init").invokeExact();
+        } catch (Throwable t) {
+            throw Symbols.unchecked(t);
+        }
+    }
+
+    /**
+     * Unlike {@code ggml_backend_load}, this takes any path on Windows. It loads CUDA before
+     * Vulkan.
+     */
+    private static void loadBackends(Symbols symbols, Path folder) {
         try (Arena arena = Arena.ofConfined()) {
-            if (backends != null && symbols.has("ggml_backend_load_all_from_path")) {
-                MethodHandle loadAll = symbols.ofVoid("ggml_backend_load_all_from_path", ADDRESS);
-                MemorySegment folder = arena.allocateFrom(backends.toString());
-                loadAll.invokeExact(folder);
-            }
-            MethodHandle init = symbols.ofVoid("llama_backend_init");
-            init.invokeExact();
+            symbols.ofVoid("ggml_backend_load_all_from_path", ADDRESS)
+                    .invokeExact(Symbols.path(arena, folder.toString()));
         } catch (Throwable t) {
             throw Symbols.unchecked(t);
         }
@@ -282,24 +320,51 @@ public final class LlamaLibrary {
             return List.of();
         }
         if (!gpuBackendsLoaded && gpuBackendDir != null && Files.isDirectory(gpuBackendDir)) {
-            try (Stream<Path> files = Files.list(gpuBackendDir)) {
-                for (Path backend : files.sorted().toList()) {
-                    if (!devices.load(backend)) {
-                        LOG.debug("GPU backend {} failed to load", backend);
-                        LoadFailure.of(backend)
-                                .ifPresent(cause ->
-                                        backendFailures.add(
-                                                "%s cannot be loaded: %s"
-                                                        .formatted(backend.getFileName(), cause)));
-                    }
-                }
-            } catch (IOException e) {
-                throw new StageException(
-                        "the folder " + gpuBackendDir + " cannot be read: " + e, e);
-            }
+            loadGpuBackends(devices, gpuBackendDir);
         }
         gpuBackendsLoaded = true;
         return devices.listGpus();
+    }
+
+    private void loadGpuBackends(GgmlDevices ggml, Path folder) throws StageException {
+        List<Path> backends;
+        try (Stream<Path> files = Files.list(folder)) {
+            backends =
+                    files.filter(file ->
+                                    GPU_BACKEND.matcher(file.getFileName().toString()).matches())
+                            .sorted()
+                            .toList();
+        } catch (IOException e) {
+            throw new StageException("the folder " + folder + " cannot be read: " + e, e);
+        }
+        for (Path runtime : runtimesIn(folder)) {
+            var _ = LoadFailure.of(runtime); // This loads it; a failure shows in its backend.
+        }
+        long before = ggml.backendCount();
+        loadBackends(symbols, folder);
+        boolean allLoaded = ggml.backendCount() - before >= backends.size();
+        List<String> used = ggml.listGpus().stream().map(Gpu::backend).distinct().toList();
+        for (Path backend : backends) {
+            Optional<String> cause = allLoaded ? Optional.empty() : LoadFailure.of(backend);
+            if (cause.isEmpty()
+                    && backend.getFileName().toString().contains("cuda")
+                    && !used.contains("CUDA")) {
+                cause =
+                        Optional.of(
+                                "it finds no card that it supports; update NVIDIA's driver, and run 'sahkar llama'");
+            }
+            cause.ifPresent(reason ->
+                    backendFailures.add(
+                            "%s cannot be loaded: %s%s"
+                                    .formatted(
+                                            backend.getFileName(),
+                                            reason,
+                                            used.isEmpty()
+                                                    ? ""
+                                                    : ". "
+                                                            + used.getFirst()
+                                                            + " is used instead")));
+        }
     }
 
     /** Why GPU backends did not load in {@link #devices}, with what to install. */

@@ -3,6 +3,7 @@ package coop.sahkar.worker.llama;
 import static java.lang.foreign.ValueLayout.ADDRESS;
 import static java.lang.foreign.ValueLayout.JAVA_INT;
 
+import com.sun.jna.platform.win32.Kernel32;
 import java.lang.foreign.Arena;
 import java.lang.foreign.Linker;
 import java.lang.foreign.MemorySegment;
@@ -18,7 +19,10 @@ import java.util.regex.Pattern;
  * the dynamic linker's message, so this loads the library once more to get it.
  */
 final class LoadFailure {
+    static final boolean WINDOWS = System.getProperty("os.name").startsWith("Windows");
+
     private static final int RTLD_NOW = 2;
+    private static final int ERROR_MOD_NOT_FOUND = 126;
 
     /** The messages of glibc and musl. */
     private static final Pattern MISSING_LIBRARY =
@@ -42,7 +46,19 @@ final class LoadFailure {
 
     /** The cause and its remedy; empty if the library loads or the system gives no message. */
     static Optional<String> of(Path library) {
-        return linkerMessage(library).map(LoadFailure::explain);
+        return WINDOWS ? windowsMessage(library) : linkerMessage(library).map(LoadFailure::explain);
+    }
+
+    private static Optional<String> windowsMessage(Path library) {
+        if (Kernel32.INSTANCE.LoadLibraryEx(library.toAbsolutePath().toString(), null, 0) != null) {
+            return Optional.empty();
+        }
+        int error = Kernel32.INSTANCE.GetLastError();
+        return Optional.of(
+                error == ERROR_MOD_NOT_FOUND
+                        ? "a DLL that it needs is missing; install the GPU maker's current driver, and the Visual C++ runtime"
+                        : "Windows reports error %d; check that the file is complete, and not blocked by a virus scanner"
+                                .formatted(error));
     }
 
     static String explain(String linkerMessage) {
@@ -59,6 +75,9 @@ final class LoadFailure {
         if (name.startsWith("ld-linux")) {
             return "it needs glibc, which this system does not use; build llama.cpp here and name its folder with --llama";
         }
+        if (name.startsWith("libcuda.")) {
+            return "NVIDIA's driver is not installed";
+        }
         Packages packages = PACKAGES.get(name);
         return packages == null
                 ? "the library %s is missing; install the package that provides it".formatted(name)
@@ -68,14 +87,12 @@ final class LoadFailure {
 
     private static Optional<String> linkerMessage(Path library) {
         Symbols libc = new Symbols(Linker.nativeLinker().defaultLookup(), "the C library");
-        if (!libc.has("dlopen")) {
-            return Optional.empty(); // Windows
-        }
+
         MethodHandle open = libc.of("dlopen", ADDRESS, ADDRESS, JAVA_INT);
         MethodHandle error = libc.of("dlerror", ADDRESS);
         MethodHandle close = libc.of("dlclose", JAVA_INT, ADDRESS);
         try (Arena arena = Arena.ofConfined()) {
-            MemorySegment path = arena.allocateFrom(library.toAbsolutePath().toString());
+            MemorySegment path = Symbols.path(arena, library.toAbsolutePath().toString());
             // The first call links this call site, which could clear a pending message.
             var _ = lastError(error);
             MemorySegment handle = (MemorySegment) open.invokeExact(path, RTLD_NOW);

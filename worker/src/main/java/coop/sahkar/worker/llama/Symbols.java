@@ -1,11 +1,15 @@
 package coop.sahkar.worker.llama;
 
+import java.lang.foreign.Arena;
 import java.lang.foreign.FunctionDescriptor;
 import java.lang.foreign.Linker;
 import java.lang.foreign.MemoryLayout;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.SymbolLookup;
+import java.lang.foreign.ValueLayout;
 import java.lang.invoke.MethodHandle;
+import java.nio.charset.Charset;
+import java.nio.charset.StandardCharsets;
 import org.jspecify.annotations.Nullable;
 
 /** Looks up and binds the C functions of one loaded library. */
@@ -49,6 +53,19 @@ final class Symbols {
                                         + function
                                         + "; use the bundled one or a llama.cpp release"
                                         + " that Sahkar supports"));
+    }
+
+    /**
+     * Encodes a path for llama.cpp, which takes UTF-8 on Windows and the file's own bytes
+     * elsewhere.
+     */
+    static MemorySegment path(Arena arena, String path) {
+        Charset charset =
+                LoadFailure.WINDOWS
+                        ? StandardCharsets.UTF_8
+                        : Charset.forName(
+                                System.getProperty("sun.jnu.encoding"), StandardCharsets.UTF_8);
+        return arena.allocateFrom(ValueLayout.JAVA_BYTE, (path + "\0").getBytes(charset));
     }
 
     /** Rethrows an unchecked throwable; wraps a checked one, which implies a wrong binding. */

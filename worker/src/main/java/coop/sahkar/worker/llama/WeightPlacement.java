@@ -1,13 +1,30 @@
 package coop.sahkar.worker.llama;
 
+import java.util.List;
+
 /**
  * Which weights of a shard go to the GPU.
  *
  * @param gpuLayers as llama.cpp counts them: the output layer, then layers from the last backwards
  * @param hostExpertLayers the number of leading layers whose experts stay in host memory
  * @param outputOnGpu whether the output matrix goes to the GPU
+ * @param shares the cards in the order of their layers; if empty, llama.cpp uses all
  */
-public record WeightPlacement(int gpuLayers, int hostExpertLayers, boolean outputOnGpu) {
+public record WeightPlacement(
+        int gpuLayers, int hostExpertLayers, boolean outputOnGpu, List<Share> shares) {
+    /**
+     * One card's consecutive layers.
+     *
+     * @param layers including the output layer, on the last card
+     * @param bytes with its caches and compute buffers
+     */
+    public record Share(Gpu card, int layers, long bytes) {}
+
+    /** Leaves the choice of cards to llama.cpp. */
+    public WeightPlacement(int gpuLayers, int hostExpertLayers, boolean outputOnGpu) {
+        this(gpuLayers, hostExpertLayers, outputOnGpu, List.of());
+    }
+
     public static final WeightPlacement CPU = new WeightPlacement(0, 0, false);
 
     /** Matches the name of a tensor that holds the routed experts of a layer, after its prefix. */

@@ -1,12 +1,15 @@
 package coop.sahkar.worker.agent.config;
 
+import java.util.List;
+
 /**
  * How many of a shard's layers are offloaded to the GPU.
  *
  * @param maxLayers the maximum number of layers
  * @param explicit whether the donor set the number, in which case it is not fitted to GPU memory
+ * @param cards the device names, or parts of the product names, of the cards to use; empty for all
  */
-public record GpuOffload(int maxLayers, boolean explicit) {
+public record GpuOffload(int maxLayers, boolean explicit, List<String> cards) {
     /** CPU only. */
     public static final GpuOffload OFF = new GpuOffload(0, true);
 
@@ -18,6 +21,16 @@ public record GpuOffload(int maxLayers, boolean explicit) {
             throw new IllegalArgumentException(
                     "the number of GPU layers must be 0 or more, not " + maxLayers);
         }
+    }
+
+    /** Uses all cards. */
+    public GpuOffload(int maxLayers, boolean explicit) {
+        this(maxLayers, explicit, List.of());
+    }
+
+    /** Returns a copy that uses only these cards. */
+    public GpuOffload onCards(List<String> names) {
+        return new GpuOffload(maxLayers, explicit, List.copyOf(names));
     }
 
     /**

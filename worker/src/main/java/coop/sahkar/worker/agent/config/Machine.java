@@ -1,6 +1,7 @@
 package coop.sahkar.worker.agent.config;
 
 import com.sun.management.OperatingSystemMXBean;
+import java.io.File;
 import java.lang.management.ManagementFactory;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -26,6 +27,10 @@ public record Machine(long memoryBytes, long availableBytes, int cores) {
      */
     private static final List<Path> DEVICE_PATHS =
             Stream.of("/dev/dri", "/dev/nvidiactl", "/dev/kfd", "/dev/dxg").map(Path::of).toList();
+
+    /** How a user gets the GPUs for good. */
+    public static final String GPU_ACCESS_REMEDY =
+            "run 'sudo usermod -aG render $USER', and restart the machine";
 
     private static final Path MEMINFO = Path.of("/proc/meminfo");
     private static final Path CPUINFO = Path.of("/proc/cpuinfo");
@@ -69,6 +74,17 @@ public record Machine(long memoryBytes, long availableBytes, int cores) {
         return !isLinux()
                 || System.getenv("GGML_VK_VISIBLE_DEVICES") != null
                 || DEVICE_PATHS.stream().anyMatch(Files::exists);
+    }
+
+    /**
+     * True if GPUs have render nodes that this user may not open, as before a login at the desk.
+     */
+    public static boolean isGpuAccessDenied() {
+        File[] nodes = new File("/dev/dri").listFiles((_, name) -> name.startsWith("renderD"));
+        return nodes != null
+                && nodes.length > 0
+                && Stream.of(nodes).noneMatch(File::canWrite)
+                && !Files.exists(Path.of("/dev/nvidiactl"));
     }
 
     /** The memory to lend if the donor sets no amount. */

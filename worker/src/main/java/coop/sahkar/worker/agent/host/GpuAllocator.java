@@ -9,14 +9,17 @@ import coop.sahkar.worker.agent.config.GpuOffload;
 import coop.sahkar.worker.agent.config.Machine;
 import coop.sahkar.worker.agent.config.WorkerListener;
 import coop.sahkar.worker.agent.config.WorkerOptions;
+import coop.sahkar.worker.agent.host.GpuPlan.Budget;
 import coop.sahkar.worker.llama.Gpu;
 import coop.sahkar.worker.llama.GpuCrashRestart;
 import coop.sahkar.worker.llama.LlamaLibrary;
 import coop.sahkar.worker.llama.StageOptions;
+import coop.sahkar.worker.llama.WeightPlacement;
 import coop.sahkar.worker.stage.StageException;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.Comparator;
 import java.util.List;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
@@ -39,6 +42,9 @@ public final class GpuAllocator {
      * offloaded.
      */
     private static final double LEND_FRACTION = 0.8;
+
+    /** Each further card has buffers of its own, and leaves a remainder of its own unused. */
+    private static final double FURTHER_CARD_FRACTION = 0.85;
 
     /**
      * Fraction of free GPU memory to fill, which leaves headroom for the driver and the display.
@@ -93,6 +99,12 @@ public final class GpuAllocator {
                             + " to try again");
             return false;
         }
+        if (Machine.isGpuAccessDenied()) {
+            problems.accept(
+                    "The GPU is not used until this user may open it: "
+                            + Machine.GPU_ACCESS_REMEDY);
+            return false;
+        }
         if (!gpuUse.explicit() && !Machine.mayHaveGpus()) {
             return false;
         }
@@ -100,17 +112,25 @@ public final class GpuAllocator {
             library.restartOnGpuCrash();
         }
         writeCrashMarker();
-        List<Gpu> gpus = library.gpus();
+        List<Gpu> all = library.gpus();
         deleteCrashMarker();
+        List<Gpu> gpus = chosenCards();
+        for (String name : all.isEmpty() ? List.<String>of() : gpuUse.cards()) {
+            if (all.stream().noneMatch(gpu -> gpu.isNamedBy(name))) {
+                problems.accept(
+                        "--gpu-cards: no card is called '%s'; this machine has %s"
+                                .formatted(name, names(all)));
+            }
+        }
         library.backendFailures().forEach(failure -> problems.accept("The GPU backend " + failure));
-        if (gpus.isEmpty() && library.backendFailures().isEmpty()) {
+        if (all.isEmpty() && library.backendFailures().isEmpty()) {
             (gpuUse.explicit() ? problems : notices)
                     .accept(
                             "llama.cpp %s found no GPU; using the CPU. %s"
                                     .formatted(
                                             library.release(),
                                             library.hasFlashAttention()
-                                                    ? "If this machine has one, install its Vulkan driver, and check that this user may open /dev/dri"
+                                                    ? gpuAdvice(System.getProperty("os.name"))
                                                     : "This release has no GPU backend"));
         }
         if (!gpus.isEmpty() && !gpuUse.explicit() && dedicated(gpus).isEmpty()) {
@@ -123,14 +143,42 @@ public final class GpuAllocator {
         return !gpus.isEmpty();
     }
 
+    static String gpuAdvice(String system) {
+        if (system.startsWith("Mac")) {
+            return "Only Macs with Apple silicon lend their GPU, after 'sahkar llama'";
+        }
+        return "If this machine has one, install its %s, and run 'sahkar llama'"
+                .formatted(
+                        system.startsWith("Windows")
+                                ? "maker's current driver"
+                                : "Vulkan or NVIDIA driver");
+    }
+
+    /** The cards that the donor allows, the one with the most free memory first. */
+    private List<Gpu> chosenCards() throws StageException {
+        return library.gpus().stream()
+                .filter(gpu ->
+                        gpuUse.cards().isEmpty()
+                                || gpuUse.cards().stream().anyMatch(gpu::isNamedBy))
+                .sorted(Comparator.comparingLong(Gpu::freeBytes).reversed())
+                .toList();
+    }
+
+    /** Divides a limit among the cards in proportion to their free memory. */
+    private static List<Budget> budgets(List<Gpu> cards, long limit) {
+        double fraction = Math.min(FILL_FRACTION, (double) limit / Math.max(1, freeBytes(cards)));
+        return cards.stream()
+                .map(card -> new Budget(card, (long) (fraction * card.freeBytes())))
+                .toList();
+    }
+
     private long computeLentBytes() throws StageException {
-        List<Gpu> dedicated = dedicated(library.gpus());
+        List<Gpu> dedicated = dedicated(chosenCards());
+        List<Budget> budgets = budgets(dedicated, maxGpuBytes);
+        double further =
+                budgets.stream().skip(1).mapToLong(Budget::bytes).sum() * FURTHER_CARD_FRACTION;
         long bytes =
-                (long)
-                        (LEND_FRACTION
-                                * Math.min(
-                                        (double) freeBytes(dedicated),
-                                        maxGpuBytes / FILL_FRACTION));
+                (long) ((budgets.getFirst().bytes() + further) * LEND_FRACTION / FILL_FRACTION);
         notices.accept(
                 "%s: lending %s of GPU memory"
                         .formatted(names(dedicated), ByteSizes.format(bytes)));
@@ -152,7 +200,9 @@ public final class GpuAllocator {
     }
 
     private static String names(List<Gpu> gpus) {
-        return gpus.stream().map(Gpu::description).collect(Collectors.joining(" and "));
+        return gpus.stream()
+                .map(gpu -> "%s (%s)".formatted(gpu.description(), gpu.name()))
+                .collect(Collectors.joining(" and "));
     }
 
     /** True if a GPU may be used. */
@@ -190,7 +240,7 @@ public final class GpuAllocator {
 
     private GpuPlan plan(Path file, Span span, ModelFootprint model, StageOptions options)
             throws StageException {
-        List<Gpu> gpus = isUsable() ? library.gpus() : List.of();
+        List<Gpu> gpus = isUsable() ? chosenCards() : List.of();
         GpuPlan.Shard shard;
         try {
             shard =
@@ -212,33 +262,52 @@ public final class GpuAllocator {
             return shard.onCpu();
         }
         long allowed = maxGpuBytes - reservedGpuBytes;
-        if (gpuUse.explicit() && shard.withGpuLayers(gpuUse.maxLayers()).gpuBytes() <= allowed) {
-            notices.accept(
-                    "%s: offloading %d layers of span %s, as requested"
-                            .formatted(names(gpus), gpuUse.maxLayers(), span));
-            return shard.withGpuLayers(gpuUse.maxLayers());
+        List<Gpu> used =
+                gpuUse.explicit() && (!gpuUse.cards().isEmpty() || dedicated(gpus).isEmpty())
+                        ? gpus
+                        : dedicated(gpus);
+        List<Budget> budgets = budgets(used, allowed);
+        if (gpuUse.explicit()) {
+            GpuPlan requested = shard.withGpuLayers(gpuUse.maxLayers(), budgets);
+            if (requested.gpuBytes() <= allowed) {
+                notices.accept(
+                        "%s: offloading %d layers of span %s, as requested"
+                                .formatted(names(used), requested.weights().gpuLayers() - 1, span));
+                return requested;
+            }
         }
-        List<Gpu> used = gpuUse.explicit() ? gpus : dedicated(gpus);
-        long budget = Math.min((long) (FILL_FRACTION * freeBytes(used)), allowed);
-        GpuPlan plan = shard.fit(budget, hostBytes - reservedHostBytes);
+        GpuPlan plan = shard.fit(budgets, hostBytes - reservedHostBytes);
         if (hasUnifiedMemory()
                 && plan.gpuBytes() + plan.hostBytes()
                         > hostBytes - reservedHostBytes - reservedGpuBytes) {
-            plan = shard.fit(budget, 0); // no room for wide batches
+            plan = shard.fit(budgets, 0); // no room for wide batches
         }
         int expertLayers = plan.weights().hostExpertLayers();
         notices.accept(
-                "%s: %s available, offloading %d layers of span %s%s"
+                "%s: %s available, offloading %d layers of span %s%s%s"
                         .formatted(
                                 names(used),
-                                ByteSizes.format(budget),
+                                ByteSizes.format(budgets.stream().mapToLong(Budget::bytes).sum()),
                                 Math.max(0, plan.weights().gpuLayers() - 1),
                                 span,
+                                describeShares(plan.weights().shares()),
                                 expertLayers == 0
                                         ? ""
                                         : "; the experts of %d stay in RAM"
                                                 .formatted(expertLayers)));
         return plan;
+    }
+
+    /** Empty for a single card. The output layer is not counted. */
+    private static String describeShares(List<WeightPlacement.Share> shares) {
+        return shares.size() < 2
+                ? ""
+                : shares.stream()
+                        .map(share ->
+                                (share.layers() - (share.equals(shares.getLast()) ? 1 : 0))
+                                        + " on "
+                                        + share.card().name())
+                        .collect(Collectors.joining(", ", " (", ")"));
     }
 
     /** Releases the memory of an unloaded shard. */

@@ -8,13 +8,18 @@ import coop.sahkar.proto.memory.LayerBytes;
 import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.worker.gguf.GgufFile;
 import coop.sahkar.worker.gguf.GgufTensor;
+import coop.sahkar.worker.llama.Gpu;
 import coop.sahkar.worker.llama.WeightPlacement;
+import coop.sahkar.worker.llama.WeightPlacement.Share;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.Collections;
 import java.util.List;
+import java.util.Optional;
 import java.util.regex.Pattern;
+import java.util.stream.IntStream;
 
 /**
  * How a shard is divided between GPU and host memory. All sizes come from {@link ModelFootprint}.
@@ -23,7 +28,11 @@ import java.util.regex.Pattern;
  * @param rows the most rows per batch
  */
 record GpuPlan(WeightPlacement weights, int rows, long gpuBytes, long hostBytes) {
+    private static final double OVERFILL_STEP = 1.1;
     private static final Pattern EXPERTS = Pattern.compile("\\." + WeightPlacement.EXPERT_TENSOR);
+
+    /** The memory that a plan may use on one card. */
+    record Budget(Gpu card, long bytes) {}
 
     /**
      * A shard that is to be placed.
@@ -53,18 +62,35 @@ record GpuPlan(WeightPlacement weights, int rows, long gpuBytes, long hostBytes)
          * attention and KV cache gain more from the GPU. Batches are wide if that costs no layer
          * its place on the GPU, and the host has room for them.
          */
-        GpuPlan fit(long gpuBudget, long hostBudget) {
-            GpuPlan narrow = fitWeights(gpuBudget, ShardBuffers.MAX_ROWS);
-            GpuPlan wide = fitWeights(gpuBudget, wideRows());
+        GpuPlan fit(List<Budget> cards, long hostBudget) {
+            GpuPlan narrow = fitWeights(cards, ShardBuffers.MAX_ROWS);
+            GpuPlan wide = fitWeights(cards, wideRows());
             return wide.weights.gpuLayers() == narrow.weights.gpuLayers()
                             && wide.hostBytes <= hostBudget
                     ? wide
                     : narrow;
         }
 
-        /** Plans for a number of layers that the donor has set, as llama.cpp counts them. */
-        GpuPlan withGpuLayers(int gpuLayers) {
-            return plan(Math.min(span.length(), gpuLayers - 1), 0, wideRows());
+        /**
+         * Plans for a number of layers that the donor has set. If the cards are too small, all are
+         * overfilled alike.
+         */
+        GpuPlan withGpuLayers(int layers, List<Budget> cards) {
+            for (double factor = 1; ; factor *= OVERFILL_STEP) {
+                double scale = factor;
+                List<Budget> larger =
+                        cards.stream()
+                                .map(budget ->
+                                        new Budget(
+                                                budget.card(),
+                                                (long) (Math.max(1, budget.bytes()) * scale)))
+                                .toList();
+                Optional<GpuPlan> plan =
+                        plan(larger, Math.min(span.length(), layers), 0, wideRows());
+                if (plan.isPresent()) {
+                    return plan.get();
+                }
+            }
         }
 
         /** A batch's hidden states must fit in one frame. */
@@ -75,31 +101,63 @@ record GpuPlan(WeightPlacement weights, int rows, long gpuBytes, long hostBytes)
             return fits ? ModelFootprint.GPU_ROWS : ShardBuffers.MAX_ROWS;
         }
 
-        private GpuPlan fitWeights(long gpuBudget, int rows) {
+        private GpuPlan fitWeights(List<Budget> cards, int rows) {
             int maxExpertLayers = expertBytes.max() > 0 ? span.length() : 0;
             for (int layers = span.length(); layers > 0; layers--) {
                 int from = layers == span.length() ? 0 : maxExpertLayers;
                 for (int expertLayers = from; expertLayers <= maxExpertLayers; expertLayers++) {
-                    GpuPlan plan = plan(layers, expertLayers, rows);
-                    if (plan.gpuBytes <= gpuBudget) {
-                        return plan;
+                    Optional<GpuPlan> plan = plan(cards, layers, expertLayers, rows);
+                    if (plan.isPresent()) {
+                        return plan.get();
                     }
                 }
             }
             return onCpu();
         }
 
-        private GpuPlan plan(int layers, int hostExpertLayers, int rows) {
-            long layerBytes = 0;
-            if (layers > 0) {
-                Span offloaded = new Span(span.end() - layers, span.end());
-                layerBytes =
-                        model.blockBytes().sum(offloaded)
-                                + model.cacheBytes(offloaded, kvCells, mode);
+        /** Returns the size on a GPU of each of the last layers, with its cache. */
+        private long[] layerBytes(int layers, int hostExpertLayers) {
+            return IntStream.range(span.length() - layers, span.length())
+                    .mapToLong(index -> {
+                        Span layer = new Span(span.first() + index, span.first() + index + 1);
+                        return model.blockBytes().sum(layer)
+                                + model.cacheBytes(layer, kvCells, mode)
+                                - (index < hostExpertLayers
+                                        ? expertBytes.sum(new Span(index, index + 1))
+                                        : 0);
+                    })
+                    .toArray();
+        }
+
+        /**
+         * Fills the cards in their order, each beside its own buffers; empty if they are too small.
+         */
+        private static List<Share> divide(
+                List<Budget> cards, long[] layers, long buffers, long outputBuffers) {
+            List<Share> shares = new ArrayList<>();
+            int next = 0;
+            for (Budget budget : cards) {
+                long rest = Arrays.stream(layers, next, layers.length).sum() + outputBuffers;
+                if (rest <= budget.bytes()) {
+                    shares.add(new Share(budget.card(), layers.length - next + 1, rest));
+                    return shares;
+                }
+                int first = next;
+                long bytes = buffers;
+                while (next < layers.length && bytes + layers[next] <= budget.bytes()) {
+                    bytes += layers[next++];
+                }
+                if (next > first) {
+                    shares.add(new Share(budget.card(), next - first, bytes));
+                }
             }
-            if (hostExpertLayers > span.length() - layers) {
-                layerBytes -= expertBytes.sum(new Span(span.length() - layers, hostExpertLayers));
-            }
+            return List.of();
+        }
+
+        private Optional<GpuPlan> plan(
+                List<Budget> cards, int layers, int hostExpertLayers, int rows) {
+            long[] sizes = layerBytes(layers, hostExpertLayers);
+            long layerBytes = Arrays.stream(sizes).sum();
             boolean tail = span.isTail(model.blockCount());
             boolean outputOnGpu = computesLogits && (tail || span.isHead());
             long outputBytes = outputOnGpu ? outputBytes(tail) : 0;
@@ -120,11 +178,22 @@ record GpuPlan(WeightPlacement weights, int rows, long gpuBytes, long hostBytes)
                             - layerBytes
                             - hostLogits
                             - (outputOnGpu && hasOwnOutput(tail) ? outputBytes : 0);
-            return new GpuPlan(
-                    new WeightPlacement(layers + 1, hostExpertLayers, outputOnGpu),
-                    rows,
-                    layerBytes + outputBytes + computeBytes,
-                    hostBytes);
+            Span withoutOutput = new Span(span.first(), Math.max(span.first() + 1, span.end() - 1));
+            List<Share> shares =
+                    divide(
+                            cards,
+                            sizes,
+                            model.computeBytes(withoutOutput, kvCells, rows),
+                            outputBytes + computeBytes);
+            return shares.isEmpty()
+                    ? Optional.empty()
+                    : Optional.of(
+                            new GpuPlan(
+                                    new WeightPlacement(
+                                            layers + 1, hostExpertLayers, outputOnGpu, shares),
+                                    rows,
+                                    shares.stream().mapToLong(Share::bytes).sum(),
+                                    hostBytes));
         }
 
         /** The size of the matrix that llama.cpp takes for the output. */

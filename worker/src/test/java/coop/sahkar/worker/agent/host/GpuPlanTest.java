@@ -9,9 +9,11 @@ import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.LayerBytes;
 import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.worker.agent.config.GpuOffload;
+import coop.sahkar.worker.llama.Gpu;
 import coop.sahkar.worker.llama.WeightPlacement;
 import java.util.Collections;
 import java.util.List;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
 class GpuPlanTest {
@@ -44,29 +46,31 @@ class GpuPlanTest {
 
     @Test
     void aShardThatFitsGoesToTheGpuWithWideBatches() {
-        GpuPlan plan = shard(WHOLE, 420 * MB).fit(AMPLE, AMPLE);
+        GpuPlan plan = shard(WHOLE, 420 * MB).fit(cards(AMPLE), AMPLE);
 
-        assertThat(plan.weights()).isEqualTo(new WeightPlacement(LAYERS + 1, 0, true));
+        assertThat(withoutShares(plan.weights()))
+                .isEqualTo(new WeightPlacement(LAYERS + 1, 0, true));
         assertThat(plan.rows()).isEqualTo(512);
     }
 
     @Test
     void expertsLeaveTheGpuBeforeAnyLayerDoes() {
-        GpuPlan plan = shard(WHOLE, 420 * MB).fit(7_000 * MB, AMPLE);
+        GpuPlan plan = shard(WHOLE, 420 * MB).fit(cards(7_000 * MB), AMPLE);
 
-        assertThat(plan.weights()).isEqualTo(new WeightPlacement(LAYERS + 1, 13, true));
+        assertThat(withoutShares(plan.weights()))
+                .isEqualTo(new WeightPlacement(LAYERS + 1, 13, true));
         assertThat(plan.hostBytes()).isGreaterThan(13 * 420 * MB);
     }
 
     @Test
     void aDenseModelOffloadsWholeLayers() {
-        assertThat(shard(WHOLE, 0).fit(7_000 * MB, AMPLE).weights())
+        assertThat(withoutShares(shard(WHOLE, 0).fit(cards(7_000 * MB), AMPLE).weights()))
                 .isEqualTo(new WeightPlacement(13 + 1, 0, true));
     }
 
     @Test
     void aHeadKeepsItsUnusedOutputMatrixOffTheGpu() {
-        GpuPlan plan = shard(new Span(0, 2), 0).fit(AMPLE, AMPLE);
+        GpuPlan plan = shard(new Span(0, 2), 0).fit(cards(AMPLE), AMPLE);
 
         assertThat(plan.weights().outputOnGpu()).isFalse();
         assertThat(plan.gpuBytes()).isBetween(900 * MB, 1_100 * MB);
@@ -74,7 +78,8 @@ class GpuPlanTest {
 
     @Test
     void batchesStayNarrowIfTheHostHasNoRoomForWideOnes() {
-        assertThat(shard(WHOLE, 0).fit(AMPLE, 800 * MB).rows()).isEqualTo(ShardBuffers.MAX_ROWS);
+        assertThat(shard(WHOLE, 0).fit(cards(AMPLE), 800 * MB).rows())
+                .isEqualTo(ShardBuffers.MAX_ROWS);
     }
 
     @Test
@@ -82,7 +87,7 @@ class GpuPlanTest {
         for (long expertBytes : List.of(0L, 420 * MB)) {
             for (Span span : List.of(WHOLE, new Span(0, 8), new Span(8, 16), new Span(16, 24))) {
                 for (long budget = 0; budget < 14_000 * MB; budget += 97 * MB) {
-                    GpuPlan plan = shard(span, expertBytes).fit(budget, AMPLE);
+                    GpuPlan plan = shard(span, expertBytes).fit(cards(budget), AMPLE);
 
                     assertThat(plan.gpuBytes()).isLessThanOrEqualTo(budget);
                     assertThat(plan.gpuBytes() + plan.hostBytes())
@@ -103,5 +108,99 @@ class GpuPlanTest {
                     .isInstanceOf(IllegalArgumentException.class)
                     .hasMessageContaining("off, auto, or a number of layers");
         }
+    }
+
+    private static List<GpuPlan.Budget> cards(long... bytes) {
+        return IntStream.range(0, bytes.length)
+                .mapToObj(i -> new GpuPlan.Budget(card("CUDA" + i, "RTX", ""), bytes[i]))
+                .toList();
+    }
+
+    private static Gpu card(String name, String product, String busId) {
+        return new Gpu(name, product, 0, 0, false, busId, 0);
+    }
+
+    private static WeightPlacement withoutShares(WeightPlacement weights) {
+        return new WeightPlacement(
+                weights.gpuLayers(), weights.hostExpertLayers(), weights.outputOnGpu());
+    }
+
+    /** Adds up each card's bytes anew, from the layers that llama.cpp would give it. */
+    @Test
+    void neitherOfTwoUnevenCardsOverflowsWhenExpertsStayInRam() {
+        for (long first = 1_000 * MB; first < 9_000 * MB; first += 530 * MB) {
+            for (long second = 100 * MB; second <= first; second += 410 * MB) {
+                List<GpuPlan.Budget> cards = cards(first, second);
+                GpuPlan plan = shard(WHOLE, 420 * MB).fit(cards, AMPLE);
+                int layer = LAYERS + 1 - plan.weights().gpuLayers();
+                for (WeightPlacement.Share share : plan.weights().shares()) {
+                    long bytes = MODEL.computeBytes(new Span(0, 1), CELLS, plan.rows());
+                    for (int end = layer + share.layers(); layer < end; layer++) {
+                        bytes +=
+                                layer == LAYERS
+                                        ? 600 * MB
+                                        : (layer < plan.weights().hostExpertLayers() ? 30 : 450)
+                                                        * MB
+                                                + 2048L * CELLS;
+                    }
+                    assertThat(bytes)
+                            .isLessThanOrEqualTo(
+                                    share.card().name().equals("CUDA0") ? first : second);
+                }
+                assertThat(layer).isEqualTo(LAYERS + 1);
+            }
+        }
+    }
+
+    @Test
+    void aSecondCardTakesFewButHeavyLayers() {
+        GpuPlan plan = shard(WHOLE, 420 * MB).fit(cards(5_000 * MB, 3_000 * MB), AMPLE);
+
+        assertThat(plan.weights().hostExpertLayers())
+                .isLessThan(
+                        shard(WHOLE, 420 * MB)
+                                .fit(cards(5_000 * MB), AMPLE)
+                                .weights()
+                                .hostExpertLayers());
+        assertThat(plan.weights().shares()).hasSize(2);
+        assertThat(plan.weights().shares().getLast().layers())
+                .as("by count it would be 9")
+                .isBetween(3, 6);
+    }
+
+    @Test
+    void aNumberOfLayersIsOffloadedAsGivenEvenIfTheCardsAreTooSmall() {
+        for (int layers : List.of(1, 20)) {
+            assertThat(shard(WHOLE, 0).withGpuLayers(layers, cards(MB, 0)).weights().gpuLayers())
+                    .as("llama.cpp counts the output layer too")
+                    .isEqualTo(layers + 1);
+        }
+    }
+
+    @Test
+    void aCardThatTwoBackendsListCountsOnce() {
+        List<Gpu> listed =
+                List.of(
+                        card("CUDA0", "RTX 3060", "0000:01:00.0"),
+                        card("CUDA1", "RTX 3060", "0000:02:00.0"),
+                        card("Vulkan0", "NVIDIA RTX 3060", "0000:01:00.0"),
+                        card("Vulkan1", "RTX 3060", ""),
+                        card("Vulkan2", "Radeon RX 7900", ""));
+
+        assertThat(Gpu.distinct(listed))
+                .extracting(Gpu::name)
+                .containsExactly("CUDA0", "CUDA1", "Vulkan2");
+        assertThat(listed)
+                .filteredOn(gpu -> gpu.isNamedBy("radeon") || gpu.isNamedBy("cuda1"))
+                .extracting(Gpu::name)
+                .containsExactly("CUDA1", "Vulkan2");
+    }
+
+    @Test
+    void adviceWithoutAGpuSuitsTheSystem() {
+        assertThat(GpuAllocator.gpuAdvice("Windows 11"))
+                .contains("maker's current driver")
+                .doesNotContain("/dev");
+        assertThat(GpuAllocator.gpuAdvice("Mac OS X")).contains("Apple silicon");
     }
 }
