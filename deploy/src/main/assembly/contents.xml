@@ -24,6 +24,13 @@
             <directory>target/younger</directory>
             <outputDirectory>lib</outputDirectory>
         </fileSet>
+        <fileSet>
+            <directory>src/main</directory>
+            <outputDirectory>lib</outputDirectory>
+            <includes>
+                <include>llama-archives.txt</include>
+            </includes>
+        </fileSet>
         <!-- llama.cpp, for the systems that the worker module was built for. -->
         <fileSet>
             <directory>${maven.multiModuleProjectDirectory}/worker/target/natives</directory>

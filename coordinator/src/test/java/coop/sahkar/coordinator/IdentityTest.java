@@ -51,6 +51,7 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.FutureTask;
 import java.util.stream.Stream;
 import javax.net.ssl.SSLContext;
+import javax.net.ssl.SSLParameters;
 import javax.net.ssl.SSLSocket;
 import javax.net.ssl.TrustManager;
 import org.junit.jupiter.api.Order;
@@ -306,6 +307,9 @@ class IdentityTest extends TlsCoordinatorTest {
     @Test
     void olderProtocolsAndPlainTextAreRefused() throws Exception {
         try (SSLSocket socket = connect("TLSv1.2")) {
+            SSLParameters likeANode = socket.getSSLParameters();
+            likeANode.setApplicationProtocols(new String[] {"h2"});
+            socket.setSSLParameters(likeANode);
             assertThatThrownBy(socket::startHandshake).isInstanceOf(IOException.class);
         }
         try (Socket socket = new Socket(InetAddress.getLoopbackAddress(), gateway.port())) {

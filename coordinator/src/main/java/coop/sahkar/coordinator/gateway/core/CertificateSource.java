@@ -33,6 +33,9 @@ public sealed interface CertificateSource {
         public static final URI LETS_ENCRYPT =
                 URI.create("https://acme-v02.api.letsencrypt.org/directory");
 
+        /** A file of this name in the folder makes the coordinator renew its certificate. */
+        public static final String RENEWAL_REQUEST = "renew";
+
         /** The CA's name, for messages. */
         public String caName() {
             return directory.equals(LETS_ENCRYPT) ? "Let's Encrypt" : directory.getAuthority();

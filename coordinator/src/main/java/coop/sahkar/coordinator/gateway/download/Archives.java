@@ -32,7 +32,7 @@ final class Archives implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(Archives.class);
 
     private static final String PROGRAM = "sahkar";
-    private static final List<String> PLATFORMS =
+    static final List<String> PLATFORMS =
             List.of("linux-x64", "linux-arm64", "mac-x64", "mac-arm64", "windows-x64");
     private static final int BUFFER_BYTES = 64 * 1024;
 

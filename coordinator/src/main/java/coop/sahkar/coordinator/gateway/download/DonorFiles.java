@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.download;
 
+import coop.sahkar.coordinator.common.LlamaArchive;
 import java.io.IOException;
 import java.nio.file.FileVisitOption;
 import java.nio.file.Files;
@@ -15,14 +16,15 @@ public final class DonorFiles {
     /** The file names of a donor's jars, one per line. The build derives them from the code. */
     public static final String JAR_LIST = "lib/donor-jars.txt";
 
-    private static final Pattern SCRIPTS_AND_LICENCES = Pattern.compile("LICENSE|NOTICE|bin/[^/]+");
+    private static final Pattern SCRIPTS_AND_LICENCES =
+            Pattern.compile("LICENSE|NOTICE|bin/[^/]+|" + Pattern.quote(LlamaArchive.LIST));
 
     /** The subfolder of a platform's llama.cpp that holds its GPU backends. */
     private static final String GPU_BACKENDS = "/cards/";
 
     private DonorFiles() {}
 
-    /** The launcher, the jars and the licences. */
+    /** The launcher, the jars, the licences and the list of llama.cpp's archives. */
     public static SortedMap<String, Path> program(Path distribution) throws IOException {
         SortedMap<String, Path> files =
                 list(distribution, "", 2, SCRIPTS_AND_LICENCES.asMatchPredicate());

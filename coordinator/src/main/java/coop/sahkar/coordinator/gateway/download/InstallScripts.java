@@ -69,6 +69,7 @@ record InstallScripts(String baseUrl, String authority) {
             return "& ([scriptblock]::Create((irm %s)))%s".formatted(url, token);
         }
         return ("$s = (curl.exe -fsSk %s) -join \"`n\";"
+                        + " if ($LASTEXITCODE) { throw 'The pool cannot be reached; see the error above.' };"
                         + " if ((Get-FileHash -InputStream ([IO.MemoryStream][Text.Encoding]::UTF8.GetBytes($s))).Hash"
                         + " -ne '%s') { throw 'Wrong checksum: get a new command from the pool.' };"
                         + " & ([scriptblock]::Create($s))%s")

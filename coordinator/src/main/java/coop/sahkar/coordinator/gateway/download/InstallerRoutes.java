@@ -39,6 +39,7 @@ public final class InstallerRoutes {
     private final BooleanSupplier trusted;
     private final String version;
     private final Archives archives;
+    private final LlamaMirror llama;
     private final ArchiveSender sender = new ArchiveSender();
 
     private InstallerRoutes(
@@ -51,6 +52,7 @@ public final class InstallerRoutes {
         this.trusted = trusted;
         version = source.version();
         archives = new Archives(source);
+        llama = new LlamaMirror(source, pool.time());
     }
 
     /**
@@ -73,8 +75,17 @@ public final class InstallerRoutes {
         get(builder, "/install.ps1", (_, _) -> text(routes.scripts().powershell()));
         get(builder, "/download/manifest", (context, _) -> routes.manifest(context));
         get(builder, "/download/{file}", (context, _) -> routes.download(context));
+        get(
+                builder,
+                "/download/llama/{release}/{file}",
+                (context, _) -> routes.downloadLlama(context));
         builder.serverListener(
-                ServerListener.builder().whenStopping(_ -> routes.archives.close()).build());
+                ServerListener.builder()
+                        .whenStopping(_ -> {
+                            routes.archives.close();
+                            routes.llama.close();
+                        })
+                        .build());
     }
 
     private static void get(ServerBuilder builder, String path, HttpService service) {
@@ -88,7 +99,9 @@ public final class InstallerRoutes {
         InstallScripts scripts = scripts();
         boolean isTrusted = trusted.getAsBoolean();
         ObjectNode body = Json.object().put("version", version);
-        archives.platforms().forEach(body.putArray("platforms")::add);
+        Archives.PLATFORMS.stream()
+                .filter(name -> archives.platforms().contains(name) || llama.offers(name))
+                .forEach(body.putArray("platforms")::add);
         body.put("sh", scripts.shCommand(isTrusted));
         body.put("powershell", scripts.powershellCommand(isTrusted));
         return Json.response(200, body);
@@ -131,6 +144,12 @@ public final class InstallerRoutes {
                                 found.map(archive -> sender.send(context, archive))
                                         .orElseGet(InstallerRoutes::notFound))
                         .exceptionally(_ -> packingFailed()));
+    }
+
+    private HttpResponse downloadLlama(ServiceRequestContext context) {
+        context.setRequestTimeout(TimeoutMode.SET_FROM_NOW, TIMEOUT);
+        String path = context.pathParam("release") + "/" + context.pathParam("file");
+        return HttpResponse.of(llama.respond(path, archive -> sender.send(context, archive)));
     }
 
     private static HttpResponse notFound() {

@@ -1,11 +1,13 @@
 package coop.sahkar.coordinator.gateway.tls;
 
+import com.google.common.net.InetAddresses;
 import coop.sahkar.coordinator.gateway.core.CertificateSource.Acme;
 import coop.sahkar.coordinator.gateway.tls.AcmeStore.Issued;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.PublicCertificateReply;
 import coop.sahkar.proto.v1.PublicCertificateRequest;
 import java.io.IOException;
+import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.regex.Pattern;
@@ -15,7 +17,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Obtains a certificate from an ACME CA, and renews it after two thirds of its lifetime.
+ * Obtains a certificate from an ACME CA, and renews it when the CA's renewal information or the
+ * operator asks for that, and at the latest after two thirds of its lifetime, or half of a short
+ * one.
  *
  * <p>The coordinators behind one name share one certificate, because CAs limit duplicates. One that
  * needs a certificate first asks the others for theirs, and orders only if none has a current one.
@@ -36,6 +40,9 @@ final class AcmeCertificates implements CertificateProvider {
                     "[^.]+|.*\\.(localhost|local|internal|test|invalid|example|arpa|lan|home)"
                             + "|(.*\\.)?example\\.(com|net|org)");
 
+    private static final Duration SHORT_LIFETIME = Duration.ofDays(10);
+    static final Duration RENEWAL_INFO_INTERVAL = Duration.ofHours(6);
+
     private final Acme config;
     private final AcmeStore store;
     private final ChallengeResponder responder;
@@ -47,6 +54,8 @@ final class AcmeCertificates implements CertificateProvider {
     private volatile @Nullable String saveProblem;
     private volatile boolean ordering;
     private int failures;
+    private Instant suggestedRenewal = Instant.MAX;
+    private Instant nextRenewalInfoAt = Instant.MIN;
 
     AcmeCertificates(Acme config, ChallengeResponder responder, CertificatePeers peers, Time time) {
         this.config = config;
@@ -56,6 +65,7 @@ final class AcmeCertificates implements CertificateProvider {
         this.time = time;
         this.issued = store.load().orElse(null);
         if (config.directory().equals(Acme.LETS_ENCRYPT)
+                && !InetAddresses.isInetAddress(config.host())
                 && PRIVATE_NAME.matcher(config.host()).matches()) {
             failure =
                     new AcmeFailure(
@@ -67,6 +77,10 @@ final class AcmeCertificates implements CertificateProvider {
 
     @Override
     public void refresh() throws InterruptedException {
+        pollRenewalInfo();
+        if (store.takeRenewalRequest()) {
+            suggestedRenewal = Instant.MIN;
+        }
         if (isDue()) {
             renew();
         }
@@ -76,9 +90,26 @@ final class AcmeCertificates implements CertificateProvider {
         }
     }
 
+    private void pollRenewalInfo() throws InterruptedException {
+        Issued current = issued;
+        if (current == null || isDue() || time.now().isBefore(nextRenewalInfoAt)) {
+            return;
+        }
+        nextRenewalInfoAt = time.now().plus(RENEWAL_INFO_INTERVAL);
+        try {
+            suggestedRenewal =
+                    new AcmeClient(config, time)
+                            .suggestedRenewal(store.accountKey(), current.certificate().leaf())
+                            .orElse(Instant.MAX);
+        } catch (AcmeException | IOException | RuntimeException e) {
+            LOG.info("The CA's renewal information cannot be read: {}", e.toString());
+        }
+    }
+
     private boolean isDue() {
         Issued current = issued;
         return current == null
+                || !time.now().isBefore(suggestedRenewal)
                 || !time.now().isBefore(current.renewAt())
                 || !time.now().isBefore(current.certificate().expiresAt());
     }
@@ -135,7 +166,13 @@ final class AcmeCertificates implements CertificateProvider {
             String pem = new AcmeClient(config, time).order(store.accountKey(), this::publish);
             ServerCertificate certificate = ServerCertificate.parse(pem, pem);
             // Counted on this clock, so that skew against the CA cannot cause a renewal loop.
-            Instant renewAt = time.now().plusSeconds(certificate.lifetime().toSeconds() * 2 / 3);
+            Duration lifetime = certificate.lifetime();
+            Instant renewAt =
+                    time.now()
+                            .plusSeconds(
+                                    lifetime.compareTo(SHORT_LIFETIME) < 0
+                                            ? lifetime.toSeconds() / 2
+                                            : lifetime.toSeconds() * 2 / 3);
             install(new Issued(certificate, pem, renewAt));
         } catch (AcmeException
                 | IOException
@@ -159,6 +196,9 @@ final class AcmeCertificates implements CertificateProvider {
         save(newer);
         failure = null;
         failures = 0;
+        suggestedRenewal = Instant.MAX;
+        // Not at once, so that a CA that wants every certificate renewed causes no loop.
+        nextRenewalInfoAt = time.now().plus(RENEWAL_INFO_INTERVAL);
         issued = newer;
     }
 

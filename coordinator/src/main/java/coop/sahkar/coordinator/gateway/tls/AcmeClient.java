@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.tls;
 
+import com.google.common.net.InetAddresses;
 import coop.sahkar.coordinator.gateway.core.CertificateSource.Acme;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.PublicTrust;
@@ -10,6 +11,7 @@ import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.security.KeyPair;
 import java.security.KeyPairGenerator;
+import java.security.cert.X509Certificate;
 import java.security.spec.ECGenParameterSpec;
 import java.time.Duration;
 import java.time.Instant;
@@ -20,18 +22,21 @@ import org.shredzone.acme4j.AccountBuilder;
 import org.shredzone.acme4j.Authorization;
 import org.shredzone.acme4j.Login;
 import org.shredzone.acme4j.Order;
+import org.shredzone.acme4j.OrderBuilder;
 import org.shredzone.acme4j.PollableResource;
 import org.shredzone.acme4j.Problem;
+import org.shredzone.acme4j.RenewalInfo;
 import org.shredzone.acme4j.Session;
 import org.shredzone.acme4j.Status;
 import org.shredzone.acme4j.challenge.TlsAlpn01Challenge;
 import org.shredzone.acme4j.connector.NetworkSettings;
+import org.shredzone.acme4j.connector.Resource;
 import org.shredzone.acme4j.exception.AcmeException;
 import org.shredzone.acme4j.exception.AcmeServerException;
 import org.shredzone.acme4j.provider.GenericAcmeProvider;
 import org.shredzone.acme4j.util.KeyPairUtils;
 
-/** Runs one ACME order (RFC 8555) with the TLS-ALPN-01 challenge. */
+/** Runs ACME orders (RFC 8555) with the TLS-ALPN-01 challenge, and reads renewal information. */
 final class AcmeClient {
     /** The longest wait for the CA to validate a challenge, or to issue a certificate. */
     static final Duration STEP_TIMEOUT = Duration.ofMinutes(2);
@@ -39,6 +44,9 @@ final class AcmeClient {
     private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(30);
     private static final long FIRST_POLL_MILLIS = 250;
     private static final long MAX_POLL_MILLIS = 10_000;
+
+    /** Let's Encrypt certifies IP addresses only under this profile. */
+    private static final String IP_PROFILE = "shortlived";
 
     /** Makes a challenge's response available wherever the CA may connect. */
     interface ChallengePublisher {
@@ -68,6 +76,54 @@ final class AcmeClient {
     /** Accepts the CA's terms of service, and returns a new key and its chain in PEM. */
     String order(KeyPair accountKey, ChallengePublisher challenges)
             throws AcmeException, IOException, InterruptedException {
+        return inSession(session -> {
+            OrderBuilder request =
+                    login(session, accountKey)
+                            .newOrder()
+                            .identifier(ChallengeResponder.identifier(config.host()));
+            if (InetAddresses.isInetAddress(config.host())
+                    && session.getMetadata().isProfileAllowed(IP_PROFILE)) {
+                request.profile(IP_PROFILE);
+            }
+            Order order = request.create();
+            for (Authorization authorization : order.getAuthorizations()) {
+                authorize(authorization, challenges);
+            }
+            return finish(order);
+        });
+    }
+
+    /**
+     * Returns a time in the window in which the CA wants a certificate renewed (RFC 9773); empty if
+     * the CA gives no renewal information.
+     */
+    Optional<Instant> suggestedRenewal(KeyPair accountKey, X509Certificate certificate)
+            throws AcmeException, IOException, InterruptedException {
+        return inSession(session -> {
+            if (session.resourceUrlOptional(Resource.RENEWAL_INFO).isEmpty()) {
+                return Optional.empty();
+            }
+            // The request is not signed, so the account's URL is never used.
+            RenewalInfo info =
+                    new Login(config.directory().toURL(), accountKey, session)
+                            .bindRenewalInfo(certificate);
+            var _ = info.fetch();
+            Instant start = info.getSuggestedWindowStart();
+            long seconds =
+                    Math.max(1, Duration.between(start, info.getSuggestedWindowEnd()).toSeconds());
+            // The serial number is random, and gives the same time at every poll.
+            return Optional.of(
+                    start.plusSeconds(
+                            Math.floorMod(certificate.getSerialNumber().longValue(), seconds)));
+        });
+    }
+
+    private interface Exchange<T> {
+        T run(Session session) throws AcmeException, IOException, InterruptedException;
+    }
+
+    private <T> T inSession(Exchange<T> exchange)
+            throws AcmeException, IOException, InterruptedException {
         Path roots = config.roots();
         PublicTrust trust = roots == null ? PublicTrust.system() : PublicTrust.including(roots);
         Duration timeout = REQUEST_TIMEOUT.multipliedBy(time.timeoutFactor());
@@ -88,11 +144,7 @@ final class AcmeClient {
                                 }
                             });
             session.networkSettings().setTimeout(timeout);
-            Order order = login(session, accountKey).newOrder().domain(config.host()).create();
-            for (Authorization authorization : order.getAuthorizations()) {
-                authorize(authorization, challenges);
-            }
-            return finish(order);
+            return exchange.run(session);
         } finally {
             http.shutdownNow();
         }

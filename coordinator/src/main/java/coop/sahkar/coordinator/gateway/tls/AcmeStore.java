@@ -79,6 +79,11 @@ final class AcmeStore {
         return key;
     }
 
+    /** True, once, if the operator has asked for a renewal. */
+    boolean takeRenewalRequest() {
+        return config.folder().resolve(Acme.RENEWAL_REQUEST).toFile().delete();
+    }
+
     private static String read(Path file) throws IOException {
         return new String(PrivateFiles.read(file), StandardCharsets.UTF_8);
     }

@@ -1,11 +1,15 @@
 package coop.sahkar.coordinator.gateway.tls;
 
+import com.google.common.net.InetAddresses;
 import coop.sahkar.proto.time.Time;
 import io.netty.handler.ssl.SslContext;
 import io.netty.handler.ssl.SslContextBuilder;
 import java.io.IOException;
+import java.net.InetAddress;
 import java.security.KeyPair;
 import java.security.cert.X509Certificate;
+import java.util.HexFormat;
+import java.util.List;
 import org.jspecify.annotations.Nullable;
 import org.shredzone.acme4j.Identifier;
 import org.shredzone.acme4j.challenge.TlsAlpn01Challenge;
@@ -35,14 +39,33 @@ final class ChallengeResponder {
     void respond(String host, byte[] validation) throws IOException {
         KeyPair key = KeyPairUtils.createKeyPair(RSA_BITS); // the library signs only with RSA
         X509Certificate certificate =
-                CertificateUtils.createTlsAlpn01Certificate(key, Identifier.dns(host), validation);
+                CertificateUtils.createTlsAlpn01Certificate(key, identifier(host), validation);
         SslContext context =
                 ServerContexts.build(
                         SslContextBuilder.forServer(key.getPrivate(), certificate)
                                 .protocols(ServerContexts.PUBLIC_VERSIONS),
                         PROTOCOL);
         long lifetime = time.stretch(2 * AcmeClient.STEP_TIMEOUT.toMillis());
-        pending = new Pending(host, context, time.monotonicMillis() + lifetime);
+        pending = new Pending(serverName(host), context, time.monotonicMillis() + lifetime);
+    }
+
+    static Identifier identifier(String host) {
+        return InetAddresses.isInetAddress(host) ? Identifier.ip(host) : Identifier.dns(host);
+    }
+
+    /** For an IP address, the CA sends its reverse DNS name as SNI (RFC 8738, section 6). */
+    static String serverName(String host) {
+        if (!InetAddresses.isInetAddress(host)) {
+            return host;
+        }
+        InetAddress address = InetAddresses.forString(host);
+        boolean ipv4 = address.getAddress().length == Integer.BYTES;
+        List<String> labels =
+                List.of(
+                        ipv4
+                                ? address.getHostAddress().split("\\.", -1)
+                                : HexFormat.of().formatHex(address.getAddress()).split("", 0));
+        return String.join(".", labels.reversed()) + (ipv4 ? ".in-addr.arpa" : ".ip6.arpa");
     }
 
     /** Returns the context that proves control of a name; null if it has no pending challenge. */

@@ -86,4 +86,9 @@ record ClientHello(String serverName, List<String> protocols, List<Integer> vers
     boolean offersHttp1() {
         return protocols.contains(ApplicationProtocolNames.HTTP_1_1);
     }
+
+    /** True if the client has neither ALPN nor TLS 1.3, as some HTTP clients of Windows 10. */
+    boolean isOldHttpClient() {
+        return protocols.isEmpty() && !versions.contains(TLS_1_3);
+    }
 }

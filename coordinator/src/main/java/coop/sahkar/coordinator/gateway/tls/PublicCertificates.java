@@ -37,7 +37,8 @@ import org.slf4j.LoggerFactory;
  * ALPN acme-tls/1                   the challenge  1.2, 1.3   not requested
  * from a node                       the pool's     1.3        optional
  * SNI in the public certificate     the public one 1.2, 1.3   not requested
- * ALPN with http/1.1                the pool's     1.3        not requested
+ * ALPN with http/1.1                the pool's     1.2, 1.3   not requested
+ * no ALPN and no TLS 1.3            the pool's     1.2        not requested
  * any other                         the pool's     1.3        optional
  * </pre>
  *
@@ -91,7 +92,8 @@ public final class PublicCertificates implements MeterBinder, AutoCloseable {
     private static SslContext poolContext(NodeTls tls) {
         try {
             return ServerContexts.http(
-                    SslContextBuilder.forServer(tls.keyManager()).protocols(NodeTls.PROTOCOL));
+                    SslContextBuilder.forServer(tls.keyManager())
+                            .protocols(ServerContexts.PUBLIC_VERSIONS));
         } catch (SSLException e) {
             throw new IllegalStateException("this JVM does not support " + NodeTls.PROTOCOL, e);
         }
@@ -207,7 +209,7 @@ public final class PublicCertificates implements MeterBinder, AutoCloseable {
         if (certificate != null && certificate.covers(name)) {
             return certificate.context();
         }
-        return hello.offersHttp1() ? poolContext : null;
+        return hello.offersHttp1() || hello.isOldHttpClient() ? poolContext : null;
     }
 
     private static boolean isIpAddress(String host) {

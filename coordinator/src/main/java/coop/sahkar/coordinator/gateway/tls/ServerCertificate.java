@@ -131,6 +131,10 @@ final class ServerCertificate {
                         other -> other.equalsIgnoreCase(name) || other.equalsIgnoreCase(wildcard));
     }
 
+    X509Certificate leaf() {
+        return leaf;
+    }
+
     List<String> hosts() {
         return hosts;
     }

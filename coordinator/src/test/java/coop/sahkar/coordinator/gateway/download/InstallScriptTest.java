@@ -15,6 +15,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Stream;
@@ -146,6 +147,40 @@ class InstallScriptTest {
     }
 
     @Test
+    void theScriptMatchesNamesInTheCLocaleAndTheWorkerGetsTheUsersOwn() throws Exception {
+        release("echo \"$1 in $LC_ALL\"");
+
+        Run run =
+                sh(
+                        "export LC_ALL=tr_TR.UTF-8; "
+                                + scripts.shCommand(false).replace("{token}", "sahkar-join-x"));
+
+        assertThat(run.output()).contains("worker in C\n").endsWith("worker in tr_TR.UTF-8\n");
+    }
+
+    @Test
+    void aMacGetsALaunchAgentIfItsSystemIsNewEnough() throws Exception {
+        writeScript(
+                folder.resolve("tools/uname"),
+                "if [ $1 = -s ]; then echo Darwin; else echo arm64; fi");
+        writeScript(folder.resolve("tools/sw_vers"), "echo 13.2.1");
+        assertNothingInstalled(install(" --service"), "needs macOS 13.3 or later");
+
+        writeScript(folder.resolve("tools/sw_vers"), "echo 26.1");
+        assertThat(install(" --service").output()).endsWith("first service install worker\n");
+    }
+
+    @Test
+    void aHomeFolderFromWhichJavaCannotRunIsRefusedAtOnce() throws Exception {
+        for (String name : List.of("a:b", "hello!")) {
+            String line = scripts.shCommand(false).replace("{token}", "sahkar-join-x");
+            assertThat(sh("export HOME=\"$HOME/%s\"; %s".formatted(name, line)).output())
+                    .contains("Java cannot run from");
+        }
+        assertThat(home()).isEmptyDirectory();
+    }
+
+    @Test
     void aBusyPoolIsWaitedFor() throws Exception {
         fault = Fault.BUSY;
         assertThat(install(" --no-start").output()).contains("The pool is busy", "is installed.");
@@ -195,7 +230,11 @@ class InstallScriptTest {
         releases.add(
                 new Archives(
                         new DownloadSource(
-                                distribution, folder, distribution.resolve("cache"), "1.0")));
+                                distribution,
+                                folder,
+                                distribution.resolve("cache"),
+                                "1.0",
+                                Optional.empty())));
     }
 
     private static void writeScript(Path file, String body) throws IOException {

@@ -5,20 +5,27 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
+import com.sun.net.httpserver.HttpServer;
 import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.coordinator.gateway.core.CertificateSource.Acme;
 import coop.sahkar.coordinator.gateway.tls.CertificateStatus.Source;
 import coop.sahkar.testing.Pebble;
 import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.net.URI;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.security.cert.X509Certificate;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -164,5 +171,67 @@ class AcmeTest {
             assertThat(awaitCertificate(other, 2, NAME)).isEqualTo(renewed);
         }
         assertThat(pebble.orders()).isEqualTo(2);
+    }
+
+    @Test
+    void anIpAddressGetsACertificateAndTheOperatorCanHaveItRenewed() throws Exception {
+        serve(node, "127.0.0.1");
+        node.startCertificates();
+        X509Certificate first = awaitCertificate(node, 1, "127.0.0.1");
+
+        Files.createFile(node.data.resolve("acme").resolve(Acme.RENEWAL_REQUEST));
+        node.time.jump(REFRESH);
+
+        assertThat(awaitCertificate(node, 2, "127.0.0.1")).isNotEqualTo(first);
+        assertThat(pebble.orders()).isEqualTo(2);
+    }
+
+    /** This release of Pebble has no renewal information, so a server in front of it adds that. */
+    @Test
+    void renewalFollowsTheCasRenewalInformation() throws Exception {
+        HttpServer front =
+                HttpServer.create(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), 0);
+        String base = "http://127.0.0.1:" + front.getAddress().getPort();
+        String directory =
+                pebble.directoryJson()
+                        .replaceFirst("\\{", "{\"renewalInfo\": \"%s/info\",".formatted(base));
+        Instant now = node.time.now();
+        String window =
+                "{\"suggestedWindow\": {\"start\": \"%s\", \"end\": \"%s\"}}"
+                        .formatted(now.plus(Duration.ofDays(2)), now.plus(Duration.ofDays(3)));
+        AtomicInteger polls = new AtomicInteger();
+        front.createContext(
+                "/",
+                exchange -> {
+                    try (exchange) {
+                        boolean info = exchange.getRequestURI().getPath().startsWith("/info/");
+                        exchange.getResponseHeaders().set("Content-Type", "application/json");
+                        exchange.sendResponseHeaders(200, 0);
+                        exchange.getResponseBody()
+                                .write(
+                                        (info ? window : directory)
+                                                .getBytes(StandardCharsets.UTF_8));
+                        polls.addAndGet(info ? 1 : 0);
+                    }
+                });
+        front.start();
+        AutoCloseable _ = own(() -> front.stop(0));
+        node.serve(
+                NAME,
+                new Acme(
+                        NAME,
+                        URI.create(base),
+                        pebble.directoryRoot(),
+                        null,
+                        node.data.resolve("acme")));
+        node.startCertificates();
+        X509Certificate first = awaitCertificate(node, 1, NAME);
+
+        node.time.jump(AcmeCertificates.RENEWAL_INFO_INTERVAL);
+        await().until(() -> polls.get() == 1);
+        assertThat(pebble.orders()).isEqualTo(1);
+        node.time.jump(Duration.ofDays(3));
+
+        assertThat(awaitCertificate(node, 2, NAME)).isNotEqualTo(first);
     }
 }

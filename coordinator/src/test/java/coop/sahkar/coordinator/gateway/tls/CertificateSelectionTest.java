@@ -153,11 +153,13 @@ class CertificateSelectionTest {
     }
 
     @Test
-    void otherNamesGetThePoolsCertificateWithTls13Only() throws Exception {
+    void otherNamesGetThePoolsCertificateAndOnlyHttpClientsMayUseTls12() throws Exception {
         assertThat(node.browse("127.0.0.1", node.poolCa()))
                 .isEqualTo(nodeTls().credentials().certificate());
-        assertThatThrownBy(() ->
-                        node.connect("127.0.0.1", node.poolCa(), List.of("TLSv1.2"), "http/1.1"))
+        node.connect("127.0.0.1", node.poolCa(), List.of("TLSv1.2"), "http/1.1")
+                .close(); // Windows 10
+        node.connect("127.0.0.1", node.poolCa(), List.of("TLSv1.2")).close();
+        assertThatThrownBy(() -> node.connect("127.0.0.1", node.poolCa(), List.of("TLSv1.2"), "h2"))
                 .isInstanceOf(SSLException.class);
     }
 
@@ -232,6 +234,17 @@ class CertificateSelectionTest {
                     new InetSocketAddress(InetAddress.getLoopbackAddress(), server.port());
             assertThatThrownBy(() -> RedirectServer.start(taken, "", time))
                     .isInstanceOf(IOException.class);
+        }
+    }
+
+    @Test
+    void anInvitationLinkWithAnEscapedHashLeadsToThePage() throws Exception {
+        assertThat(node.get(files.chain(), "/invite/")).contains("location: /invite\r\n");
+        for (String path :
+                List.of("/invite%23ab-c._d", "/invite/%2523ab-c._d%29?utm_source=mail")) {
+            assertThat(node.get(files.chain(), path))
+                    .startsWith("HTTP/1.1 303")
+                    .contains("location: /invite#ab-c._d\r\n");
         }
     }
 }

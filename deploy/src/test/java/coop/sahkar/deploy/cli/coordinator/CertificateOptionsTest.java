@@ -35,7 +35,24 @@ class CertificateOptionsTest {
     }
 
     @Test
-    void acmeIsTheDefaultForDnsNamesOnly() {
+    void aNewPoolAtAPublicIpAddressGetsAcmeAndAnExistingOneMustAsk() {
+        PublicAddress address = new PublicAddress("203.0.113.7", 443);
+        assertThat(CertificateOptions.source(folder, address)).isEqualTo(new PoolCa());
+        for (PublicAddress founded :
+                List.of(
+                        new PublicAddress("192.168.1.7", 443),
+                        new PublicAddress("203.0.113.7", 8443),
+                        address)) {
+            CertificateOptions options = parse();
+            options.setDefaultsOfNewPool(founded);
+            options.save(folder);
+            assertThat(CertificateOptions.source(folder, founded) instanceof Acme)
+                    .isEqualTo(founded.equals(address));
+        }
+    }
+
+    @Test
+    void acmeIsTheDefaultForDnsNames() {
         assertThat(start())
                 .isEqualTo(
                         new Acme(

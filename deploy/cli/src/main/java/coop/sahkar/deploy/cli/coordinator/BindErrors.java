@@ -40,6 +40,10 @@ final class BindErrors {
         return text.append("\n  - Use another port: --public ")
                 .append(otherAddress)
                 .append(
+                        address.port() == PublicAddress.HTTPS_PORT
+                                ? "\n    The pool then gets no public certificate, because CAs validate only on port 443."
+                                : "")
+                .append(
                         "\n  - Forward port %d to port %d in your router or proxy, and add: --listen 0.0.0.0:%d"
                                 .formatted(address.port(), other, other))
                 .toString();

@@ -11,6 +11,7 @@ import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.FileErrors;
 import coop.sahkar.proto.tls.PrivateFiles;
 import coop.sahkar.proto.tls.PublicTrust;
+import coop.sahkar.proto.web.EnvProxySelector;
 import java.io.IOException;
 import java.io.Reader;
 import java.io.StringWriter;
@@ -45,7 +46,7 @@ final class CertificateOptions {
     @Option(
             names = "--acme",
             description =
-                    "Get and renew a certificate for the --public name from an ACME CA, which connects to port 443. This accepts the CA's terms of service. It is the default for a DNS name; pass it to undo --no-acme or --tls-cert.")
+                    "Get and renew a certificate for the --public address from an ACME CA, which connects to port 443. This accepts the CA's terms of service. It is the default for a DNS name, and for a new pool at a public IP address; pass it to undo --no-acme or --tls-cert.")
     private boolean acme;
 
     @Option(
@@ -110,8 +111,12 @@ final class CertificateOptions {
                     "%s needs a pool with certificates: create one with 'sahkar coordinator init', or add them with 'sahkar identity init'."
                             .formatted(files ? "--tls-cert" : "--redirect-port"));
         }
-        if (requestsAcme() && !hasDnsName(address)) {
-            throw usage("ACME needs a DNS name: add --public NAME, such as pool.example.org.");
+        if (requestsAcme()
+                && !(hasDnsName(address)
+                        || hasGlobalAddress(address)
+                        || (address != null && directory != null))) {
+            throw usage(
+                    "ACME needs a DNS name or a public IP address: add --public NAME, such as pool.example.org.");
         }
         if (files) {
             checkFiles(address);
@@ -161,6 +166,38 @@ final class CertificateOptions {
 
     private static boolean hasDnsName(@Nullable PublicAddress address) {
         return address != null && !InetAddresses.isInetAddress(address.host());
+    }
+
+    private static boolean hasGlobalAddress(@Nullable PublicAddress address) {
+        return address != null
+                && !hasDnsName(address)
+                && EnvProxySelector.isGlobal(InetAddresses.forString(address.host()));
+    }
+
+    /**
+     * Makes ACME the default of a new pool at a public IP address. An existing one must ask for it,
+     * because its clients trust only the pool's own CA.
+     */
+    void setDefaultsOfNewPool(@Nullable PublicAddress address) {
+        acme |=
+                !noAcme
+                        && chain == null
+                        && address != null
+                        && address.port() == PublicAddress.HTTPS_PORT
+                        && hasGlobalAddress(address);
+    }
+
+    /** Asks the coordinator of a data folder to renew; false if it has no certificate from ACME. */
+    static boolean requestRenewal(Path folder) throws IOException {
+        Path acmeFolder = folder.resolve(ACME_FOLDER);
+        Properties saved = read(folder);
+        if (!Files.isDirectory(acmeFolder)
+                || saved.containsKey(CHAIN)
+                || OFF.equals(saved.getProperty(ACME))) {
+            return false;
+        }
+        Files.write(acmeFolder.resolve(Acme.RENEWAL_REQUEST), new byte[0]);
+        return true;
     }
 
     /** Saves the options on the command line over those of earlier starts. */
@@ -221,7 +258,8 @@ final class CertificateOptions {
         if (saved.containsKey(CHAIN) && saved.containsKey(KEY)) {
             return new PemFiles(Path.of(saved.getProperty(CHAIN)), Path.of(saved.getProperty(KEY)));
         }
-        if (address == null || !hasDnsName(address) || OFF.equals(saved.getProperty(ACME))) {
+        if (address == null
+                || OFF.equals(saved.getProperty(ACME, hasDnsName(address) ? "on" : OFF))) {
             return new CertificateSource.PoolCa();
         }
         return new Acme(

@@ -38,6 +38,7 @@ import picocli.CommandLine.Parameters;
             CoordinatorCommand.Status.class,
             CoordinatorCommand.Transfer.class,
             CoordinatorCommand.Remove.class,
+            RenewCommand.class,
             BackupCommand.class,
             RestoreCommand.class,
         },

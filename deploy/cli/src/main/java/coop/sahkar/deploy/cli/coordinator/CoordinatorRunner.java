@@ -9,6 +9,7 @@ import coop.sahkar.coordinator.LastKnownMembership;
 import coop.sahkar.coordinator.alerts.AlertLoop;
 import coop.sahkar.coordinator.alerts.Webhook;
 import coop.sahkar.coordinator.common.CoordinatorException;
+import coop.sahkar.coordinator.common.LlamaArchive;
 import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.core.DownloadSource;
 import coop.sahkar.coordinator.gateway.core.GatewayException;
@@ -270,6 +271,7 @@ public final class CoordinatorRunner {
         }
         createCooperative(name, defaultId, note);
         try {
+            certificates.setDefaultsOfNewPool(addresses().publicAddress());
             // An interrupted start must resume as a public pool, which is closed.
             certificates.save(dataPath());
             SavedPublicAddress.write(dataPath(), addresses().publicAddress());
@@ -557,7 +559,12 @@ public final class CoordinatorRunner {
         return home == null
                 ? null
                 : new DownloadSource(
-                        home, javaHome, folder.resolve("downloads"), VersionCommand.software());
+                        home,
+                        javaHome,
+                        folder.resolve("downloads"),
+                        VersionCommand.software(),
+                        LlamaArchive.mirror(
+                                System.getenv().getOrDefault(LlamaArchive.MIRROR_VARIABLE, "")));
     }
 
     private CoordinatorOptions options(
