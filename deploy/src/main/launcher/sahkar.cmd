@@ -12,8 +12,13 @@ if errorlevel 1 goto without_java
 
 set "memory=-Xmx512m -Djava.util.concurrent.ForkJoinPool.common.parallelism=32"
 if "%~1"=="worker" set "memory=-Xms32m -Xmx128m -Xmn8m -XX:MaxDirectMemorySize=96m -XX:ReservedCodeCacheSize=48m -Xss512k"
+rem Direct links share one port between several sockets.
+if "%~1"=="worker" set "memory=%memory% -Dsun.net.useExclusiveBind=false"
+rem Java loads DLLs only from paths in the ANSI code page, and the user's temporary folder may not be one.
+set "libraries="
+if exist "%home%\archives" set libraries="-Djna.tmpdir=%home%\tmp"
 set "CLASSPATH=%home%\lib\*"
-"%java%" -XX:+UseSerialGC %memory% --enable-native-access=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow "-Dsahkar.home=%home%" %SAHKAR_JAVA_OPTS% coop.sahkar.deploy.cli.Sahkar %*
+"%java%" -XX:+UseSerialGC %memory% %libraries% -Dstdout.encoding=UTF-8 -Dstderr.encoding=UTF-8 --enable-native-access=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow "-Dsahkar.home=%home%" %SAHKAR_JAVA_OPTS% coop.sahkar.deploy.cli.Sahkar %*
 exit /b %errorlevel%
 
 :without_java

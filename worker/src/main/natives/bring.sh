@@ -29,10 +29,16 @@ this_system() {
 }
 
 without() { # for the system $1, because of $2
+    case $1 in windows-*)
+        echo "sahkar: no bundled llama.cpp for $1: $2. Workers there need the one that 'sahkar llama' downloads." >&2
+        return
+        ;;
+    esac
     cat >&2 <<END
 sahkar: no current llama.cpp for $1: $2.
 sahkar: Workers fall back to llama.cpp b4916 (March 2025). It uses no GPU and cannot load Qwen3 or later, gpt-oss,
 sahkar: Gemma 4, GLM, DeepSeek and most other recent models; see docs/models.md. The next build tries again.
+sahkar: 'sahkar llama' downloads a current one from its makers, and a pool's installer does so by itself.
 END
 }
 

@@ -434,8 +434,8 @@ export const TEXTS = {
     "इस पूल के पास Windows का बिल्ड नहीं है। Linux वाली कमांड WSL में चलाएँ, या संचालक से बिल्ड जोड़ने को कहें।",
   ],
   installerUntested: [
-    "The installer has not been tested on {system}.",
-    "इंस्टॉलर को {system} पर अभी परखा नहीं गया है।",
+    "The installer has not been tested on a real {system} machine.",
+    "इंस्टॉलर को अभी असली {system} मशीन पर परखा नहीं गया है।",
   ],
   stepInstall: [
     "The installer downloads Sahkar from this pool into your home folder and verifies its checksums. It needs neither root nor Java.",

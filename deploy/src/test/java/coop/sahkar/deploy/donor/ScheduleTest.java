@@ -3,12 +3,16 @@ package coop.sahkar.deploy.donor;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.time.LocalDateTime;
 import java.time.ZoneId;
 import java.time.ZonedDateTime;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -44,6 +48,18 @@ class ScheduleTest {
                     10pm-7am on Tuesdays and Thurs   | Tue,Thu 22:00-07:00
                     22-7, weekends                   | daily 22:00-07:00; Sat,Sun all day
                     Friday to Monday                 | Mon,Fri,Sat,Sun all day
+                    8am-5                            | daily 08:00-17:00
+                    8am-11:30                        | daily 08:00-11:30
+                    8am-12                           | daily 08:00-12:00
+                    10pm-7                           | daily 22:00-07:00
+                    10pm-12                          | daily 22:00-00:00
+                    1pm-5                            | daily 13:00-17:00
+                    8am-17                           | daily 08:00-17:00
+                    weekends, 22-7 weekdays          | Sat,Sun all day; Mon,Tue,Wed,Thu,Fri 22:00-07:00
+                    22-7 weekdays, 10-18 weekends    | Mon,Tue,Wed,Thu,Fri 22:00-07:00; Sat,Sun 10:00-18:00
+                    weekends all day, 22-7 Mon, Tue  | Sat,Sun all day; Mon,Tue 22:00-07:00
+                    Mon 18-8, Sat, Sun 10-14         | Mon 18:00-08:00; Sat,Sun 10:00-14:00
+                    Mon, 22-7                        | Mon 22:00-07:00
                     Wednesday: 1am-3am               | Wed 01:00-03:00
                     """)
     void readsHoursAsPeopleTypeThem(String typed, String meaning) {
@@ -99,5 +115,29 @@ class ScheduleTest {
     @Test
     void hoursWithoutAGapNeverEnd() {
         assertThat(Schedule.parse("always").nextChange(at("2026-06-01T12:00"))).isEmpty();
+    }
+
+    @Test
+    void aValueWithTwoMeaningsIsRefusedWhenTypedButASavedOneStillOpens(@TempDir Path folder)
+            throws IOException {
+        assertThatThrownBy(() -> Controls.NONE.with(Limit.HOURS, "Mon-Fri 9-5"))
+                .hasMessageContaining("write 9am-5pm or 9pm-5am");
+        assertThatThrownBy(() -> Controls.NONE.with(Limit.MEMORY, "1.500M"))
+                .hasMessageContaining("1500M or 1.5G");
+        assertThat(
+                        Controls.NONE
+                                .with(Limit.HOURS, "09:00-05:00")
+                                .with(Limit.MEMORY, "1.125G")
+                                .isSet(Limit.HOURS))
+                .isTrue();
+
+        Files.writeString(folder.resolve(Controls.FILE), "hours=9-5\n");
+        assertThat(
+                        Controls.read(folder)
+                                .orElseThrow()
+                                .validate()
+                                .with(Limit.HOURS, "9-5")
+                                .describe(Limit.HOURS))
+                .isEqualTo("daily 09:00-05:00");
     }
 }

@@ -12,12 +12,14 @@ import java.nio.file.attribute.FileTime;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.LocalDate;
+import java.time.ZoneId;
 import java.time.ZoneOffset;
 import java.util.ArrayList;
 import java.util.BitSet;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.OptionalDouble;
 import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
@@ -114,7 +116,9 @@ class SupervisorTest {
         }
     }
 
-    private final class FakeMachine implements Sensors {
+    private final class FakeMachine implements Sensors, Supervisor.Sleep {
+        ZoneId zone = ZoneOffset.UTC;
+        boolean awake;
         @Nullable Instant lastInput = Instant.EPOCH;
         double cpu;
         double gpu;
@@ -131,8 +135,14 @@ class SupervisorTest {
         }
 
         @Override
-        public double gpuLoad() {
-            return gpu;
+        public OptionalDouble gpuLoad() {
+            return gpu < 0 ? OptionalDouble.empty() : OptionalDouble.of(gpu);
+        }
+
+        @Override
+        public Optional<String> prevent(boolean prevent) {
+            awake = prevent;
+            return Optional.empty();
         }
 
         @Override
@@ -150,9 +160,10 @@ class SupervisorTest {
                         controls,
                         worker,
                         machine,
+                        machine,
                         problems,
                         time,
-                        ZoneOffset.UTC,
+                        () -> machine.zone,
                         lines::add);
         supervisor.start();
     }
@@ -393,5 +404,38 @@ class SupervisorTest {
         assertThat(worker.resumesInSeconds).isZero();
         assertThat(WorkerState.read(folder).orElseThrow().pauseWarning())
                 .isEqualTo("Without this machine, the pool cannot serve tiny.");
+    }
+
+    @Test
+    void theMachineIsKeptAwakeOnlyWhileItRunsOnMainsPowerWithTheDonorsConsent() throws Exception {
+        assertThat(machine.awake).isTrue();
+        machine.battery = true;
+        var _ = after(Duration.ofMillis(Conditions.POWER_MILLIS));
+        assertThat(machine.awake).isFalse();
+        machine.battery = false;
+        var _ = after(Duration.ofMillis(Conditions.POWER_MILLIS));
+        assertThat(machine.awake).isTrue();
+        set(Limit.KEEP_AWAKE, "off");
+        assertThat(machine.awake).isFalse();
+        set(Limit.KEEP_AWAKE, "default");
+        assertThat(machine.awake).isTrue();
+        change(controls -> controls.withPauseUntil(Controls.FOREVER));
+        assertThat(machine.awake).isFalse();
+    }
+
+    @Test
+    void hoursFollowTheMachineIntoAnotherZone() throws Exception {
+        set(Limit.HOURS, "10pm-7am");
+        assertThat(after(SAMPLE)).startsWith("Paused");
+        machine.zone = ZoneId.of("Pacific/Auckland");
+        assertThat(after(SAMPLE)).isEqualTo("Serving");
+    }
+
+    @Test
+    void theDonorIsToldIfTheGpuLoadCannotBeRead() throws Exception {
+        machine.gpu = -1;
+        set(Limit.WHEN_IDLE, "1m");
+        assertThat(after(SAMPLE)).isEqualTo("Serving");
+        assertThat(lines).filteredOn(line -> line.contains("GPU's load cannot be read")).hasSize(1);
     }
 }

@@ -88,7 +88,11 @@ class InstallerIT {
                             "exec %s sh -c \"$0\"".formatted(enterHome),
                             command + " --download-java --memory 1G --threads 1");
             awaitOutput(donor, "is installed.");
-            assertThat(donor.output()).contains("Joined 'forest' as worker ");
+            assertThat(donor.output())
+                    .contains(
+                            "switched these downloads off",
+                            "Workers use the bundled llama.cpp",
+                            "Joined 'forest' as worker ");
             Path installed = scratch.resolve("donor/.local/lib/sahkar/current");
             assertThat(installed.resolve("runtime/bin/java")).isExecutable();
             assertThat(downloadedBytes(installed)).isLessThan(MAX_DOWNLOAD_BYTES);
@@ -138,6 +142,7 @@ class InstallerIT {
                 Map.ofEntries(
                         entry("complete -n 4 --json 'A worker is'" + account, "\"text\""),
                         entry("models", "sahkar-tiny"),
+                        entry("models fit", "GiB"),
                         entry("providers", "groq"),
                         entry("status", "sahkar-tiny"),
                         entry("doctor", "llama.cpp"),
@@ -159,6 +164,8 @@ class InstallerIT {
     }
 
     private void controlTheWorker() throws Exception {
+        assertThat(asDonor(1, "llama --mirror off")).contains("switched off");
+        assertThat(asDonor(0, "limits --unload-idle 30m")).contains("30 minutes");
         assertThat(asDonor(0, "limits --disk 2G")).contains("2.0 GiB");
         assertThat(asDonor(0, "pause")).contains("Paused until you resume");
         assertThat(asDonor(0, "resume")).contains("The worker is running");
@@ -262,6 +269,7 @@ class InstallerIT {
         environment.put("HOME", home.toString());
         environment.put("PATH", home + "/.local/bin:/usr/bin:/bin");
         environment.put("SAHKAR_FETCH_JDK", "off");
+        environment.put("SAHKAR_FETCH_LLAMA", person.equals("founder") ? "off" : "");
         environment.put("SAHKAR_DRAIN_TIMEOUT", "0"); // no other worker can take over
         builder.command("sh", "-c", command).command().addAll(List.of(parameters));
         builder.directory(home.toFile()).redirectErrorStream(true).redirectOutput(log.toFile());

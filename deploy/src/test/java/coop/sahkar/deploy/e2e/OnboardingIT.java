@@ -113,8 +113,8 @@ class OnboardingIT {
             Node publisher = sahkar(asha, "publish", Distribution.bundledModel());
             succeed(bela, "join", link(asha, "--role=member"), "--name", "bela");
             Node worker = sahkar(bela, "worker", "--threads", "1", "--speed", "1000000000");
-            assertThat(TestInternet.awaitExit(publisher)).as(publisher::output).isZero();
             awaitOutput(worker, SERVING);
+            assertThat(TestInternet.awaitExit(publisher)).as(publisher::output).isZero();
             assertThat(succeed(bela, "complete", "--max-tokens", "4", "A worker")).isNotBlank();
             checkRefusalWithoutKey(internet.addHome("chen"), server);
         });

@@ -216,6 +216,9 @@ class ArchitectureTest {
                 .resideOutsideOfPackage("coop.sahkar.worker.llama..")
                 .and()
                 .doNotHaveSimpleName("TunDevice") // only benchmarks emulate networks
+                .and()
+                .doNotHaveSimpleName(
+                        "WindowsProcess") // every command needs it, and JNA is slow to load
                 .should()
                 .dependOnClassesThat()
                 .belongToAnyOf(Linker.class, SymbolLookup.class, FunctionDescriptor.class)

@@ -1,7 +1,8 @@
 # Installs Sahkar from the pool at @BASE_URL@ and lends this machine to it. For Windows PowerShell 5.1 and later.
 #
-# It needs no administrator. The program goes to %LOCALAPPDATA%\Sahkar, whose bin folder is added to your PATH, and
-# the worker's data to .local\share\sahkar in your home folder. A version is downloaded, verified and tried in a
+# It needs no administrator. The program goes to %LOCALAPPDATA%\Sahkar, or to %ProgramData% if that path has letters
+# outside ASCII, and its bin folder is added to your PATH. The worker's data goes to .local\share\sahkar in your home folder.
+# A version is downloaded, verified and tried in a
 # staging folder, which a failure removes. It becomes current only after the machine has joined.
 param(
     [string]$Token = $env:SAHKAR_JOIN,
@@ -17,10 +18,15 @@ param(
 )
 
 $ErrorActionPreference = 'Stop'
+$ProgressPreference = 'SilentlyContinue'
 $baseUrl = '@BASE_URL@'
 $authority = '@AUTHORITY@'
 $maxAttempts = 5
 $root = Join-Path $env:LOCALAPPDATA 'Sahkar'
+$user = [Security.Principal.WindowsIdentity]::GetCurrent().User.Value
+# java.exe and tar.exe read paths in the ANSI code page.
+$isOutsideProfile = $root -match '[^ -~]' -and -not (Test-Path -LiteralPath (Join-Path $root 'current'))
+if ($isOutsideProfile) { $root = Join-Path $env:ProgramData "Sahkar-$user" }
 $bin = Join-Path $root 'bin'
 $currentFile = Join-Path $root 'current'
 $stage = Join-Path $root "stage-$PID"
@@ -77,9 +83,6 @@ function Get-Manifest {
     $lines = @(Get-Content -LiteralPath $file)
     if (-not ($lines[0] -match '^version ([\w.+-]+)$')) { throw "$baseUrl did not send a list of downloads. Is a proxy in the way?" }
     $state.Version = $Matches[1]
-    if (-not ($lines -like 'llama-*')) {
-        throw 'This pool has no llama.cpp for Windows. Run its Linux command in WSL, or ask its operator for a build with -Dsahkar.natives=all.'
-    }
     $lines -match '^[a-z0-9-]+ [0-9a-f]{64} \d+ \d+$'
 }
 
@@ -132,6 +135,19 @@ function Install-Version($manifest) {
     Set-Content -LiteralPath (Join-Path $new 'pool') $baseUrl
     & (Join-Path $new 'bin/sahkar.cmd') version | Out-Null
     if ($LASTEXITCODE -ne 0) { throw "Sahkar $($state.Version) does not start on this machine; see the error above." }
+    Install-Llama $new
+}
+
+# If that fails, the command says what is lost.
+function Install-Llama($version) {
+    $mirror = if ($env:SAHKAR_FETCH_LLAMA) { $env:SAHKAR_FETCH_LLAMA } else { "$baseUrl/download/llama" }
+    $options = @('--mirror', $mirror)
+    if ($state.Trust) { $options += '--mirror-ca', $state.Trust[1] }
+    $gpuIsOff = (Test-Path -LiteralPath $config) -and (Select-String -LiteralPath $config '^ *worker\.gpu *= *off' -Quiet)
+    if ($Gpu -eq 'off' -or $gpuIsOff) { $options += '--backend', 'cpu' }
+    & (Join-Path $version 'bin/sahkar.cmd') llama @options
+    $usable = @('llama/current', "$version/lib/llama") | Where-Object { Test-Path -LiteralPath ([IO.Path]::Combine($root, $_)) }
+    if (-not $usable) { throw "There is no llama.cpp for Windows. Run the command again, tell the pool's operator, or use the Linux command in WSL." }
 }
 
 function Get-Settings {
@@ -170,9 +186,8 @@ function Enable-Version {
     $installer = "(goto) 2>nul & powershell -NoProfile -ExecutionPolicy Bypass -File `"$versionBin\install.ps1`" -Action %*"
     Set-Content -LiteralPath (Join-Path $bin 'sahkar.cmd') -Encoding ASCII @(
         '@echo off'
-        "if `"%~1`"==`"upgrade`" $installer"
-        "if `"%~1`"==`"uninstall`" $installer"
-        "`"$versionBin\sahkar.cmd`" %*"
+        "if not `"%~1`"==`"upgrade`" if not `"%~1`"==`"uninstall`" `"$versionBin\sahkar.cmd`" %*" # does not return
+        $installer
     )
     Set-Content -LiteralPath $currentFile $folder
     if (-not (Test-Worker)) {
@@ -181,10 +196,27 @@ function Enable-Version {
     }
 }
 
+# Edits the raw value, so that entries such as %JAVA_HOME%\bin keep following their variables.
 function Set-UserPath($include) {
-    $others = @([Environment]::GetEnvironmentVariable('Path', 'User') -split ';' | Where-Object { $_ -and $_ -ne $bin })
-    if ($include) { $others += $bin }
-    [Environment]::SetEnvironmentVariable('Path', $others -join ';', 'User')
+    $key = [Microsoft.Win32.Registry]::CurrentUser.CreateSubKey('Environment')
+    $old = $key.GetValue('Path', '', 'DoNotExpandEnvironmentNames')
+    $entries = @(if ($old) { $old -split ';' })
+    if (($entries -contains $bin) -eq $include) { return }
+    $entries = @(if ($include) { $entries + $bin } else { $entries -ne $bin })
+    $kind = if ($key.GetValueNames() -contains 'Path') { $key.GetValueKind('Path') } else { 'ExpandString' }
+    if ($entries.Count) { $key.SetValue('Path', $entries -join ';', $kind) } else { $key.DeleteValue('Path') }
+    [Environment]::SetEnvironmentVariable('SAHKAR_PATH_CHANGED', [NullString]::Value, 'User') # makes Explorer read it
+}
+
+# Other users may create folders in %ProgramData%, and files in the folders there.
+function New-PrivateRoot {
+    $null = New-Item -ItemType Directory -Force $root
+    $acl = Get-Acl -LiteralPath $root
+    $identity = [Security.Principal.WindowsIdentity]::GetCurrent()
+    if ($acl.GetOwner([Security.Principal.SecurityIdentifier]).Value -notin $user, $identity.Owner.Value, 'S-1-5-32-544') {
+        throw "$root belongs to another user. Have an administrator delete it, and run the command again."
+    }
+    icacls.exe $root /inheritance:r /grant:r "*${user}:(OI)(CI)F" | Out-Null
 }
 
 function Invoke-Staged($work) {
@@ -194,12 +226,14 @@ function Invoke-Staged($work) {
     $null = New-Item -ItemType Directory -Force $new
     try { & $work } finally {
         Remove-Tree $stage
+        if (-not (Get-Current)) { Remove-Tree (Join-Path $root 'llama') }
         if (-not (Get-ChildItem -LiteralPath $root)) { Remove-Tree $root }
     }
 }
 
 function Install-Sahkar {
     if ($authority -and $Token -notlike 'sahkar-join-?*') { throw "The command has no join token. Copy all of it from $baseUrl/join." }
+    if ($isOutsideProfile) { New-PrivateRoot }
     $current = Get-Current
     if ($current -and (Get-Content -LiteralPath (Join-Path $current 'pool')) -ne $baseUrl) {
         throw "This machine is set up for another pool. Run 'sahkar uninstall' first."
@@ -211,9 +245,8 @@ function Install-Sahkar {
     Write-Host "  sahkar upgrade      install the pool's current version"
     Write-Host "  sahkar uninstall    remove Sahkar`n"
     if ($NoStart -or (Test-Worker)) { return }
-    if ($Service -or (Confirm-Choice 'Start the worker whenever you sign in?')) {
-        Set-Content -LiteralPath $startupFile -Encoding ASCII '@start "Sahkar worker" /min "%LOCALAPPDATA%\Sahkar\bin\sahkar.cmd" worker'
-        & $startupFile
+    if ($Service -or (Confirm-Choice 'Keep the worker running after this window closes, and start it whenever you sign in?')) {
+        & (Join-Path $bin 'sahkar.cmd') service install worker
     } else {
         & (Join-Path $bin 'sahkar.cmd') worker
     }
@@ -223,6 +256,7 @@ function Update-Sahkar {
     Invoke-Staged {
         $manifest = Get-Manifest
         if ("$manifest" -eq "$(Get-Content -LiteralPath (Join-Path (Get-Current) 'archives'))") {
+            Install-Llama (Get-Current)
             Write-Host "Sahkar $($state.Version) is the pool's current version; there is nothing to upgrade."
             return
         }
@@ -233,9 +267,14 @@ function Update-Sahkar {
 }
 
 function Uninstall-Sahkar {
-    if (Test-Worker) { throw 'The worker is running. Press Ctrl-C in its window, and run this again.' }
+    $sahkar = Join-Path (Get-Current) 'bin/sahkar.cmd'
+    if (Test-Worker) {
+        & $sahkar drain
+        if (Test-Worker) { throw 'The worker is still running, so nothing was removed.' }
+    }
     $deleteData = $Rest -contains '--delete-data' -or
         ($Rest -notcontains '--keep-data' -and (Confirm-Choice "Also delete the worker's certificate, settings and model layers?"))
+    if (Test-Path -LiteralPath (Join-Path $data 'worker')) { & $sahkar drain --retire $(if ($deleteData) { 'delete' } else { 'keep' }) }
     Remove-Tree $startupFile
     Remove-Tree $root
     Set-UserPath $false

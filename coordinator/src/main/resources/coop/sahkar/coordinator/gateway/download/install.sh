@@ -2,7 +2,7 @@
 # Installs Sahkar from the pool at @BASE_URL@ and lends this machine to it.
 #
 # It needs no root, and writes only to these places:
-#   ~/.local/lib/sahkar     the program: one folder per version, and the link 'current'
+#   ~/.local/lib/sahkar     the program: one folder per version, the link 'current', and llama.cpp
 #   ~/.local/bin/sahkar     a link to the launcher
 #   ~/.local/share/sahkar   the worker's certificate and model layers
 #   ~/.config               the worker's settings, and its service if you ask for one
@@ -16,7 +16,7 @@ Installs Sahkar from $base_url and lends this machine to that pool.
 Copy the complete command, with its join token, from $base_url/join.
 
   --memory SIZE     memory to lend, such as 8G; also --threads N, --disk SIZE and --gpu off|auto|N
-  --service         run the worker as a systemd service
+  --service         keep the worker running, as a service
   --no-start        install and join, but do not start the worker
   --download-java   use the pool's Java runtime even if this machine has Java 25
 END
@@ -81,7 +81,11 @@ add_setting() { # option $1 with value $2; the worker validates it before it joi
 detect_platform() {
     case $(uname -s) in
         Linux) platform=linux ;;
-        Darwin) platform=mac ;;
+        Darwin)
+            platform=mac
+            macos=$(sw_vers -productVersion)
+            case $macos in 1[0-2].* | 13.[0-2] | 13.[0-2].*) die "Sahkar needs macOS 13.3 or later, and this is $macos." ;; esac
+            ;;
         *) die "This installer supports Linux and macOS, not $(uname -s). On Windows, use the PowerShell command." ;;
     esac
     case $(uname -m) in
@@ -89,6 +93,7 @@ detect_platform() {
         aarch64 | arm64) platform=$platform-arm64 ;;
         *) die "Sahkar needs an x86-64 or arm64 processor, not $(uname -m)." ;;
     esac
+    if [ "$platform" = mac-arm64 ]; then cpu_backend=metal; else cpu_backend=cpu; fi
     if ldd --version 2>&1 | grep -qi musl; then
         die "llama.cpp needs glibc, and this system has musl. Use a Debian or Ubuntu container."
     fi
@@ -215,6 +220,7 @@ clean_up() {
     status=$?
     if [ -n "$created_worker_data" ]; then rm -rf "$data/worker"; fi
     rm -rf "$stage"
+    [ -d "$root/current" ] || rm -rf "$root/llama"
     rmdir "$root/versions" "$root" "$data" 2>/dev/null || true
     if [ $status != 0 ]; then say "$outcome"; fi
 }
@@ -255,14 +261,23 @@ fetch_program_manifest() {
 }
 
 stage_version() {
-    if ! grep -q '^llama-' "$stage/program"; then
-        say "The pool has no current llama.cpp for $platform. An older one is used, which supports fewer models and no GPU."
-    fi
     install_archives "$stage/program"
     install_java
     download /install.sh "$new/bin/install.sh"
     printf '%s\n' "$base_url" >"$new/pool"
     "$new/bin/sahkar" version </dev/null >/dev/null || die "Sahkar $version does not start on this machine; see the error above."
+}
+
+# Of the version in folder $1. If that fails, the command says what is lost, and the worker uses a bundled llama.cpp.
+install_llama() {
+    [ -f "$1/lib/llama-archives.txt" ] || return 0
+    backend=
+    case "$settings " in *' gpu=off '*) backend=$cpu_backend ;; esac
+    if grep -qs '^ *worker\.gpu *= *off' "$config"; then backend=$cpu_backend; fi
+    code=0
+    "$1/bin/sahkar" llama --mirror "${SAHKAR_FETCH_LLAMA:-$base_url/download/llama}" ${ca_file:+--mirror-ca "$ca_file"} \
+        ${backend:+--backend "$backend"} </dev/null || code=$?
+    [ $code != 130 ] || exit 130 # Ctrl-C
 }
 
 point_current_to() { ln -sfn "$1" "$root/current"; }
@@ -289,17 +304,31 @@ worker_is_running() {
     if [ -d /proc/self ]; then grep -qs coop.sahkar "/proc/$pid/cmdline"; else kill -0 "$pid" 2>/dev/null; fi
 }
 
-has_systemd() { [ -d /run/systemd/system ] && service_control show-environment >/dev/null 2>&1; }
+is_mac() { [ "$(uname -s)" = Darwin ]; }
 
-service_control() { if [ "$(id -u)" = 0 ]; then systemctl "$@"; else systemctl --user "$@"; fi; }
+has_service_manager() { is_mac || { [ -d /run/systemd/system ] && systemd_control show-environment >/dev/null 2>&1; }; }
 
-has_service() { service_control cat sahkar-worker 2>/dev/null | grep -qF "$root/current/"; }
+systemd_control() { if [ "$(id -u)" = 0 ]; then systemctl "$@"; else systemctl --user "$@"; fi; }
 
-service_is_active() { has_service && service_control is-active --quiet sahkar-worker; }
+has_service() {
+    if is_mac; then [ -f "$agent" ]; else systemd_control cat sahkar-worker 2>/dev/null | grep -qF "/.local/lib/sahkar/current/"; fi
+}
+
+service_is_active() {
+    has_service && if is_mac; then
+        launchctl print "gui/$(id -u)/coop.sahkar.worker" 2>/dev/null | grep -q 'state = running'
+    else
+        systemd_control is-active --quiet sahkar-worker
+    fi
+}
+
+service_restart() {
+    if is_mac; then launchctl kickstart -k "gui/$(id -u)/coop.sahkar.worker"; else systemd_control restart sahkar-worker; fi
+}
 
 restart_service() { # fails unless the worker keeps running
     say "Restarting the worker; it hands over its running requests first ..."
-    service_control restart sahkar-worker || return 1
+    service_restart || return 1
     waited=0
     while [ $((waited += 1)) -le $service_check_seconds ]; do
         sleep 1
@@ -310,7 +339,7 @@ restart_service() { # fails unless the worker keeps running
 restart_service_or_roll_back() {
     if restart_service; then return; fi
     point_current_to "$previous"
-    service_control restart sahkar-worker || true
+    service_restart || true
     rm -rf "${root:?}/$folder"
     die "The worker did not stay up with Sahkar $version, so the previous version was restored. 'sahkar service show worker' has the log."
 }
@@ -360,18 +389,24 @@ print_next_steps() {
     say ""
 }
 
+restore_locale() { if [ -n "$user_locale" ]; then LC_ALL=$user_locale; else unset LC_ALL; fi; }
+
 start_worker() {
     if [ "$start" = no-start ]; then return; fi
     if worker_is_running; then
         say "A worker is already running. Restart it to use this installation."
         return
     fi
-    if [ -z "$start" ] && has_terminal && has_systemd &&
-        confirm "Run the worker as a service, which starts at boot? [Y/n]" y; then
-        start=service
+    if [ -z "$start" ] && has_terminal && confirm "Keep the worker running after this terminal closes? [Y/n]" y; then
+        if has_service_manager; then start=service; else start=background; fi
     fi
+    restore_locale
     if [ "$start" = service ]; then
         exec "$launcher" service install worker ${XDG_DATA_HOME:+--data "$data"} </dev/null
+    elif [ "$start" = background ]; then
+        nohup "$launcher" worker </dev/null >/dev/null 2>&1 &
+        say "The worker runs until '$sahkar drain' or the next boot. Its log is in $data/logs."
+        return
     fi
     exec "$launcher" worker </dev/null
 }
@@ -400,12 +435,13 @@ install() {
         outcome="The installed version was not changed."
         is_same_pool || die "This machine is set up for the pool at $(cat "$root/current/pool"). Run 'sahkar uninstall' first."
     fi
-    if [ "$start" = service ] && ! has_systemd; then
+    if [ "$start" = service ] && ! has_service_manager; then
         die "--service needs systemd, which is not available here. Run the command without it."
     fi
     create_stage
     fetch_program_manifest
     stage_version
+    install_llama "$new"
     join_pool
     save_settings
     activate
@@ -428,6 +464,7 @@ upgrade() {
     download /install.sh "$stage/install.sh"
     script=$(cat "$stage/install.sh")
     remove_stage
+    restore_locale
     exec sh -c "$script" sh --apply-upgrade
 }
 
@@ -442,10 +479,12 @@ apply_upgrade() {
         cat "$stage/java" >>"$stage/offered"
     fi
     if [ "$(cat "$stage/offered")" = "$(cat "$root/current/archives")" ]; then
+        install_llama "$root/current"
         say "Sahkar $version is the pool's current version; there is nothing to upgrade."
         return
     fi
     stage_version
+    install_llama "$new"
     activate
     if service_is_active; then
         restart_service_or_roll_back
@@ -483,6 +522,8 @@ uninstall() {
 
 main() {
     set -eu
+    user_locale=${LC_ALL:-}
+    export LC_ALL=C # In a Turkish locale, for example, [a-z] has no i.
     base_url='@BASE_URL@'
     authority='@AUTHORITY@'
     max_failures=4 # of one download, in a row and without progress
@@ -497,7 +538,12 @@ main() {
     parse_options "$@"
 
     [ -n "${HOME:-}" ] || die "HOME is not set, so there is no folder to install in."
+    case $HOME/ in *:* | *!/*)
+        die "Java cannot run from $HOME, because a folder's name has a colon or ends with '!'. Run the command with HOME set to another folder."
+        ;;
+    esac
     root=$HOME/.local/lib/sahkar
+    agent=$HOME/Library/LaunchAgents/coop.sahkar.worker.plist
     launcher=$root/current/bin/sahkar
     link=$HOME/.local/bin/sahkar
     data=${XDG_DATA_HOME:-$HOME/.local/share}/sahkar

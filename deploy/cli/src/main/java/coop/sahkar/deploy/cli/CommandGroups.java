@@ -14,6 +14,7 @@ import coop.sahkar.deploy.cli.admin.WorkersCommand;
 import coop.sahkar.deploy.cli.coordinator.CoordinatorCommand;
 import coop.sahkar.deploy.cli.doctor.DoctorCommand;
 import coop.sahkar.deploy.cli.install.DonorInstallation;
+import coop.sahkar.deploy.cli.install.LlamaCommand;
 import coop.sahkar.deploy.cli.install.UninstallCommand;
 import coop.sahkar.deploy.cli.install.UpgradeCommand;
 import coop.sahkar.deploy.cli.invite.InviteCommand;
@@ -24,6 +25,7 @@ import coop.sahkar.deploy.cli.model.PublishCommand;
 import coop.sahkar.deploy.cli.prompt.ChatCommand;
 import coop.sahkar.deploy.cli.prompt.CompleteCommand;
 import coop.sahkar.deploy.cli.prompt.ProvidersCommand;
+import coop.sahkar.deploy.cli.service.ServiceCommand;
 import coop.sahkar.deploy.cli.support.CommandProvider;
 import coop.sahkar.deploy.cli.support.VersionCommand;
 import coop.sahkar.deploy.cli.worker.DrainCommand;
@@ -65,6 +67,7 @@ final class CommandGroups {
                                     entry("limits", LimitsCommand.class),
                                     entry("drain", DrainCommand.class),
                                     entry("service", ServiceCommand.class),
+                                    entry("llama", LlamaCommand.class),
                                     entry("upgrade", UpgradeCommand.class),
                                     entry("uninstall", UninstallCommand.class))),
                     new Group(

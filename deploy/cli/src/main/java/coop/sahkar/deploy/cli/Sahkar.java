@@ -2,6 +2,7 @@ package coop.sahkar.deploy.cli;
 
 import coop.sahkar.deploy.cli.install.Advice;
 import coop.sahkar.deploy.cli.install.DonorInstallation;
+import coop.sahkar.deploy.cli.service.ServiceCommand;
 import coop.sahkar.deploy.cli.support.BooleanConverter;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.ExitCode;
@@ -9,6 +10,7 @@ import coop.sahkar.deploy.cli.support.Logging;
 import coop.sahkar.deploy.cli.support.Settings;
 import coop.sahkar.deploy.cli.support.VersionCommand;
 import coop.sahkar.deploy.cli.support.XdgFolders;
+import coop.sahkar.deploy.terminal.WindowsProcess;
 import java.nio.file.Path;
 import java.util.LinkedHashMap;
 import java.util.Locale;
@@ -113,7 +115,15 @@ public final class Sahkar implements Runnable {
      */
     public static void main(String[] args) {
         Locale.setDefault(Locale.ROOT);
-        System.exit(run(args, System.getenv()));
+        if (WindowsProcess.IS_WINDOWS) {
+            WindowsProcess.prepareConsole();
+        }
+        System.exit(
+                run(
+                        WindowsProcess.IS_WINDOWS
+                                ? WindowsProcess.arguments(Sahkar.class, args)
+                                : args,
+                        System.getenv()));
     }
 
     @Override
@@ -141,7 +151,7 @@ public final class Sahkar implements Runnable {
         command.registerConverter(Path.class, XdgFolders::parsePath);
         command.registerConverter(boolean.class, BooleanConverter::parse);
         command.setHelpFactory(PreferredNamesHelp::new);
-        command.setUsageHelpAutoWidth(true);
+        command.setUsageHelpAutoWidth(!WindowsProcess.IS_WINDOWS); // There it would start cmd.exe.
         command.setUsageHelpLongOptionsMaxWidth(32);
         command.setCaseInsensitiveEnumValuesAllowed(true);
         command.setAbbreviatedOptionsAllowed(false);

@@ -10,6 +10,9 @@ import java.time.format.DateTimeFormatter;
 import java.time.temporal.ChronoUnit;
 import java.util.Locale;
 import java.util.Optional;
+import java.util.OptionalDouble;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** Decides whether the donor's controls allow the worker to run now. Confined to one thread. */
@@ -24,6 +27,9 @@ final class Conditions {
 
     /** A GPU's reported utilization lags behind the work, including this worker's own. */
     private static final long OWN_GPU_LOAD_MILLIS = 5_000;
+
+    /** Far less than the time after which a machine goes to sleep. */
+    static final long POWER_MILLIS = 30_000;
 
     private static final long NEVER = Long.MIN_VALUE / 2;
     private static final DateTimeFormatter WHEN =
@@ -40,6 +46,8 @@ final class Conditions {
     private long inUseAtMillis = NEVER;
     private int busySamples;
     private boolean onBattery;
+    private boolean onMains;
+    private long powerReadAtMillis = NEVER;
 
     Conditions(Sensors sensors, Problems problems) {
         this.sensors = sensors;
@@ -91,6 +99,22 @@ final class Conditions {
                             + controls.describe(Limit.WHEN_IDLE));
         }
         return Optional.empty();
+    }
+
+    /** True if the donor lets a running worker keep the machine awake, and it is on mains power. */
+    boolean mayKeepAwake(long monotonicMillis) {
+        if (controls.number(Limit.KEEP_AWAKE).orElse(1) == 0) {
+            return false;
+        }
+        if (monotonicMillis - powerReadAtMillis >= POWER_MILLIS) {
+            powerReadAtMillis = monotonicMillis;
+            try {
+                onMains = !sensors.isOnBattery();
+            } catch (LinkageError | UnsupportedOperationException _) {
+                onMains = false; // A battery must not be drained on a guess.
+            }
+        }
+        return onMains;
     }
 
     /** The seconds until the hours end, at least 1; 0 if they never do. */
@@ -158,16 +182,27 @@ final class Conditions {
         Optional<Duration> input = sensors.inputIdleTime();
         if (input.isPresent()) {
             inUseAtMillis = Math.max(inUseAtMillis, nowMillis - input.get().toMillis());
+        }
+        OptionalDouble gpuLoad = sensors.gpuLoad();
+        String blind =
+                Stream.of(
+                                input.isPresent()
+                                        ? ""
+                                        : "Keyboard and mouse input cannot be seen on this desktop, so only load counts as use; on X11, install xprintidle",
+                                gpuLoad.isPresent()
+                                        ? ""
+                                        : "The GPU's load cannot be read, so it does not count as use; for an NVIDIA card, install nvidia-smi")
+                        .filter(line -> !line.isEmpty())
+                        .collect(Collectors.joining(". "));
+        if (blind.isEmpty()) {
             problems.resolve(Problems.Kind.SENSORS);
         } else {
-            problems.report(
-                    Problems.Kind.SENSORS,
-                    "Keyboard and mouse input cannot be seen on this desktop, so only load counts as use; on X11, install xprintidle");
+            problems.report(Problems.Kind.SENSORS, blind);
         }
         boolean busy =
                 sensors.otherCpuLoad() > BUSY_LOAD
                         || (nowMillis - computedAtMillis > OWN_GPU_LOAD_MILLIS
-                                && sensors.gpuLoad() > BUSY_LOAD);
+                                && gpuLoad.orElse(0) > BUSY_LOAD);
         busySamples = busy ? busySamples + 1 : 0;
         if (busySamples >= BUSY_SAMPLES) {
             inUseAtMillis = nowMillis;

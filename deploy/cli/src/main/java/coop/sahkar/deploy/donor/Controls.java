@@ -4,6 +4,7 @@ import coop.sahkar.worker.agent.config.GpuOffload;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Instant;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
@@ -84,13 +85,20 @@ public final class Controls {
         return isSet(Limit.GPU) ? Limit.gpuOffload(text(Limit.GPU)) : GpuOffload.AUTO;
     }
 
+    /** The cards that may be used; empty for all. */
+    public List<String> gpuCards() {
+        return isSet(Limit.GPU_CARDS) ? Limit.cards(text(Limit.GPU_CARDS)) : List.of();
+    }
+
     /**
      * Returns a copy with a limit set, or reset by {@code default}.
      *
      * @throws IllegalArgumentException if the value is invalid
      */
     public Controls with(Limit limit, String text) {
-        String _ = limit.describe(text);
+        if (!text.strip().equals(text(limit))) {
+            limit.checkTyped(text);
+        }
         return with(limit.key(), limit.isReset(text) ? "" : text.strip());
     }
 

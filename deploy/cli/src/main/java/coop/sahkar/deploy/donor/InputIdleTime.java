@@ -4,7 +4,6 @@ import com.sun.jna.platform.win32.Kernel32;
 import com.sun.jna.platform.win32.User32;
 import com.sun.jna.platform.win32.WinUser;
 import java.io.IOException;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -16,16 +15,17 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.concurrent.TimeUnit;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /** Reads the time since the last keyboard or mouse input, which OSHI does not provide. */
 final class InputIdleTime {
     private static final Logger LOG = LoggerFactory.getLogger(InputIdleTime.class);
-    private static final int TIMEOUT_SECONDS = 2;
+    private static final Duration TIMEOUT = Duration.ofSeconds(2);
 
     /** A desktop may start after the worker, so missing sources are tried again this often. */
     private static final int READS_PER_SEARCH = 20;
@@ -65,8 +65,20 @@ final class InputIdleTime {
                             ChronoUnit.NANOS));
 
     private final String system = System.getProperty("os.name");
+    private final Map<String, String> environment;
+    private final Path x11Sockets;
+    private @Nullable WaylandIdle wayland;
     private List<Probe> working = List.of();
     private int reads;
+
+    InputIdleTime() {
+        this(System.getenv(), Path.of("/tmp/.X11-unix"));
+    }
+
+    InputIdleTime(Map<String, String> environment, Path x11Sockets) {
+        this.environment = environment;
+        this.x11Sockets = x11Sockets;
+    }
 
     /** Returns empty on a desktop whose idle time cannot be read. */
     Optional<Duration> read() {
@@ -74,6 +86,15 @@ final class InputIdleTime {
             return readWindows();
         }
         boolean mac = system.startsWith("Mac");
+        // A service that started at boot has no variable that names the desktop, so its sockets
+        // count.
+        Optional<Path> compositor =
+                firstFile(
+                        Path.of(environment.getOrDefault("XDG_RUNTIME_DIR", "/")), "wayland-\\d+");
+        Optional<Duration> fromCompositor = compositor.flatMap(this::readWayland);
+        if (fromCompositor.isPresent()) {
+            return Optional.of(Collections.min(List.of(fromCompositor.get(), readTerminals())));
+        }
         boolean search = working.isEmpty() && reads++ % READS_PER_SEARCH == 0;
         for (Probe probe : search ? (mac ? MACOS : LINUX) : working) {
             Optional<Duration> desktop = run(probe);
@@ -84,8 +105,28 @@ final class InputIdleTime {
         }
         working = List.of();
         boolean hasDesktop =
-                mac || System.getenv("DISPLAY") != null || System.getenv("WAYLAND_DISPLAY") != null;
+                mac
+                        || compositor.isPresent()
+                        || firstFile(x11Sockets, "X\\d+").isPresent()
+                        || environment.containsKey("DISPLAY")
+                        || environment.containsKey("WAYLAND_DISPLAY");
         return hasDesktop ? Optional.empty() : Optional.of(readTerminals());
+    }
+
+    private Optional<Duration> readWayland(Path socket) {
+        if (wayland == null || wayland.hasEnded()) {
+            wayland = WaylandIdle.connect(socket);
+        }
+        return wayland.read();
+    }
+
+    private static Optional<Path> firstFile(Path folder, String pattern) {
+        return Stream.ofNullable(folder.toFile().list())
+                .flatMap(Stream::of)
+                .filter(name -> name.matches(pattern))
+                .sorted()
+                .findFirst()
+                .map(folder::resolve);
     }
 
     private static Optional<Duration> readWindows() {
@@ -121,33 +162,9 @@ final class InputIdleTime {
     }
 
     private static Optional<Duration> run(Probe probe) {
-        try {
-            Process process =
-                    new ProcessBuilder(probe.command())
-                            .redirectError(ProcessBuilder.Redirect.DISCARD)
-                            .start();
-            try {
-                if (!process.waitFor(TIMEOUT_SECONDS, TimeUnit.SECONDS)
-                        || process.exitValue() != 0) {
-                    return Optional.empty();
-                }
-                Matcher value =
-                        Pattern.compile(probe.value())
-                                .matcher(
-                                        new String(
-                                                process.getInputStream().readAllBytes(),
-                                                StandardCharsets.UTF_8));
-                return value.find()
-                        ? Optional.of(Duration.of(Long.parseLong(value.group(1)), probe.unit()))
-                        : Optional.empty();
-            } finally {
-                process.destroyForcibly();
-            }
-        } catch (IOException e) {
-            LOG.debug("cannot run {}: {}", probe.command().getFirst(), e.toString());
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-        }
-        return Optional.empty();
+        return Programs.output(probe.command(), TIMEOUT)
+                .map(Pattern.compile(probe.value())::matcher)
+                .filter(Matcher::find)
+                .map(value -> Duration.of(Long.parseLong(value.group(1)), probe.unit()));
     }
 }

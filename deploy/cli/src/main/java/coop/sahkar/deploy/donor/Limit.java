@@ -6,9 +6,11 @@ import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.SpokenTime;
 import coop.sahkar.worker.agent.config.GpuOffload;
+import java.util.List;
 import java.util.Locale;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 import picocli.CommandLine.TypeConversionException;
 
 /** The limits that a donor can set, and the machine's name. Values are kept as they were typed. */
@@ -16,6 +18,7 @@ public enum Limit {
     MEMORY("Memory", "what this machine can spare", "8 GB"),
     VRAM("GPU memory", "most of what is free", "6 GB"),
     GPU("GPU layers", "auto", "off"),
+    GPU_CARDS("GPU cards", "all", "RTX 3060, Vulkan1"),
     THREADS("Threads", "one per core", "4"),
     DISK("Disk space for layers", "46.6 GiB", "100 GB"),
     LOG_DISK("Disk space for hidden states", "1.0 GiB", "500 MB"),
@@ -24,6 +27,7 @@ public enum Limit {
     HOURS("Hours", "always", "Mon-Fri 22:00-7:00; Sat, Sun"),
     WHEN_IDLE("Only when idle for", "off", "10 min"),
     ON_BATTERY("On battery", "run", "pause"),
+    KEEP_AWAKE("Keep awake on mains power", "yes", "no"),
     UNLOAD_IDLE("Unload idle models after", "off", "30 min"),
     NAME("Machine name", "its host name", "Kitchen laptop");
 
@@ -31,6 +35,8 @@ public enum Limit {
     private static final long MIN_UPLOAD_BYTES_PER_SECOND = 12_500;
 
     private static final int MAX_CHARS = 500;
+    private static final Pattern GROUPED_OR_FRACTION =
+            Pattern.compile("(?i)[1-9]\\d{0,2}\\.\\d{3}\\h*[km].*");
     private static final Pattern BIT_RATE =
             Pattern.compile(
                     "(\\d{1,6}(?:[.,]\\d{1,2})?)\\h*((?i)[kmg])(?:(?i:bits?(?:/s)?|bps)(?<!Bps)|b/s)");
@@ -66,8 +72,8 @@ public enum Limit {
     /** True if a running worker must reload its layers to apply a change. */
     boolean needsRestart() {
         return switch (this) {
-            case MEMORY, VRAM, GPU, THREADS, DISK, LOG_DISK, UPLOAD, NAME -> true;
-            case MONTHLY_TRAFFIC, HOURS, WHEN_IDLE, ON_BATTERY, UNLOAD_IDLE -> false;
+            case MEMORY, VRAM, GPU, GPU_CARDS, THREADS, DISK, LOG_DISK, UPLOAD, NAME -> true;
+            case MONTHLY_TRAFFIC, HOURS, WHEN_IDLE, ON_BATTERY, KEEP_AWAKE, UNLOAD_IDLE -> false;
         };
     }
 
@@ -77,7 +83,11 @@ public enum Limit {
         boolean optional = !needsRestart() || this == UPLOAD;
         return word.isEmpty()
                 || word.equals("default")
-                || (optional && this != ON_BATTERY && word.matches("off|none|no limit|unlimited"));
+                || (this == GPU_CARDS && word.equals("all"))
+                || (optional
+                        && this != ON_BATTERY
+                        && this != KEEP_AWAKE
+                        && word.matches("off|none|no limit|unlimited"));
     }
 
     /**
@@ -106,11 +116,36 @@ public enum Limit {
                     case WHEN_IDLE, UNLOAD_IDLE -> SpokenTime.of(number(text));
                     case ON_BATTERY -> number(text) == 1 ? "pause" : "run";
                     case HOURS -> Schedule.parse(text).toString();
+                    case KEEP_AWAKE -> number(text) == 1 ? "yes" : "no";
+                    case GPU_CARDS -> String.join(", ", cards(text));
                     case GPU ->
                             gpuOffload(text).equals(GpuOffload.OFF)
                                     ? "off"
                                     : text.strip().toLowerCase(Locale.ROOT);
                 };
+    }
+
+    /**
+     * Checks a value that has just been typed. A saved one keeps the meaning that it had.
+     *
+     * @throws IllegalArgumentException if it is invalid, or has two plausible meanings
+     */
+    public void checkTyped(String text) {
+        String _ = describe(text);
+        if (this == HOURS && !isReset(text)) {
+            Schedule.parse(text).requireOneMeaning();
+        } else if (this != NAME && GROUPED_OR_FRACTION.matcher(text.strip()).matches()) {
+            throw new IllegalArgumentException(
+                    "'%s' could be a fraction or thousands; write it as in 1500M or 1.5G"
+                            .formatted(text.strip()));
+        }
+    }
+
+    static List<String> cards(String text) {
+        return Stream.of(text.split("[,;]", -1))
+                .map(String::strip)
+                .filter(name -> !name.isEmpty())
+                .toList();
     }
 
     private static String machineName(String text) {
@@ -124,7 +159,10 @@ public enum Limit {
         return GpuOffload.parse(text.strip().toLowerCase(Locale.ROOT));
     }
 
-    /** The value in bytes, bytes per second, milliseconds or threads; 1 to pause on battery. */
+    /**
+     * The value in bytes, bytes per second, milliseconds or threads; 1 to pause on battery, or to
+     * keep awake.
+     */
     long number(String text) {
         try {
             return switch (this) {
@@ -135,7 +173,16 @@ public enum Limit {
                 case UPLOAD -> uploadRate(text);
                 case WHEN_IDLE, UNLOAD_IDLE -> Durations.parse(text.strip(), true).toMillis();
                 case ON_BATTERY -> pausesOnBattery(text) ? 1 : 0;
-                case HOURS, GPU, NAME -> throw new IllegalStateException(this + " is not a number");
+                case KEEP_AWAKE ->
+                        SettingParser.parseBoolean(text)
+                                        .orElseThrow(() ->
+                                                new IllegalArgumentException(
+                                                        "'%s' is neither yes nor no"
+                                                                .formatted(text)))
+                                ? 1
+                                : 0;
+                case HOURS, GPU, GPU_CARDS, NAME ->
+                        throw new IllegalStateException(this + " is not a number");
             };
         } catch (TypeConversionException e) {
             throw new IllegalArgumentException(e.getMessage(), e);

@@ -23,6 +23,8 @@ public final class Problems {
         GPU,
         CONTROLS,
         SENSORS,
+        /** The machine cannot be kept awake. */
+        SLEEP,
         /**
          * The public record was rewritten. It is shown apart from the last problem, until the donor
          * accepts the new history.

@@ -40,7 +40,7 @@ public final class Schedule {
             "(mon|tue|wed|thu|fri|sat|sun)(?:s|r|rs|days?|sdays?|nesdays?|rsdays?|urdays?)?\\b\\.?";
     private static final Pattern TIMES = Pattern.compile(TIME + "\\s*-\\s*" + TIME);
     private static final Pattern DAYS = Pattern.compile(DAY + "(?:\\s*-\\s*" + DAY + ")?");
-    private static final Pattern FILLER = Pattern.compile("[\\s,:=&+]+|(?:and|on|from)\\b");
+    private static final Pattern FILLER = Pattern.compile("[\\s:=&+]+|(?:and|on|from)\\b");
     private static final Map<String, String> SYNONYMS =
             Map.of(
                     "\\p{Pd}|\\b(to|until|till|through)\\b", "-",
@@ -57,10 +57,19 @@ public final class Schedule {
         final Set<DayOfWeek> days = EnumSet.noneOf(DayOfWeek.class);
         final List<Hours> hours = new ArrayList<>();
 
+        boolean isComplete() {
+            return !days.isEmpty() && !hours.isEmpty();
+        }
+
+        void add(Rule other) {
+            days.addAll(other.days);
+            hours.addAll(other.hours);
+        }
+
         @Override
         public String toString() {
             String times =
-                    hours.isEmpty() || hours.equals(List.of(new Hours(0, DAY_MINUTES)))
+                    hours.isEmpty() || hours.equals(List.of(Hours.ALL_DAY))
                             ? "all day"
                             : hours.stream().map(Hours::toString).collect(Collectors.joining(", "));
             String names =
@@ -73,8 +82,14 @@ public final class Schedule {
         }
     }
 
-    /** Minutes since midnight; {@code end} is on the next day if it is not after {@code first}. */
-    private record Hours(int first, int end) {
+    /**
+     * Minutes since midnight; {@code end} is on the next day if it is not after {@code first}.
+     *
+     * @param ambiguous as {@code 9-5} is, which may mean a day at work or twenty hours
+     */
+    private record Hours(int first, int end, boolean ambiguous) {
+        static final Hours ALL_DAY = new Hours(0, DAY_MINUTES, false);
+
         int length() {
             return end > first ? end - first : end + DAY_MINUTES - first;
         }
@@ -93,8 +108,7 @@ public final class Schedule {
         this.rules = rules;
         for (Rule rule : rules) {
             for (DayOfWeek day : rule.days.isEmpty() ? EnumSet.allOf(DayOfWeek.class) : rule.days) {
-                for (Hours hours :
-                        rule.hours.isEmpty() ? List.of(new Hours(0, DAY_MINUTES)) : rule.hours) {
+                for (Hours hours : rule.hours.isEmpty() ? List.of(Hours.ALL_DAY) : rule.hours) {
                     int first = (day.getValue() - 1) * DAY_MINUTES + hours.first;
                     IntStream.range(first, first + hours.length())
                             .forEach(minute -> openMinutes.set(minute % WEEK_MINUTES));
@@ -123,41 +137,90 @@ public final class Schedule {
         return new Schedule(rules);
     }
 
+    /**
+     * Days and hours without a comma between them belong together. What stands alone between commas
+     * continues a neighbour's list, or else is a rule of its own.
+     */
     private static List<Rule> parseRules(String text) {
-        List<Rule> rules = new ArrayList<>(List.of(new Rule()));
-        boolean commaAfterHours = false;
+        List<List<Rule>> clauses = new ArrayList<>();
+        for (String part : text.split(",", -1)) {
+            List<Rule> items = parseItems(part);
+            List<Rule> before = clauses.isEmpty() ? List.of() : clauses.getLast();
+            boolean continues =
+                    !before.isEmpty()
+                            && !items.isEmpty()
+                            && (before.size() == 1 || items.size() == 1)
+                            && before.getLast().days.isEmpty() == items.getFirst().days.isEmpty();
+            // In "Mon, 22-7", the days have no other hours.
+            boolean completes =
+                    before.size() == 1 && items.size() == 1 && before.getFirst().hours.isEmpty();
+            if (continues) {
+                before.getLast().add(items.removeFirst());
+            }
+            if (continues || completes) {
+                before.addAll(items);
+            } else if (!items.isEmpty()) {
+                clauses.add(items);
+            }
+        }
+        List<Rule> rules = new ArrayList<>();
+        for (List<Rule> items : clauses) {
+            // In "22-7 Sat 10-18", the days belong to the hours after them.
+            boolean firstIsAlone = items.size() % 2 == 1 && items.getFirst().days.isEmpty();
+            for (int i = 0; i < items.size(); i++) {
+                if (i == 0 || (i == 1 && firstIsAlone) || rules.getLast().isComplete()) {
+                    rules.add(new Rule());
+                }
+                rules.getLast().add(items.get(i));
+            }
+        }
+        return rules;
+    }
+
+    /** Returns lists of days and lists of hours, which alternate. */
+    private static List<Rule> parseItems(String text) {
+        List<Rule> items = new ArrayList<>();
         for (int at = 0; at < text.length(); ) {
             Matcher times = TIMES.matcher(text).region(at, text.length());
             Matcher days = DAYS.matcher(text).region(at, text.length());
             Matcher filler = FILLER.matcher(text).region(at, text.length());
+            Rule item = new Rule();
             if (times.lookingAt()) {
-                rules.getLast().hours.add(hours(times));
+                item.hours.add(hours(times));
                 at = times.end();
-                commaAfterHours = text.startsWith(",", at);
             } else if (days.lookingAt()) {
-                // In "22-7 on weekdays", the days belong to the hours before them.
-                boolean trailing =
-                        rules.size() == 1
-                                && !commaAfterHours
-                                && !DAYS.matcher(text).region(0, firstDigit(text)).find()
-                                && !TIMES.matcher(text).find(at);
-                if (!rules.getLast().hours.isEmpty() && !trailing) {
-                    rules.add(new Rule());
-                }
-                addDays(rules.getLast().days, days);
+                addDays(item.days, days);
                 at = days.end();
             } else if (filler.lookingAt()) {
                 at = filler.end();
+                continue;
             } else {
                 throw invalid(text.substring(at).strip());
             }
+            if (!items.isEmpty() && items.getLast().days.isEmpty() == item.days.isEmpty()) {
+                items.getLast().add(item);
+            } else {
+                items.add(item);
+            }
         }
-        rules.removeIf(rule -> rule.days.isEmpty() && rule.hours.isEmpty());
-        return rules;
+        return items;
     }
 
-    private static int firstDigit(String text) {
-        return text.replaceFirst("\\d.*", "").length();
+    /**
+     * Refuses hours such as {@code 9-5}.
+     *
+     * @throws IllegalArgumentException with both ways to write them
+     */
+    void requireOneMeaning() {
+        rules.stream()
+                .flatMap(rule -> rule.hours.stream())
+                .filter(Hours::ambiguous)
+                .findFirst()
+                .ifPresent(hours -> {
+                    throw new IllegalArgumentException(
+                            "hours from %d to %d may be by day or by night; write %1$dam-%2$dpm or %1$dpm-%2$dam"
+                                    .formatted(hours.first / 60, hours.end / 60));
+                });
     }
 
     private static void addDays(Set<DayOfWeek> days, Matcher range) {
@@ -186,13 +249,28 @@ public final class Schedule {
             firstHalf = sameHalf == endHalf.equals("p") ? "p" : "a";
         }
         int first = minutes(times, 1, firstHalf) % DAY_MINUTES;
+        int endHour = Integer.parseInt(times.group(4));
+        boolean endOnDial =
+                endHalf == null && endHour <= NOON_HOUR && !times.group(4).startsWith("0");
+        if (firstHalf != null && endOnDial) {
+            // "8am-5" ends when a clock next shows five.
+            boolean sameHalf = minutes(times, 4, firstHalf) > first;
+            endHalf = sameHalf == firstHalf.equals("p") ? "p" : "a";
+        }
         int end = minutes(times, 4, endHalf);
         if (first == end) {
             throw new IllegalArgumentException(
                     "'%s' begins and ends at the same time; write 'all day' for a whole day"
                             .formatted(times.group().strip()));
         }
-        return new Hours(first, end);
+        return new Hours(
+                first,
+                end,
+                firstHalf == null
+                        && endOnDial
+                        && end < first
+                        && firstHour < NOON_HOUR
+                        && !times.group(1).startsWith("0"));
     }
 
     private static int minutes(Matcher times, int group, @Nullable String half) {

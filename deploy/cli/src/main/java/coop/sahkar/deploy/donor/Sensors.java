@@ -2,6 +2,7 @@ package coop.sahkar.deploy.donor;
 
 import java.time.Duration;
 import java.util.Optional;
+import java.util.OptionalDouble;
 
 /** What the donor's machine is doing. Each method is called only if a limit needs it. */
 public interface Sensors {
@@ -11,8 +12,11 @@ public interface Sensors {
     /** The share of all processors that other programs have used since the last call, 0 to 1. */
     double otherCpuLoad();
 
-    /** The utilization of the busiest GPU, including this worker's part, 0 to 1. */
-    double gpuLoad();
+    /**
+     * The utilization of the busiest GPU, including this worker's part, 0 to 1; empty if a GPU's
+     * cannot be read.
+     */
+    OptionalDouble gpuLoad();
 
     boolean isOnBattery();
 }

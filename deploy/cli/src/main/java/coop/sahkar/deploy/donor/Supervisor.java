@@ -16,6 +16,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -72,6 +73,12 @@ public final class Supervisor implements AutoCloseable {
         String activity();
     }
 
+    /** Keeps the machine awake. */
+    public interface Sleep {
+        /** Called at every tick, always by the same thread; returns why it fails, if it does. */
+        Optional<String> prevent(boolean prevent);
+    }
+
     /** What the donor sees. */
     public record Status(
             String activity,
@@ -90,7 +97,8 @@ public final class Supervisor implements AutoCloseable {
     private final Conditions conditions;
     private final Problems problems;
     private final Time time;
-    private final ZoneId zone;
+    private final Supplier<ZoneId> zone;
+    private final Sleep sleep;
     private final Consumer<String> output;
     private Controls controls;
     private Contribution given;
@@ -118,9 +126,10 @@ public final class Supervisor implements AutoCloseable {
             Controls controls,
             Worker worker,
             Sensors sensors,
+            Sleep sleep,
             Problems problems,
             Time time,
-            ZoneId zone,
+            Supplier<ZoneId> zone,
             Consumer<String> output) {
         this.folder = folder;
         this.controls = controls;
@@ -129,6 +138,7 @@ public final class Supervisor implements AutoCloseable {
         this.problems = problems;
         this.time = time;
         this.zone = zone;
+        this.sleep = sleep;
         this.output = output;
         this.given = readContribution();
         this.status = new Status("Starting", given, controls);
@@ -233,7 +243,7 @@ public final class Supervisor implements AutoCloseable {
     }
 
     private void apply(boolean restart) throws WorkerException, InterruptedException {
-        ZonedDateTime now = time.now().atZone(zone);
+        ZonedDateTime now = time.now().atZone(zone.get());
         count(now);
         String reason =
                 conditions
@@ -276,6 +286,14 @@ public final class Supervisor implements AutoCloseable {
     }
 
     private void publish() {
+        sleep.prevent(running && conditions.mayKeepAwake(time.monotonicMillis()))
+                .ifPresentOrElse(
+                        reason ->
+                                problems.report(
+                                        Problems.Kind.SLEEP,
+                                        "This machine may go to sleep while it serves, because %s. Switch automatic sleep off, or accept that with 'sahkar limits --keep-awake no'"
+                                                .formatted(reason)),
+                        () -> problems.resolve(Problems.Kind.SLEEP));
         new CheckpointFiles(folder)
                 .alarm()
                 .ifPresentOrElse(
@@ -334,7 +352,7 @@ public final class Supervisor implements AutoCloseable {
     @Override
     public synchronized void close() {
         released = true;
-        count(time.now().atZone(zone));
+        count(time.now().atZone(zone.get()));
         saveContribution();
         Map<Problems.Kind, String> lasting = problems.current();
         lasting.keySet().retainAll(Set.of(Problems.Kind.STOPPED));

@@ -3,6 +3,7 @@ package coop.sahkar.deploy.cli.install;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.SahkarHome;
+import coop.sahkar.deploy.terminal.WindowsProcess;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -49,7 +50,11 @@ public record DonorInstallation(Path home) {
 
     /** The launcher's path that stays valid after an upgrade. */
     public Path stableLauncher() {
-        return home.resolve("../../current/bin/sahkar").normalize();
+        return home.resolve(
+                        WindowsProcess.IS_WINDOWS
+                                ? "../../bin/sahkar.cmd"
+                                : "../../current/bin/sahkar")
+                .normalize();
     }
 
     /** Runs the installed copy of the pool's installer on this terminal; returns its exit code. */

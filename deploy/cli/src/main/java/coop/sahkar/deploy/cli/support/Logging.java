@@ -6,11 +6,15 @@ import ch.qos.logback.classic.encoder.PatternLayoutEncoder;
 import ch.qos.logback.classic.filter.ThresholdFilter;
 import ch.qos.logback.classic.spi.ILoggingEvent;
 import ch.qos.logback.core.Appender;
-import ch.qos.logback.core.rolling.FixedWindowRollingPolicy;
 import ch.qos.logback.core.rolling.RollingFileAppender;
+import ch.qos.logback.core.rolling.RollingPolicyBase;
+import ch.qos.logback.core.rolling.RolloverFailure;
 import ch.qos.logback.core.rolling.SizeBasedTriggeringPolicy;
 import ch.qos.logback.core.util.FileSize;
+import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -31,7 +35,7 @@ public final class Logging {
                     "io.grpc.netty.shaded.io.netty.channel.ChannelInitializer");
 
     private static final FileSize MAX_FILE_SIZE = FileSize.valueOf("10 MB");
-    private static final int MAX_OLD_FILES = 3;
+    static final int MAX_OLD_FILES = 3;
 
     private static volatile int verbosity;
 
@@ -97,6 +101,42 @@ public final class Logging {
         context.getLogger(SAHKAR_LOGGER).info("{} of {} starts", name, VersionCommand.software());
     }
 
+    /**
+     * Keeps {@code name.1.log} and so on. Logback's own policy would read the folder's name as a
+     * pattern.
+     */
+    static final class NumberedFiles extends RollingPolicyBase {
+        private final Path folder;
+        private final String name;
+
+        NumberedFiles(Path folder, String name) {
+            this.folder = folder;
+            this.name = name;
+        }
+
+        private Path file(int age) {
+            return folder.resolve(name + (age == 0 ? "" : "." + age) + ".log");
+        }
+
+        @Override
+        public String getActiveFileName() {
+            return file(0).toString();
+        }
+
+        @Override
+        public void rollover() {
+            try {
+                for (int age = MAX_OLD_FILES; age > 0; age--) {
+                    if (Files.exists(file(age - 1))) {
+                        Files.move(file(age - 1), file(age), StandardCopyOption.REPLACE_EXISTING);
+                    }
+                }
+            } catch (IOException e) {
+                throw new RolloverFailure("the log cannot be renamed", e);
+            }
+        }
+    }
+
     private static Appender<ILoggingEvent> fileAppender(
             LoggerContext context, Path folder, String name) {
         PatternLayoutEncoder encoder = new PatternLayoutEncoder();
@@ -109,11 +149,10 @@ public final class Logging {
         file.setFile(folder.resolve(name + ".log").toString());
         file.setEncoder(encoder);
         file.addFilter(QuietLogging.newRepeatFilter(context));
-        FixedWindowRollingPolicy rollingPolicy = new FixedWindowRollingPolicy();
+        NumberedFiles rollingPolicy = new NumberedFiles(folder, name);
         rollingPolicy.setContext(context);
         rollingPolicy.setParent(file);
-        rollingPolicy.setFileNamePattern(folder.resolve(name + ".%i.log").toString());
-        rollingPolicy.setMaxIndex(MAX_OLD_FILES);
+
         rollingPolicy.start();
         SizeBasedTriggeringPolicy<ILoggingEvent> trigger = new SizeBasedTriggeringPolicy<>();
         trigger.setContext(context);

@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.cli.support;
 
+import coop.sahkar.deploy.terminal.WindowsProcess;
 import java.nio.file.Path;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
@@ -33,7 +34,7 @@ public final class SahkarHome {
 
     /** The script that runs a sahkar command in a new process. */
     public static Path launcher() {
-        if (System.getProperty("os.name").startsWith("Windows")) {
+        if (WindowsProcess.IS_WINDOWS) {
             throw new CommandFailure(
                     ExitCode.FAILED,
                     "This command starts other processes, which is not supported on Windows; run it in WSL.");

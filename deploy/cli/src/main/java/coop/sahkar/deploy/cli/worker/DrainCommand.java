@@ -76,18 +76,7 @@ public final class DrainCommand extends Subcommand {
         String id = WorkerIdentity.readId(folder).orElse("");
         Optional<PoolStatus> before = status();
         before.flatMap(status -> unreplicatedWarning(status, id)).ifPresent(this::note);
-        if (!worker.supportsNormalTermination()) {
-            throw new CommandFailure(
-                    ExitCode.FAILED,
-                    "This system cannot signal process %d to drain; press Ctrl-C in its terminal."
-                            .formatted(worker.pid()));
-        }
-        if (!worker.destroy()) {
-            throw new CommandFailure(
-                    ExitCode.FAILED,
-                    "Process %d could not be signalled; does it belong to another user?"
-                            .formatted(worker.pid()));
-        }
+        new WorkerFolder(folder).requestDrain(worker);
         if (noWait) {
             note("The worker (process %d) is leaving".formatted(worker.pid()));
             return ExitCode.OK;

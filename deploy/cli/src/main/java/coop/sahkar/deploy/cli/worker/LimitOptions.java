@@ -44,6 +44,15 @@ final class LimitOptions {
     private @Nullable String gpu;
 
     @Option(
+            names = "--gpu-cards",
+            paramLabel = "NAMES",
+            converter = GpuCards.class,
+            description = {
+                "The cards to use, by the names that the worker prints or a part of them, such as 'RTX 3060, Vulkan1'. Default: all."
+            })
+    private @Nullable String gpuCards;
+
+    @Option(
             names = "--threads",
             paramLabel = "N",
             converter = Threads.class,
@@ -113,6 +122,15 @@ final class LimitOptions {
     private @Nullable String onBattery;
 
     @Option(
+            names = "--keep-awake",
+            paramLabel = "YES|NO",
+            converter = KeepAwake.class,
+            description = {
+                "Whether to keep this machine from sleeping while the worker runs on mains power. The screen still turns off. Default: yes."
+            })
+    private @Nullable String keepAwake;
+
+    @Option(
             names = "--unload-idle",
             paramLabel = "TIME",
             converter = UnloadIdle.class,
@@ -137,6 +155,8 @@ final class LimitOptions {
                     case MEMORY -> memory;
                     case VRAM -> vram;
                     case GPU -> gpu;
+                    case GPU_CARDS -> gpuCards;
+                    case KEEP_AWAKE -> keepAwake;
                     case THREADS -> threads;
                     case DISK -> disk;
                     case LOG_DISK -> logDisk;
@@ -269,6 +289,18 @@ final class LimitOptions {
     private static final class Name extends Checked {
         Name() {
             super(Limit.NAME);
+        }
+    }
+
+    private static final class GpuCards extends Checked {
+        GpuCards() {
+            super(Limit.GPU_CARDS);
+        }
+    }
+
+    private static final class KeepAwake extends Checked {
+        KeepAwake() {
+            super(Limit.KEEP_AWAKE);
         }
     }
 }

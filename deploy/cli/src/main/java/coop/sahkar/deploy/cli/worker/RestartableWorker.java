@@ -10,6 +10,7 @@ import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.DonorTerms;
 import coop.sahkar.proto.v1.PoolNotice;
 import coop.sahkar.worker.agent.WorkerNode;
+import coop.sahkar.worker.agent.config.Machine;
 import coop.sahkar.worker.agent.config.WorkerCertificate;
 import coop.sahkar.worker.agent.config.WorkerException;
 import coop.sahkar.worker.agent.config.WorkerIdentity;
@@ -52,6 +53,7 @@ final class RestartableWorker implements Supervisor.Worker, AutoCloseable {
     private volatile @Nullable WorkerNode node;
     private @Nullable Endpoint boundTo;
     private long checkedAtMillis;
+    private boolean gpuDenied = Machine.isGpuAccessDenied();
     private long tokens;
     private PoolNotice lastNotice = PoolNotice.getDefaultInstance();
     private long earlierTrafficBytes;
@@ -129,7 +131,11 @@ final class RestartableWorker implements Supervisor.Worker, AutoCloseable {
             return false;
         }
         checkedAtMillis = time.monotonicMillis();
-        return restoreFolder() || (node != null && !listenAddress.get().equals(boundTo));
+        boolean gpuWasDenied = gpuDenied;
+        gpuDenied = Machine.isGpuAccessDenied();
+        return restoreFolder()
+                || (gpuWasDenied && !gpuDenied)
+                || (node != null && !listenAddress.get().equals(boundTo));
     }
 
     /**

@@ -22,11 +22,14 @@ import coop.sahkar.deploy.cli.support.TimeoutOption;
 import coop.sahkar.deploy.cli.support.VersionCommand;
 import coop.sahkar.deploy.donor.Controls;
 import coop.sahkar.deploy.donor.Limit;
+import coop.sahkar.deploy.donor.LocalZone;
 import coop.sahkar.deploy.donor.Problems;
 import coop.sahkar.deploy.donor.Supervisor;
 import coop.sahkar.deploy.donor.SystemSensors;
+import coop.sahkar.deploy.donor.SystemSleep;
 import coop.sahkar.deploy.donor.page.WorkerPage;
 import coop.sahkar.deploy.terminal.StandardStreams;
+import coop.sahkar.deploy.terminal.WindowsProcess;
 import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.JoinToken;
@@ -42,7 +45,6 @@ import coop.sahkar.worker.agent.config.WorkerOptions;
 import coop.sahkar.worker.agent.control.KnownCoordinators;
 import java.io.IOException;
 import java.nio.file.Path;
-import java.time.ZoneId;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Consumer;
@@ -141,7 +143,7 @@ public final class WorkerCommand extends Subcommand {
             names = "--llama",
             paramLabel = "DIR",
             description =
-                    "Use the llama.cpp release in this folder (v0.5 to v1; for example a CUDA build) instead of the bundled one.")
+                    "Use the llama.cpp release in this folder (v0.5 to v1; for example a CUDA build) instead of the bundled or downloaded one.")
     private @Nullable Path llama;
 
     @Option(
@@ -231,6 +233,9 @@ public final class WorkerCommand extends Subcommand {
                         console::print,
                         () -> Runtime.getRuntime().halt(ExitCode.OK))) {
             shutdown.installSignalHandlers(exitWithParent);
+            if (WindowsProcess.IS_WINDOWS) {
+                WindowsProcess.lowerPriority();
+            }
             note(startMessage(joinToken, membership));
             Logging.addLogFile(data.createFolder("logs"), "worker");
             serve(launch, options, folder, console, shutdown, time);
@@ -264,11 +269,13 @@ public final class WorkerCommand extends Subcommand {
                                     controls,
                                     worker,
                                     new SystemSensors(),
+                                    lifetime.add(new SystemSleep()),
                                     console.problems(),
                                     time,
-                                    ZoneId.systemDefault(),
+                                    new LocalZone(),
                                     console::print));
             run(
+                    folder,
                     supervisor,
                     worker,
                     console,
@@ -286,6 +293,7 @@ public final class WorkerCommand extends Subcommand {
      * Supervises the worker until it is shut down, or must stop; doctor then shows the reason too.
      */
     private static void run(
+            WorkerFolder folder,
             Supervisor supervisor,
             RestartableWorker worker,
             WorkerConsole console,
@@ -305,6 +313,9 @@ public final class WorkerCommand extends Subcommand {
             }
             while (!shutdown.await(POLL_MILLIS)) {
                 console.requireUniqueId();
+                if (folder.takeDrainRequest()) {
+                    shutdown.request();
+                }
                 if (supervisor.isDue() || !console.isServing()) {
                     supervisor.tick();
                     console.show(
@@ -487,7 +498,9 @@ public final class WorkerCommand extends Subcommand {
                                                 ? bind.advertised().host()
                                                 : current.advertised().getFirst())
                                 .library(llama)
-                                .gpu(gpuLayers == null ? controls.gpu() : gpuLayers)
+                                .gpu(
+                                        (gpuLayers == null ? controls.gpu() : gpuLayers)
+                                                .onCards(controls.gpuCards()))
                                 .dedicatedProcess()
                                 .home(SahkarHome.folderOrNull())
                                 .codecs(codecs)

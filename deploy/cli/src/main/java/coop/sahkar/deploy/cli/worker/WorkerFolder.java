@@ -5,9 +5,11 @@ import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.FileErrors;
 import coop.sahkar.deploy.donor.Controls;
 import coop.sahkar.deploy.donor.WorkerState;
+import coop.sahkar.deploy.terminal.WindowsProcess;
 import coop.sahkar.worker.agent.config.WorkerException;
 import coop.sahkar.worker.agent.config.WorkerIdentity;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Optional;
@@ -15,7 +17,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.UnaryOperator;
 
 /** A worker's data folder as commands see it: its controls, and the worker that may run there. */
-record WorkerFolder(Path path) {
+public record WorkerFolder(Path path) {
     private static final long POLL_MILLIS = 50;
 
     /** A worker that is starting or loading a large shard reads its controls late. */
@@ -52,12 +54,41 @@ record WorkerFolder(Path path) {
     }
 
     /** The process id of the worker that runs here. */
-    Optional<Long> workerPid() {
+    public Optional<Long> workerPid() {
         try {
             return WorkerIdentity.lockHolderPid(path);
         } catch (WorkerException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
         }
+    }
+
+    /** Asks the worker to drain and exit. Windows has no signal for that, so there it is a file. */
+    public void requestDrain(ProcessHandle worker) {
+        if (!worker.supportsNormalTermination()) {
+            try {
+                Files.write(drainRequest(worker.pid()), new byte[0]);
+            } catch (IOException e) {
+                throw new CommandFailure(
+                        ExitCode.FAILED,
+                        "%s cannot be written (%s).".formatted(path, FileErrors.reason(e)),
+                        e);
+            }
+        } else if (!worker.destroy()) {
+            throw new CommandFailure(
+                    ExitCode.FAILED,
+                    "Process %d could not be signalled; does it belong to another user?"
+                            .formatted(worker.pid()));
+        }
+    }
+
+    /** True, once, if {@link #requestDrain} has left a file for this process. */
+    boolean takeDrainRequest() {
+        return WindowsProcess.IS_WINDOWS
+                && drainRequest(ProcessHandle.current().pid()).toFile().delete();
+    }
+
+    private Path drainRequest(long pid) {
+        return path.resolve("drain-" + pid);
     }
 
     /** Waits until the worker has applied a pause or its end; empty if no worker is running. */

@@ -1,6 +1,7 @@
 package coop.sahkar.deploy.cli.worker;
 
 import coop.sahkar.deploy.terminal.HumanFormat;
+import coop.sahkar.deploy.terminal.WindowsProcess;
 import coop.sahkar.worker.agent.WorkerNode;
 import coop.sahkar.worker.store.piece.ShardKey;
 import java.util.List;
@@ -18,8 +19,8 @@ import org.jline.utils.Signals;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Shuts down a worker on signals: the first Ctrl-C or SIGTERM drains its sessions to other workers,
- * and the second stops it immediately.
+ * Shuts down a worker on signals: the first Ctrl-C or SIGTERM, or a closed terminal, drains its
+ * sessions to other workers, and the second stops it immediately.
  *
  * <p>A signal may arrive while the worker is starting, restarting or resuming. The drain then
  * follows that step, so that the coordinators are notified and a GPU probe is not mistaken for a
@@ -29,6 +30,9 @@ import org.jspecify.annotations.Nullable;
 final class WorkerShutdown implements AutoCloseable {
     /** A worker that is neither starting nor stopping can be drained within this time. */
     static final long TAKE_OVER_MILLIS = 2_000;
+
+    /** Windows kills the process five seconds after its window has closed. */
+    private static final long WINDOW_CLOSE_MILLIS = 4_500;
 
     /** Coordinators replan within this time. */
     private static final long EXPLAIN_AFTER_NANOS = TimeUnit.SECONDS.toNanos(2);
@@ -74,6 +78,11 @@ final class WorkerShutdown implements AutoCloseable {
         for (String name : parentHandlesInterrupt ? List.of("TERM") : List.of("TERM", "INT")) {
             previousHandlers.put(name, Signals.register(name, this::onSignal));
         }
+        if (WindowsProcess.IS_WINDOWS) {
+            WindowsProcess.onClose(this::onWindowClosed);
+        } else {
+            previousHandlers.put("HUP", Signals.register("HUP", this::request));
+        }
     }
 
     /**
@@ -99,6 +108,22 @@ final class WorkerShutdown implements AutoCloseable {
     /** Waits up to {@code millis} for the shutdown to finish; returns whether it has. */
     boolean await(long millis) throws InterruptedException {
         return finished.await(millis, TimeUnit.MILLISECONDS);
+    }
+
+    /** Starts to drain, unless that is under way: a closing terminal may send its signal twice. */
+    void request() {
+        if (!isRequested()) {
+            onSignal();
+        }
+    }
+
+    private void onWindowClosed() {
+        Thread.ofPlatform().daemon().name("sahkar-window-closed").start(this::request);
+        try {
+            var _ = await(WINDOW_CLOSE_MILLIS);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
     }
 
     /** Handles a signal. May block, because each signal has its own thread. */

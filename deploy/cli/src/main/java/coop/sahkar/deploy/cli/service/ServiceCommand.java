@@ -1,4 +1,4 @@
-package coop.sahkar.deploy.cli;
+package coop.sahkar.deploy.cli.service;
 
 import coop.sahkar.deploy.cli.install.Advice;
 import coop.sahkar.deploy.cli.install.DonorInstallation;
@@ -8,12 +8,13 @@ import coop.sahkar.deploy.cli.support.FileErrors;
 import coop.sahkar.deploy.cli.support.SahkarHome;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.cli.support.XdgFolders;
+import coop.sahkar.deploy.donor.Programs;
+import coop.sahkar.deploy.terminal.WindowsProcess;
 import java.io.IOException;
-import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.ArrayList;
+import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
 import java.util.Set;
@@ -39,10 +40,10 @@ import picocli.CommandLine.Spec;
             "  sahkar service show worker                    status and recent log lines",
             "  sahkar service remove worker                  drain, stop and uninstall it"
         })
-final class ServiceCommand extends Subcommand {
+public final class ServiceCommand extends Subcommand {
     private static final Set<String> COMMANDS = Set.of("worker", "coordinator");
 
-    /** How much longer than the worker's drain timeout systemd waits for the service to stop. */
+    /** How much longer than the worker's drain timeout the system waits for the service to stop. */
     private static final int STOP_GRACE_SECONDS = 60;
 
     enum Action {
@@ -74,12 +75,12 @@ final class ServiceCommand extends Subcommand {
     private List<String> options = List.of();
 
     /** Sets the description, which names only the commands that this copy of Sahkar has. */
-    static void describe(UsageMessageSpec usage) {
+    public static void describe(UsageMessageSpec usage) {
         String commands = Advice.SERVICE_COMMANDS.text();
         usage.description(
-                "Run %s as a systemd service.".formatted(commands),
+                "Run %s as a service.".formatted(commands),
                 "",
-                "Options after %s are passed to that command. The service also reads the settings file, but not your environment. Installing again restarts it with the new options. As root this installs a system service, otherwise a user service."
+                "Options after %s are passed to that command. The service also reads the settings file, but not your environment. Installing again restarts it with the new options. On Linux this is a systemd service: as root a system service, otherwise a user service. On macOS it is a LaunchAgent. On Windows a worker starts at sign-in."
                         .formatted(commands),
                 "");
     }
@@ -93,54 +94,69 @@ final class ServiceCommand extends Subcommand {
                             .formatted(Advice.SERVICE_COMMANDS.text(), command));
         }
         DonorInstallation.requireCommand(command);
+        CommandSpec wrapped = parseWrappedOptions();
+        ServiceManager manager = manager(wrapped);
+        try {
+            return switch (action) {
+                case INSTALL -> install(manager, drainSeconds(wrapped) + STOP_GRACE_SECONDS);
+                case SHOW -> manager.show();
+                case REMOVE -> remove(manager);
+            };
+        } catch (IOException e) {
+            throw new CommandFailure(
+                    ExitCode.FAILED,
+                    "%s cannot be written (%s).".formatted(manager.file(), FileErrors.reason(e)),
+                    e);
+        }
+    }
+
+    private ServiceManager manager(CommandSpec wrapped) {
+        if (WindowsProcess.IS_WINDOWS && command.equals("worker")) {
+            Path data = wrapped.findOption("--data").getValue();
+            return new WindowsStartup(
+                    Path.of(System.getenv().getOrDefault("APPDATA", "")),
+                    (data == null ? XdgFolders.data(System.getenv()) : data).resolve("worker"),
+                    this::note);
+        }
+        if (System.getProperty("os.name").startsWith("Mac")) {
+            String uid =
+                    Programs.output(List.of("id", "-u"), Duration.ofSeconds(10)).orElse("").strip();
+            return new LaunchAgent(
+                    command, Path.of(System.getProperty("user.home")), "gui/" + uid, this::execute);
+        }
         if (!Files.isDirectory(Path.of("/run/systemd/system"))) {
             throw new CommandFailure(
                     ExitCode.FAILED,
                     "This machine has no systemd; configure its service manager to run: sahkar "
                             + command);
         }
-        user |= !"root".equals(System.getProperty("user.name"));
-        ServiceUnit unit = new ServiceUnit(command, options);
-        return switch (action) {
-            case INSTALL -> install(unit);
-            case SHOW -> systemctl("status", "--no-pager", "--lines=20", unit.name());
-            case REMOVE -> remove(unit);
-        };
+        return new Systemd(
+                command, user || !"root".equals(System.getProperty("user.name")), this::execute);
     }
 
-    private int install(ServiceUnit unit) throws InterruptedException {
-        int stopSeconds = drainSeconds(parseWrappedOptions()) + STOP_GRACE_SECONDS;
-        Path file = unitDirectory().resolve(unit.name());
-        try {
-            Files.createDirectories(unitDirectory());
-            Files.writeString(
-                    file,
-                    unit.render(
-                            DonorInstallation.current()
-                                    .map(DonorInstallation::stableLauncher)
-                                    .orElse(SahkarHome.launcher().toRealPath()),
-                            Path.of(System.getProperty("java.home")),
-                            Path.of("").toAbsolutePath(),
-                            user ? "default.target" : "multi-user.target",
-                            stopSeconds));
-        } catch (IOException e) {
-            throw new CommandFailure(
-                    ExitCode.FAILED,
-                    "%s cannot be written (%s).".formatted(file, FileErrors.reason(e)),
-                    e);
-        }
-        systemctlOrFail("daemon-reload");
-        systemctlOrFail("enable", "--quiet", unit.name());
-        systemctlOrFail("restart", unit.name());
-        boolean lingers = !user || execute(List.of("loginctl", "enable-linger")) == 0;
-        out().println(
-                        "The %s is running, and starts %s."
-                                .formatted(
-                                        command,
-                                        lingers
-                                                ? "at every boot"
-                                                : "whenever you are logged in ('loginctl enable-linger' failed)"));
-        out().println("Logs: journalctl %s-u %s -f".formatted(user ? "--user " : "", unit.name()));
+    private int install(ServiceManager manager, int stopSeconds)
+            throws IOException, InterruptedException {
+        Path launcher =
+                DonorInstallation.current()
+                        .map(DonorInstallation::stableLauncher)
+                        .orElse(
+                                SahkarHome.folder()
+                                        .resolve(
+                                                WindowsProcess.IS_WINDOWS
+                                                        ? "bin/sahkar.cmd"
+                                                        : "bin/sahkar")
+                                        .toRealPath());
+        String definition =
+                manager.render(
+                        new ServiceManager.Launch(
+                                launcher,
+                                options,
+                                Path.of(System.getProperty("java.home")),
+                                Path.of("").toAbsolutePath(),
+                                stopSeconds));
+        Files.createDirectories(manager.file().getParent());
+        Files.writeString(manager.file(), definition);
+        manager.start().forEach(out()::println);
         out().flush();
         return ExitCode.OK;
     }
@@ -176,47 +192,16 @@ final class ServiceCommand extends Subcommand {
         return option == null ? 0 : option.getValue();
     }
 
-    private int remove(ServiceUnit unit) throws InterruptedException {
-        Path file = unitDirectory().resolve(unit.name());
-        if (!Files.exists(file)) {
+    private int remove(ServiceManager manager) throws IOException, InterruptedException {
+        if (!Files.exists(manager.file())) {
             throw new CommandFailure(
                     ExitCode.FAILED, "No %s is installed as a service here.".formatted(command));
         }
         note("Stopping the %s; it hands over running requests first ...".formatted(command));
-        systemctlOrFail("disable", "--quiet", "--now", unit.name());
-        try {
-            Files.delete(file);
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
-        }
-        systemctlOrFail("daemon-reload");
+        manager.remove();
         out().println("The %s service was removed. Its data is kept.".formatted(command));
         out().flush();
         return ExitCode.OK;
-    }
-
-    private Path unitDirectory() {
-        return user
-                ? XdgFolders.config(System.getenv()).resolveSibling("systemd").resolve("user")
-                : Path.of("/etc/systemd/system");
-    }
-
-    private void systemctlOrFail(String... arguments) throws InterruptedException {
-        if (systemctl(arguments) != 0) {
-            throw new CommandFailure(
-                    ExitCode.FAILED,
-                    "'systemctl %s' failed; see its output above."
-                            .formatted(String.join(" ", arguments)));
-        }
-    }
-
-    private int systemctl(String... arguments) throws InterruptedException {
-        List<String> commandLine = new ArrayList<>(List.of("systemctl"));
-        if (user) {
-            commandLine.add("--user");
-        }
-        commandLine.addAll(List.of(arguments));
-        return execute(commandLine);
     }
 
     private int execute(List<String> commandLine) throws InterruptedException {
@@ -226,7 +211,7 @@ final class ServiceCommand extends Subcommand {
             String output =
                     new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
             output.lines().forEach(this::note);
-            return process.waitFor(); // systemd enforces its own timeouts.
+            return process.waitFor(); // The service manager enforces its own timeouts.
         } catch (IOException e) {
             throw new CommandFailure(
                     ExitCode.FAILED,

@@ -1,0 +1,140 @@
+package coop.sahkar.deploy.cli.install;
+
+import coop.sahkar.coordinator.common.ArchiveDownloader;
+import coop.sahkar.coordinator.common.LlamaArchive;
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.deploy.cli.support.FileErrors;
+import coop.sahkar.deploy.cli.support.SahkarHome;
+import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.tls.PublicTrust;
+import coop.sahkar.worker.llama.BundledRelease;
+import coop.sahkar.worker.llama.DownloadedRelease;
+import coop.sahkar.worker.llama.LlamaLibrary;
+import java.io.IOException;
+import java.nio.file.AccessDeniedException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Locale;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+
+/** {@code sahkar llama}. */
+@Command(
+        name = "llama",
+        description = {
+            "Download the llama.cpp that suits this machine's GPU.",
+            "",
+            "Chooses CUDA, Vulkan, Metal or the CPU among llama.cpp's release archives, verifies the pinned checksums, and tries the result. An interrupted download resumes. Workers use it from their next start, instead of the bundled one. A pool's installer runs this for you; run it again after changing the GPU or its driver.",
+            ""
+        },
+        footer = {"", "Examples:", "  sahkar llama", "  sahkar llama --backend vulkan"})
+public final class LlamaCommand extends Subcommand {
+    enum Backend {
+        AUTO,
+        CUDA12,
+        CUDA13,
+        VULKAN,
+        METAL,
+        CPU
+    }
+
+    @Option(
+            names = "--backend",
+            paramLabel = "NAME",
+            defaultValue = "auto",
+            description = "auto, cuda13, cuda12, vulkan, metal or cpu. Default: ${DEFAULT-VALUE}.")
+    private Backend backend = Backend.AUTO;
+
+    @Option(
+            names = "--mirror",
+            paramLabel = "URL",
+            description =
+                    "Where to download, such as https://POOL/download/llama, or 'off'. Default: SAHKAR_FETCH_LLAMA, or else llama.cpp's releases on GitHub.")
+    private String mirror = System.getenv().getOrDefault(LlamaArchive.MIRROR_VARIABLE, "");
+
+    @Option(
+            names = "--mirror-ca",
+            paramLabel = "FILE",
+            description = "The mirror's CA certificate, such as a pool's ca.pem.")
+    private @Nullable Path mirrorCa;
+
+    @Override
+    public Integer call() throws InterruptedException {
+        Path home = SahkarHome.folder();
+        DownloadedRelease release = DownloadedRelease.of(home);
+        GpuDrivers drivers = GpuDrivers.detect();
+        List<String> backends =
+                backend == Backend.AUTO
+                        ? drivers.backends()
+                        : List.of(backend.name().toLowerCase(Locale.ROOT));
+        String url =
+                LlamaArchive.mirror(mirror)
+                        .orElseThrow(
+                                () -> failure("Downloads of llama.cpp are switched off.", home));
+        try (ArchiveDownloader downloader =
+                new ArchiveDownloader(
+                        url,
+                        mirrorCa == null ? PublicTrust.system() : PublicTrust.including(mirrorCa),
+                        System.getenv(),
+                        Time.system())) {
+            List<LlamaArchive> archives =
+                    LlamaArchive.list(home).stream()
+                            .filter(archive -> archive.platform().equals(drivers.platform()))
+                            .toList();
+            if (archives.stream().noneMatch(archive -> backends.contains(archive.backend()))) {
+                throw failure(
+                        "llama.cpp has no %s archive for %s."
+                                .formatted(backends.getFirst(), drivers.platform()),
+                        home);
+            }
+            if (!Files.isWritable(Files.createDirectories(release.root()))) {
+                throw new AccessDeniedException(release.root().toString());
+            }
+            String _ =
+                    new LlamaInstaller(
+                                    archives,
+                                    release,
+                                    downloader,
+                                    folder -> LlamaLibrary.inDirectory(folder).release(),
+                                    this::note)
+                            .install(backends)
+                            .orElseThrow(() ->
+                                    failure(
+                                            "The download has failed; 'sahkar llama' tries again.",
+                                            home));
+        } catch (AccessDeniedException e) {
+            throw new CommandFailure(
+                    ExitCode.FAILED,
+                    "%s cannot be written; run this as the owner of that folder."
+                            .formatted(e.getFile()),
+                    e);
+        } catch (IOException e) {
+            throw new CommandFailure(
+                    ExitCode.FAILED,
+                    "llama.cpp cannot be installed (%s).".formatted(FileErrors.reason(e)),
+                    e);
+        }
+        return ExitCode.OK;
+    }
+
+    /** Adds what the donor does without. */
+    private static CommandFailure failure(String problem, Path home) {
+        String platform = BundledRelease.currentPlatform();
+        String consequence;
+        if (DownloadedRelease.of(home).current().isPresent()) {
+            consequence = "Workers keep the release that was downloaded before.";
+        } else if (BundledRelease.find(home).isPresent()) {
+            consequence = "Workers use the bundled llama.cpp, which is older and has no CUDA.";
+        } else if (platform.startsWith("windows")) {
+            consequence = "No worker can run on this machine without it.";
+        } else {
+            consequence =
+                    "Workers use llama.cpp b4916 (March 2025), which uses no GPU and cannot load most recent models.";
+        }
+        return new CommandFailure(ExitCode.FAILED, problem + " " + consequence);
+    }
+}
