@@ -18,6 +18,7 @@
         <sahkar.withoutArchive>false</sahkar.withoutArchive>
         <!-- The build is several seconds faster without compression; pass gzip or xz for a release. -->
         <sahkar.debCompression>none</sahkar.debCompression>
+        <sahkar.debArchitecture>amd64</sahkar.debArchitecture>
         <test.together>${test.pools}</test.together>
     </properties>
 
@@ -100,6 +101,18 @@
     </dependencies>
 
     <profiles>
+        <!-- The Debian package contains the llama.cpp of the machine that builds it. -->
+        <profile>
+            <id>arm64</id>
+            <activation>
+                <os>
+                    <arch>aarch64</arch>
+                </os>
+            </activation>
+            <properties>
+                <sahkar.debArchitecture>arm64</sahkar.debArchitecture>
+            </properties>
+        </profile>
         <!-- Leaves the distribution as it is; see the parent's profile. -->
         <profile>
             <id>built</id>
@@ -270,7 +283,7 @@
                         <configuration>
                             <skip>${sahkar.withoutArchive}</skip>
                             <attach>false</attach>
-                            <deb>${project.build.directory}/sahkar_${project.version}_all.deb</deb>
+                            <deb>${project.build.directory}/sahkar_${project.version}_${sahkar.debArchitecture}.deb</deb>
                             <controlDir>${project.basedir}/src/main/deb/control</controlDir>
                             <compression>${sahkar.debCompression}</compression>
                             <dataSet>
@@ -300,6 +313,11 @@
                                         <type>perm</type>
                                         <prefix>/usr/lib/systemd/system</prefix>
                                     </mapper>
+                                </data>
+                                <data>
+                                    <type>file</type>
+                                    <src>${maven.multiModuleProjectDirectory}/LICENSE</src>
+                                    <dst>/usr/share/doc/sahkar/copyright</dst>
                                 </data>
                                 <data>
                                     <type>link</type>
