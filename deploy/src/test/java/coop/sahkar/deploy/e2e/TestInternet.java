@@ -138,12 +138,16 @@ final class TestInternet implements AutoCloseable {
         configure(name, "ip link set lo up");
     }
 
-    private void configure(String name, String... lines) throws IOException {
+    /**
+     * Runs shell lines in the namespace of a machine, or of a home's router, which is {@code
+     * NAME-router}.
+     */
+    void configure(String name, String... lines) throws IOException {
         NetworkCommand.run(
                 "ip", "netns", "exec", prefix + name, "sh", "-ec", String.join("\n", lines));
     }
 
-    private void addHostsEntry(String address, String name) throws IOException {
+    void addHostsEntry(String address, String name) throws IOException {
         Files.writeString(
                 folder.resolve("hosts"), address + " " + name + "\n", StandardOpenOption.APPEND);
     }

@@ -1,0 +1,86 @@
+# Builds the release archives, and tries them on real machines with llama.cpp's real release archives.
+name: platforms
+
+on:
+  workflow_dispatch:
+  push:
+    tags: ["v*"]
+
+permissions:
+  contents: read
+
+defaults:
+  run:
+    shell: bash
+
+jobs:
+  build:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-java@v5
+        with: { distribution: temurin, java-version: "25" }
+      - run: ./mvnw -B -ntp package -DskipTests -Dsahkar.natives=all -Dsahkar.debCompression=xz
+      - uses: actions/upload-artifact@v4
+        with:
+          name: release
+          path: |
+            deploy/target/sahkar-*.tar.gz
+            deploy/target/sahkar_*.deb
+          if-no-files-found: error
+
+  digests:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+      - name: Verify the pinned sizes and digests
+        run: |
+          grep -v '^#' deploy/src/main/llama-archives.txt | while read -r _ _ bytes sha256 path; do
+            curl -fsSL --retry 3 -o archive "https://github.com/ggml-org/llama.cpp/releases/download/$path"
+            echo "$path"
+            echo "$sha256  archive" | sha256sum --check
+            [ "$(wc -c <archive)" = "$bytes" ]
+          done
+
+  donor:
+    needs: build
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [windows-2025, macos-15, ubuntu-24.04-arm, ubuntu-24.04]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 20
+    env:
+      SAHKAR: ${{ startsWith(matrix.os, 'windows') && 'pool/bin/sahkar.cmd' || 'pool/bin/sahkar' }}
+    steps:
+      - uses: actions/setup-java@v5
+        with: { distribution: temurin, java-version: "25" }
+      - uses: actions/download-artifact@v5
+        with: { name: release }
+      - name: Found a pool
+        run: |
+          mkdir pool && tar -xzf sahkar-*.tar.gz --strip-components=1 -C pool
+          "$SAHKAR" coordinator init --listen 127.0.0.1:7311 --data founder >coordinator.log 2>&1 &
+          curl -fsSk --retry 60 --retry-delay 2 --retry-all-errors -o installer.json https://127.0.0.1:7311/v1/installer
+          token=$("$SAHKAR" identity token --data founder | tr -d '\r')
+          for shell in sh powershell; do
+            jq -r --arg token "$token" ".$shell | sub(\"[{]token[}]\"; \$token)" installer.json | tr -d '\r\n' >"line.$shell"
+          done
+      - name: Install and join with the shell line
+        if: runner.os != 'Windows'
+        run: sh -c "$(cat line.sh) --memory 1G --service"
+      - name: Install and join with the PowerShell line
+        if: runner.os == 'Windows'
+        shell: powershell
+        run: Invoke-Expression "$(Get-Content line.powershell) -Memory 1G -Service"
+      - name: Serve the bundled model
+        run: |
+          "$SAHKAR" publish pool/models/sahkar-tiny/sahkar-tiny-Q8_0.gguf --data founder
+          "$SAHKAR" status --json --data founder | jq -e '.workers[0].library == "llama.cpp v1.0.0"'
+          "$SAHKAR" chat --temperature 0 --data founder "What is a worker?" | tee answer.txt
+          grep -q volunteer answer.txt
+      - name: Show the logs
+        if: failure()
+        run: cat coordinator.log ~/.local/share/sahkar/logs/worker*
