@@ -37,7 +37,7 @@ public final class BrowserPages {
                     + " trusted-types dompurify sahkar";
 
     private static final Pattern ESCAPED_INVITATION =
-            Pattern.compile("/invite/?%(?:25)?23([\\w.-]{1,128})");
+            Pattern.compile("^/invite/?%(?:25)?23([\\w.-]{1,128})");
 
     private static final String CACHE_FOREVER = "public, max-age=31536000, immutable";
 
