@@ -81,6 +81,18 @@ class IdentityTest extends TlsCoordinatorTest {
     }
 
     @Test
+    void aNodeWhoseReplyWasLostMayRepeatItsCallButNoOtherUnderItsName() throws Exception {
+        JoinToken token = token(Role.WORKER, 1);
+        Credentials lost = joining("a").join(token, "w1", List.of());
+
+        assertThat(joining("a").join(token, "w1", List.of()).name()).isEqualTo(lost.name());
+        assertThatThrownBy(() -> joining("b").join(token, "w1", List.of()))
+                .hasMessageContaining("used up");
+        assertThatThrownBy(() -> joining("a").join(token, "w2", List.of()))
+                .hasMessageContaining("used up");
+    }
+
+    @Test
     void tokenIsNotSpentIfTheCertificateCannotBeStored() throws Exception {
         JoinToken token = token(Role.WORKER, 1);
         Path unwritable = Files.createDirectories(directory.resolve("a/tls/room/taken"));

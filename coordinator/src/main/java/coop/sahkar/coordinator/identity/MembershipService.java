@@ -140,6 +140,13 @@ public final class MembershipService extends IdentityGrpc.IdentityImplBase {
                     NodeRecord node = toNodeRecord(csr);
                     EnrolNode enrol = new EnrolNode(node, hash);
                     CertificateAuthority authority = authority();
+                    NodeRecord known = log.state().members().nodes().get(node.key());
+                    if (known != null
+                            && known.nodeKey().equals(node.nodeKey())
+                            && !log.state().members().tokens().containsKey(hash)) {
+                        // The reply to its first call was lost. It could renew anyway.
+                        return issueCertificate(authority, known, csr);
+                    }
                     MembershipRules.validate(log.state().members(), enrol)
                             .or(() -> OwnershipRules.checkEnrolment(log.state(), enrol))
                             .ifPresent(MembershipService::fail);
