@@ -7,6 +7,7 @@ import com.offbynull.portmapper.mapper.PortMapper;
 import com.offbynull.portmapper.mapper.PortType;
 import com.offbynull.portmapper.mappers.natpmp.NatPmpPortMapper;
 import com.offbynull.portmapper.mappers.pcp.PcpPortMapper;
+import com.offbynull.portmapper.mappers.upnpigd.PortMapperUpnpIgdPortMapper;
 import com.offbynull.portmapper.mappers.upnpigd.UpnpIgdPortMapper;
 import coop.sahkar.proto.time.Time;
 import java.io.IOException;
@@ -18,6 +19,8 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.OptionalInt;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -25,13 +28,14 @@ import oshi.SystemInfo;
 
 /**
  * Asks the donor's router, by UPnP, NAT-PMP or PCP, to forward TCP ports to this worker. A mapping
- * is never renewed or removed: it is needed only to open one connection, and expires by itself.
- * Nothing is sent before the first request.
+ * is needed only to open one connection, so it expires, or is removed if the router grants only
+ * permanent ones. Nothing is sent before the first request.
  */
 public final class PortMapping implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(PortMapping.class);
 
     private static final long LIFETIME_SECONDS = 120;
+
     private static final int NAT_PMP_PORT = 5351;
     private static final long PROBE_MILLIS = 1_000;
 
@@ -39,6 +43,7 @@ public final class PortMapping implements AutoCloseable {
     private static final long REUSE_NANOS = TimeUnit.MINUTES.toNanos(10);
 
     private final Time time;
+    private final Set<PermanentLease> permanent = ConcurrentHashMap.newKeySet();
     private volatile Runnable stopThreads = () -> {};
     private List<PortMapper> routers = List.of();
     private long validUntilNanos;
@@ -55,9 +60,7 @@ public final class PortMapping implements AutoCloseable {
         try {
             for (PortMapper router : routers()) {
                 try {
-                    return OptionalInt.of(
-                            router.mapPort(PortType.TCP, port, port, LIFETIME_SECONDS)
-                                    .getExternalPort());
+                    return OptionalInt.of(map(router, port));
                 } catch (IllegalStateException e) {
                     LOG.info("{} refused to forward a port: {}", router, e.getMessage());
                 }
@@ -68,6 +71,36 @@ public final class PortMapping implements AutoCloseable {
             LOG.info("Looking for a router failed: {}", e.getMessage());
         }
         return OptionalInt.empty();
+    }
+
+    /** Returns the external port, or throws {@link IllegalStateException}. */
+    int map(PortMapper router, int port) throws InterruptedException {
+        try {
+            return router.mapPort(PortType.TCP, port, port, LIFETIME_SECONDS).getExternalPort();
+        } catch (IllegalStateException e) {
+            if (!(router instanceof PortMapperUpnpIgdPortMapper upnp)) {
+                throw e;
+            }
+            PermanentLease lease = PermanentLease.of(upnp, port);
+            if (!lease.add()) {
+                throw e;
+            }
+            permanent.add(lease);
+            var _ =
+                    time.timer()
+                            .schedule(
+                                    () -> Thread.startVirtualThread(() -> remove(lease)),
+                                    LIFETIME_SECONDS,
+                                    TimeUnit.SECONDS);
+            return port;
+        }
+    }
+
+    private void remove(PermanentLease lease) {
+        if (permanent.remove(lease) && !lease.delete()) {
+            LOG.warn(
+                    "The router still forwards port {}; remove that in its settings", lease.port());
+        }
     }
 
     private List<PortMapper> routers() throws InterruptedException {
@@ -115,6 +148,7 @@ public final class PortMapping implements AutoCloseable {
 
     @Override
     public void close() {
+        permanent.forEach(this::remove);
         stopThreads.run();
     }
 }
