@@ -1,9 +1,9 @@
 # Installs Sahkar from the pool at @BASE_URL@ and lends this machine to it. For Windows PowerShell 5.1 and later.
 #
 # It needs no administrator. The program goes to %LOCALAPPDATA%\Sahkar, or to %ProgramData% if that path has letters
-# outside ASCII, and its bin folder is added to your PATH. The worker's data goes to .local\share\sahkar in your home folder.
-# A version is downloaded, verified and tried in a
-# staging folder, which a failure removes. It becomes current only after the machine has joined.
+# outside ASCII, and its bin folder is added to your PATH. The worker's data goes to .local\share\sahkar in your home
+# folder. A version is downloaded, verified and tried in a staging folder, which a failure removes. It becomes current
+# only after the machine has joined.
 param(
     [string]$Token = $env:SAHKAR_JOIN,
     [string]$Memory,

@@ -311,7 +311,11 @@ has_service_manager() { is_mac || { [ -d /run/systemd/system ] && systemd_contro
 systemd_control() { if [ "$(id -u)" = 0 ]; then systemctl "$@"; else systemctl --user "$@"; fi; }
 
 has_service() {
-    if is_mac; then [ -f "$agent" ]; else systemd_control cat sahkar-worker 2>/dev/null | grep -qF "/.local/lib/sahkar/current/"; fi
+    if is_mac; then
+        [ -f "$agent" ]
+    else
+        systemd_control cat sahkar-worker 2>/dev/null | sed 's/%%/%/g' | grep -qF "$root/current/"
+    fi
 }
 
 service_is_active() {
