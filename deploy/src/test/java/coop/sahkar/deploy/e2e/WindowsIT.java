@@ -20,6 +20,8 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -29,6 +31,8 @@ import org.junit.jupiter.api.io.TempDir;
  */
 @SystemStage
 class WindowsIT {
+    private static final String ARCHIVES = System.getenv("sahkar_test_llamaArchives");
+    private static final String WINE = System.getenv("sahkar_test_wine");
     private static final int TOKENS = 24;
     private static final int MIRROR_PORT = 8000;
     private static final String USER = "José आशा";
@@ -36,52 +40,61 @@ class WindowsIT {
 
     @TempDir private Path scratch = Path.of("");
     private Path wine = Path.of("");
+    private TestInternet internet;
+    private Machine server;
     private Machine pc;
     private int scripts;
 
-    @Test
-    void aWindowsDonorInstallsServesPausesDrainsUpgradesAndUninstalls() throws Exception {
-        String archives = System.getenv("sahkar_test_llamaArchives");
-        String emulator = System.getenv("sahkar_test_wine");
+    @BeforeEach
+    void addMachines() throws IOException {
         assumeTrue(
-                archives != null && emulator != null,
+                ARCHIVES != null && WINE != null,
                 "Windows, which needs the scripts in deploy/src/test/platforms; see .ci/run");
-        wine = Path.of(emulator);
-        try (TestInternet internet = TestInternet.createOrSkip(scratch)) {
-            Machine server = internet.addServer("server", "unused.test", 443);
-            Machine linux = internet.addHome("linux");
-            pc = internet.addHome("pc");
-            try {
-                server.start(
-                        Path.of(System.getProperty("java.home"), "bin/jwebserver"),
-                        "-p",
-                        MIRROR_PORT,
-                        "-d",
-                        archives);
-                Path distribution = copyDistribution(server, Path.of(archives));
-                PublicPool pool =
-                        new PublicPool(
-                                server,
-                                distribution,
-                                TestInternet.FIRST_PUBLIC_ADDRESS,
-                                "http://127.0.0.1:" + MIRROR_PORT);
-                Node neighbour =
-                        linux.start(
-                                PublicPool.JAVA_HOME,
-                                "SAHKAR_TIMEOUT_FACTOR=" + TestDefaults.TIMEOUT_FACTOR,
-                                "sh",
-                                "-c",
-                                pool.installCommand("sh") + " " + LIMITS);
-                install(pool);
-                PublicPool.awaitOutput(neighbour, "computes with llama.cpp v1.0.0");
-                serve(pool);
-                upgradeAndUninstall(pool);
-            } catch (Exception | AssertionError e) {
-                System.out.println(internet.transcript());
-                throw e;
-            } finally {
+        wine = Path.of(WINE);
+        internet = TestInternet.createOrSkip(scratch);
+        server = internet.addServer("server", "unused.test", 443);
+        pc = internet.addHome("pc");
+    }
+
+    @AfterEach
+    void stop() throws IOException {
+        if (pc != null) {
+            try (TestInternet _ = internet) {
                 pc.run(wine.resolve("windows"), "--stop");
             }
+        }
+    }
+
+    @Test
+    void aWindowsDonorInstallsServesPausesDrainsUpgradesAndUninstalls() throws Exception {
+        Machine linux = internet.addHome("linux");
+        try {
+            server.start(
+                    Path.of(System.getProperty("java.home"), "bin/jwebserver"),
+                    "-p",
+                    MIRROR_PORT,
+                    "-d",
+                    ARCHIVES);
+            PublicPool pool =
+                    new PublicPool(
+                            server,
+                            copyDistribution(Path.of(ARCHIVES)),
+                            TestInternet.FIRST_PUBLIC_ADDRESS,
+                            "http://127.0.0.1:" + MIRROR_PORT);
+            Node neighbour =
+                    linux.start(
+                            PublicPool.JAVA_HOME,
+                            "SAHKAR_TIMEOUT_FACTOR=" + TestDefaults.TIMEOUT_FACTOR,
+                            "sh",
+                            "-c",
+                            pool.installCommand("sh") + " " + LIMITS);
+            install(pool);
+            PublicPool.awaitOutput(neighbour, "computes with llama.cpp v1.0.0");
+            serve(pool);
+            upgradeAndUninstall(pool);
+        } catch (Exception | AssertionError e) {
+            System.out.println(internet.transcript());
+            throw e;
         }
     }
 
@@ -89,7 +102,7 @@ class WindowsIT {
      * Like a build on Linux, it has no llama.cpp for Windows. Its list pins the archives of the
      * test.
      */
-    private Path copyDistribution(Machine server, Path archives) throws IOException {
+    private Path copyDistribution(Path archives) throws IOException {
         Path copy = Files.createDirectory(scratch.resolve("distribution"));
         server.run(
                 "cp",
