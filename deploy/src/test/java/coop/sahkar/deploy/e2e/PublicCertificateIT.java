@@ -109,6 +109,9 @@ class PublicCertificateIT {
             String ca = " --ca " + scratch.resolve("server/coordinator/tls/ca.pem");
             assertThat(member(pebble.directoryRoot(), "keys list" + pool + key + ca))
                     .contains("asha");
+            assertThat(member(pebble.directoryRoot(), "invite" + pool + key + ca))
+                    .as("the HTTP API, verified with the pool's CA alone")
+                    .contains("/invite#");
             server.stop();
 
             server = server("coordinator --timeout-factor 10");

@@ -7,7 +7,6 @@ import coop.sahkar.deploy.cli.support.Json;
 import coop.sahkar.proto.tls.CertificateAuthority;
 import coop.sahkar.proto.tls.InvitationLink;
 import coop.sahkar.proto.tls.JoinToken;
-import coop.sahkar.proto.tls.NodeTls;
 import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.web.EnvProxySelector;
 import java.io.IOException;
@@ -35,7 +34,6 @@ import java.util.function.UnaryOperator;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLException;
 import javax.net.ssl.SSLHandshakeException;
-import javax.net.ssl.SSLParameters;
 import javax.net.ssl.TrustManager;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.core.JacksonException;
@@ -98,16 +96,13 @@ public final class PoolHttp {
         if (pin.isEmpty()) {
             return new PoolHttp("http://", addresses, keys, newClient(), PoolHttp::describe);
         }
-        // Without the second protocol, a gateway presents its public certificate.
-        SSLParameters parameters = new SSLParameters();
-        parameters.setApplicationProtocols(new String[] {"http/1.1", NodeTls.ALPN_PROTOCOL});
         SSLContext context =
                 contextTrusting(InvitationLink.trustManager(pin, System::currentTimeMillis));
         return new PoolHttp(
                 "https://",
                 addresses,
                 keys,
-                newClient().sslContext(context).sslParameters(parameters),
+                newClient().sslContext(NodeAlpnContext.wrap(context)),
                 PoolHttp::describe);
     }
 
