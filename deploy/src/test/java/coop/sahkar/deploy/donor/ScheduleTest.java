@@ -122,6 +122,8 @@ class ScheduleTest {
             throws IOException {
         assertThatThrownBy(() -> Controls.NONE.with(Limit.HOURS, "Mon-Fri 9-5"))
                 .hasMessageContaining("write 9am-5pm or 9pm-5am");
+        assertThatThrownBy(() -> Controls.NONE.with(Limit.HOURS, "12-6"))
+                .hasMessageContaining("write 12pm-6pm or 12am-6am");
         assertThatThrownBy(() -> Controls.NONE.with(Limit.MEMORY, "1.500M"))
                 .hasMessageContaining("1500M or 1.5G");
         assertThat(

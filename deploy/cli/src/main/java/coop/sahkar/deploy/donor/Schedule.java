@@ -217,9 +217,14 @@ public final class Schedule {
                 .filter(Hours::ambiguous)
                 .findFirst()
                 .ifPresent(hours -> {
+                    boolean noon = hours.first / 60 == NOON_HOUR;
                     throw new IllegalArgumentException(
-                            "hours from %d to %d may be by day or by night; write %1$dam-%2$dpm or %1$dpm-%2$dam"
-                                    .formatted(hours.first / 60, hours.end / 60));
+                            "hours from %d to %d may be by day or by night; write %1$d%3$s-%2$dpm or %1$d%4$s-%2$dam"
+                                    .formatted(
+                                            hours.first / 60,
+                                            hours.end / 60,
+                                            noon ? "pm" : "am",
+                                            noon ? "am" : "pm"));
                 });
     }
 
@@ -269,7 +274,7 @@ public final class Schedule {
                 firstHalf == null
                         && endOnDial
                         && end < first
-                        && firstHour < NOON_HOUR
+                        && firstHour <= NOON_HOUR
                         && !times.group(1).startsWith("0"));
     }
 
