@@ -213,6 +213,7 @@ class SahkarTest {
                         "resume",
                         "service",
                         "upgrade",
+                        "llama",
                         "uninstall",
                         "publish",
                         "chat",
