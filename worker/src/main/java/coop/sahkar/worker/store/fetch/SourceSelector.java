@@ -196,9 +196,6 @@ final class SourceSelector {
     }
 
     private String describeFailures(Piece piece) {
-        if (states.isEmpty()) {
-            return "no source is known for the model";
-        }
         List<String> reasons = new ArrayList<>();
         for (SourceState state : states) {
             if (!state.source.address().isEmpty()) {
@@ -209,6 +206,6 @@ final class SourceSelector {
                 reasons.add(state.source.address() + ": " + reason);
             }
         }
-        return String.join("; ", reasons);
+        return reasons.isEmpty() ? "no source is known for the model" : String.join("; ", reasons);
     }
 }

@@ -32,6 +32,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
@@ -186,6 +187,12 @@ class PieceFetcherTest {
         assertThatThrownBy(() -> fetch(webSource("/none.gguf", time)))
                 .isInstanceOf(StoreException.class)
                 .hasMessageContaining("HTTP status 404");
+    }
+
+    @Test
+    void givesAReasonIfOnlyTheLocalStoreWasAsked() {
+        assertThatThrownBy(() -> fetch(new LocalSource((_, _) -> Optional.empty())))
+                .hasMessageContaining("cannot be fetched: no source is known");
     }
 
     @Test
