@@ -27,11 +27,18 @@ class FaultsIT {
      */
     private static final double FEW_ROWS = 16;
 
+    /**
+     * In this completion, the best token always leads by 0.14 or more. Later tokens have near ties,
+     * at which rounding can make the one baseline differ from every trial.
+     */
+    private static final List<String> WITHOUT_NEAR_TIES =
+            List.of("--context", "200", "--tokens", "28");
+
     @TempDir private Path scratch = Path.of("");
 
     @Test
     void generationsSurviveKilledWorkersAndOnlyTheLostStageIsRecomputed() throws Exception {
-        JsonNode report = runFaults("--blows", "3", "--context", "200", "--tokens", "40");
+        JsonNode report = runFaults("--blows", "3");
 
         assertAllFinished(report, 3);
         assertThat(report.get("survivor_rows_mean").asDouble()).isLessThan(FEW_ROWS);
@@ -46,8 +53,7 @@ class FaultsIT {
         Optional<String> obstacle = NamespaceNetwork.unavailableReason();
         assumeTrue(obstacle.isEmpty(), () -> "cuts of the network: " + obstacle.get());
 
-        JsonNode report =
-                runFaults("--cut", "--timeout-factor", "1", "--blows", "3", "--tokens", "40");
+        JsonNode report = runFaults("--cut", "--timeout-factor", "1", "--blows", "3");
 
         assertAllFinished(report, 3);
         assertThat(report.get("noticed_p50_millis").asDouble()).isPositive();
@@ -66,6 +72,7 @@ class FaultsIT {
         Path err = scratch.resolve("err.txt");
         Path json = scratch.resolve("report.json");
         List<String> command = new ArrayList<>(List.of("faults", "--json", json.toString()));
+        command.addAll(WITHOUT_NEAR_TIES);
         command.addAll(List.of(arguments));
         Distribution sahkar = new Distribution(scratch);
         Process process = sahkar.start(scratch.resolve("out.txt"), err, command);
