@@ -48,6 +48,7 @@ public final class PoolHttp {
     private static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(10);
     private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(60);
     private static final int MAX_RESPONSE_BYTES = 1 << 20;
+    private static final int TOKEN_ATTEMPTS = 3;
     private static final JsonMapper MAPPER = new JsonMapper();
     private static final EnvProxySelector PROXIES = EnvProxySelector.forPools(System.getenv());
 
@@ -166,12 +167,25 @@ public final class PoolHttp {
         return send("DELETE", path, null);
     }
 
-    /** Requests a join token for a node that will belong to the caller's account. */
+    /**
+     * Requests a join token for a node that will belong to the caller's account. The request is
+     * repeated if its connection breaks, since a token that was lost on the way only expires.
+     */
     public JoinToken joinToken(Role role) {
-        return JoinToken.parse(
-                post("/v1/account/machines", Map.of("role", role.word()))
-                        .path("token")
-                        .asString(""));
+        for (int attempt = 1; ; attempt++) {
+            try {
+                return JoinToken.parse(
+                        post("/v1/account/machines", Map.of("role", role.word()))
+                                .path("token")
+                                .asString(""));
+            } catch (CommandFailure failure) {
+                boolean broke =
+                        failure.getCause() instanceof IOException e && !failedBeforeSending(e);
+                if (!broke || attempt == TOKEN_ATTEMPTS) {
+                    throw failure;
+                }
+            }
+        }
     }
 
     private JsonNode send(String method, String path, @Nullable Map<String, ?> body) {
