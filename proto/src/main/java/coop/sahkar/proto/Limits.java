@@ -164,6 +164,18 @@ public final class Limits {
     /** Texts in one {@code TextBatch}. */
     public static final int MAX_BATCH_TEXTS = 32;
 
+    /** Images in one chat. */
+    public static final int MAX_IMAGES = 100;
+
+    /** Pixels of an image that a head receives; the coordinator scales a larger one down. */
+    public static final int MAX_DECODED_IMAGE_PIXELS = 2048 * 1024;
+
+    /** Rows that one image becomes, for models that choose the number by its size. */
+    public static final int MAX_IMAGE_ROWS = 1024;
+
+    /** Rows of an image that attend to each other, and so must be computed in one batch. */
+    public static final int MAX_NON_CAUSAL_IMAGE_ROWS = 512;
+
     /**
      * A machine's display name: one line of up to 40 characters, without bidirectional overrides.
      */

@@ -5,6 +5,7 @@ import coop.sahkar.proto.Span;
 import coop.sahkar.worker.encoder.EncoderEngine;
 import coop.sahkar.worker.head.GenerationStart;
 import coop.sahkar.worker.prompt.ChatTemplate;
+import coop.sahkar.worker.stage.ImageEncoder;
 import coop.sahkar.worker.stage.Vocabulary;
 import java.util.Optional;
 
@@ -24,6 +25,13 @@ public interface HeadHost {
 
         /** The engine of an encoder model; empty for a decoder. */
         default Optional<EncoderEngine> encoder() {
+            return Optional.empty();
+        }
+
+        /**
+         * The vision encoder; empty if the model has no projector, or this worker lacks libmtmd.
+         */
+        default Optional<ImageEncoder> imageEncoder() {
             return Optional.empty();
         }
 
