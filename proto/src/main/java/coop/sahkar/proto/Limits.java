@@ -176,6 +176,9 @@ public final class Limits {
     /** Rows of an image that attend to each other, and so must be computed in one batch. */
     public static final int MAX_NON_CAUSAL_IMAGE_ROWS = 512;
 
+    /** Encoded image rows that a head caches; part of its memory plan. */
+    public static final long MAX_IMAGE_CACHE_BYTES = 256L << 20;
+
     /**
      * A machine's display name: one line of up to 40 characters, without bidirectional overrides.
      */

@@ -23,6 +23,7 @@ import java.util.List;
  * @param servedBy the names of the accounts whose workers may serve the session; empty for any.
  *     Repairs must preserve this
  * @param kv how the session competes for KV cache
+ * @param images whether the route can compute a prompt with images; repairs must preserve this
  */
 @Internal
 public record Ticket(
@@ -38,7 +39,8 @@ public record Ticket(
         boolean extendedSampling,
         ByteString tailKey,
         List<String> servedBy,
-        KvTerms kv) {
+        KvTerms kv,
+        boolean images) {
     /** A ticket whose maximum length is reserved. */
     public Ticket(
             SessionId session,
@@ -66,7 +68,8 @@ public record Ticket(
                 extendedSampling,
                 tailKey,
                 servedBy,
-                KvTerms.FIXED);
+                KvTerms.FIXED,
+                false);
     }
 
     /** A ticket without a tail key, which any worker may serve. */
@@ -157,7 +160,8 @@ public record Ticket(
                 extendedSampling,
                 key,
                 servedBy,
-                kv);
+                kv,
+                images);
     }
 
     /** Returns a copy that only the workers of these accounts may serve. */
@@ -175,7 +179,8 @@ public record Ticket(
                 extendedSampling,
                 tailKey,
                 accounts,
-                kv);
+                kv,
+                images);
     }
 
     public Ticket withKv(KvTerms terms) {
@@ -192,7 +197,26 @@ public record Ticket(
                 extendedSampling,
                 tailKey,
                 servedBy,
-                terms);
+                terms,
+                images);
+    }
+
+    public Ticket withImages(boolean newImages) {
+        return new Ticket(
+                session,
+                epoch,
+                modelId,
+                blockCount,
+                stages,
+                account,
+                maxPositions,
+                expiresAtMillis,
+                generation,
+                extendedSampling,
+                tailKey,
+                servedBy,
+                kv,
+                newImages);
     }
 
     /** Returns the KV cells that a stage reserves while the session has this many tokens. */
@@ -215,7 +239,8 @@ public record Ticket(
                 extendedSampling,
                 ByteString.EMPTY,
                 servedBy,
-                kv);
+                kv,
+                images);
     }
 
     public RouteStage head() {

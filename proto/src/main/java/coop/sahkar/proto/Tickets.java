@@ -161,6 +161,7 @@ public final class Tickets {
                 .setGeneration(ticket.generation())
                 .setExtendedSampling(ticket.extendedSampling())
                 .setTailKey(ticket.tailKey())
+                .setImages(ticket.images())
                 .addAllServedBy(ticket.servedBy())
                 .setExpectedTokens(ticket.kv().expectedTokens())
                 .setRunningSessions(ticket.kv().runningSessions())
@@ -191,7 +192,8 @@ public final class Tickets {
                 new KvTerms(
                         wire.getExpectedTokens(),
                         wire.getRunningSessions(),
-                        wire.getCachedSessions()));
+                        wire.getCachedSessions()),
+                wire.getImages());
     }
 
     private static Refused refused(Problem.Kind kind, String message) {

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.state;
 
+import coop.sahkar.proto.memory.ProjectorProfile;
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.memory.MemoryProfile;
@@ -70,6 +71,16 @@ public record ModelManifest(
     /** Returns {@code name@digest}. */
     public String id() {
         return name + "@" + digest;
+    }
+
+    /** Returns what the model's projector demands; {@link ProjectorProfile#NONE} if it has none. */
+    public ProjectorProfile projector() {
+        return memoryProfile.map(MemoryProfile::projector).orElse(ProjectorProfile.NONE);
+    }
+
+    /** True if the model was published with a projector. */
+    public boolean readsImages() {
+        return projector().isPresent();
     }
 
     /** Returns the points at which the model may be split. */

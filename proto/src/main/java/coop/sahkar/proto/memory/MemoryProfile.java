@@ -17,6 +17,7 @@ import java.util.stream.Stream;
  * @param activationsPerRow the floats that are live at once while a row passes through a layer; 0
  *     if unknown
  * @param encoder whether it is an encoder model, which has no KV cache and generates no tokens
+ * @param projector what reading images adds
  */
 public record MemoryProfile(
         LayerBytes kvBytesPerPosition,
@@ -24,9 +25,28 @@ public record MemoryProfile(
         boolean quantizableKv,
         long placeholderBytes,
         int activationsPerRow,
-        boolean encoder) {
+        boolean encoder,
+        ProjectorProfile projector) {
     /** No size in a profile is larger, so that sums and products cannot overflow. */
     private static final long MAX_BYTES = 1L << 32;
+
+    /** The profile of a model without a projector. */
+    public MemoryProfile(
+            LayerBytes kvBytesPerPosition,
+            LayerBytes stateBytes,
+            boolean quantizableKv,
+            long placeholderBytes,
+            int activationsPerRow,
+            boolean encoder) {
+        this(
+                kvBytesPerPosition,
+                stateBytes,
+                quantizableKv,
+                placeholderBytes,
+                activationsPerRow,
+                encoder,
+                ProjectorProfile.NONE);
+    }
 
     /** The profile of a decoder. */
     public MemoryProfile(
@@ -74,19 +94,35 @@ public record MemoryProfile(
                                 wire.getQuantizableKv(),
                                 wire.getPlaceholderBytes(),
                                 wire.getActivationsPerRow(),
-                                wire.getEncoder()))
+                                wire.getEncoder(),
+                                ProjectorProfile.fromWire(wire.getProjector(), layers)))
                 : Optional.empty();
     }
 
     public MemoryProfileMessage toWire() {
-        return MemoryProfileMessage.newBuilder()
-                .addAllKvBytesPerPosition(kvBytesPerPosition.toList())
-                .addAllStateBytes(stateBytes.toList())
-                .setQuantizableKv(quantizableKv)
-                .setPlaceholderBytes(placeholderBytes)
-                .setActivationsPerRow(activationsPerRow)
-                .setEncoder(encoder)
-                .build();
+        MemoryProfileMessage.Builder wire =
+                MemoryProfileMessage.newBuilder()
+                        .addAllKvBytesPerPosition(kvBytesPerPosition.toList())
+                        .addAllStateBytes(stateBytes.toList())
+                        .setQuantizableKv(quantizableKv)
+                        .setPlaceholderBytes(placeholderBytes)
+                        .setActivationsPerRow(activationsPerRow)
+                        .setEncoder(encoder);
+        if (projector.isPresent()) {
+            wire.setProjector(projector.toWire());
+        }
+        return wire.build();
+    }
+
+    public MemoryProfile withProjector(ProjectorProfile newProjector) {
+        return new MemoryProfile(
+                kvBytesPerPosition,
+                stateBytes,
+                quantizableKv,
+                placeholderBytes,
+                activationsPerRow,
+                encoder,
+                newProjector);
     }
 
     /** True if some layers keep a recurrent state instead of a KV cache. */

@@ -1,5 +1,6 @@
 package coop.sahkar.proto.memory;
 
+import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.Span;
 import java.util.ArrayList;
@@ -147,7 +148,27 @@ public record ModelFootprint(
 
     /** The total memory of a shard with a KV cache of {@code kvCells} positions. */
     public long memoryBytes(Span span, int kvCells, KvMode mode) {
-        return memoryBytes(span, kvCells, mode, ShardBuffers.MAX_ROWS);
+        return memoryBytes(span, kvCells, mode, batchRows());
+    }
+
+    /** The rows per batch that every stage is planned for; a GPU may take more. */
+    public int batchRows() {
+        return profile.projector().nonCausal()
+                ? Limits.MAX_NON_CAUSAL_IMAGE_ROWS
+                : ShardBuffers.MAX_ROWS;
+    }
+
+    /** Returns a copy with another projector; a draft model runs without its own. */
+    public ModelFootprint withProjector(ProjectorProfile projector) {
+        return new ModelFootprint(
+                blockBytes,
+                embeddingBytes,
+                outputBytes,
+                tied,
+                sharedBytes,
+                keyValueBytes,
+                buffers,
+                profile.withProjector(projector));
     }
 
     /** The total memory of a shard that computes batches of at most {@code rows} rows. */
@@ -197,8 +218,9 @@ public record ModelFootprint(
     }
 
     /**
-     * What stays in host memory even with a GPU: the tokenizer, a placeholder matrix, and the copy
-     * of a batch's logits. llama.cpp makes that copy in the head of a hybrid model too.
+     * What stays in host memory even with a GPU: the tokenizer, the projector, a placeholder
+     * matrix, and the copy of a batch's logits. llama.cpp makes that copy in the head of a hybrid
+     * model too.
      */
     public long hostOnlyBytes(Span span, int kvCells, int rows) {
         boolean head = span.isHead();
@@ -212,6 +234,7 @@ public record ModelFootprint(
         long logitRows =
                 Math.max(sequences, tail || profile.isHybrid() ? Math.min(rows, kvCells) : 0);
         return TOKENIZER_EXPANSION * keyValueBytes
+                + (head ? profile.projector().memoryBytes() : 0)
                 + (head && tail ? 0 : profile.placeholderBytes())
                 + logitRows * buffers.vocabulary() * Float.BYTES;
     }

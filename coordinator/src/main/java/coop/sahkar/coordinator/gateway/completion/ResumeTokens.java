@@ -157,7 +157,8 @@ public final class ResumeTokens {
                         ticket.generation(),
                         ticket.extendedSampling())
                 .withServedBy(ticket.servedBy())
-                .withKv(ticket.kv());
+                .withKv(ticket.kv())
+                .withImages(ticket.images());
     }
 
     /** Hashes the caller, the request and every field of the token except its proof. */
