@@ -30,6 +30,7 @@ abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
 
     private static final byte CANARY = (byte) 0xA5;
 
+    private final Symbols symbols;
     private final StructLayout modelLayout;
     private final StructLayout contextLayout;
     private final MethodHandle modelDefaults;
@@ -38,12 +39,17 @@ abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
     private final MethodHandle openContext;
 
     LlamaAbi(Symbols symbols, StructLayout modelLayout, StructLayout contextLayout) {
+        this.symbols = symbols;
         this.modelLayout = modelLayout;
         this.contextLayout = contextLayout;
         modelDefaults = symbols.of("llama_model_default_params", modelLayout);
         contextDefaults = symbols.of("llama_context_default_params", contextLayout);
         loadModel = symbols.of("llama_model_load_from_file", ADDRESS, ADDRESS, modelLayout);
         openContext = symbols.of("llama_init_from_model", ADDRESS, ADDRESS, contextLayout);
+    }
+
+    Symbols symbols() {
+        return symbols;
     }
 
     /** Selects the ABI that matches a library, or throws if none does. */

@@ -15,6 +15,8 @@ import java.util.Arrays;
 import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.Function;
+import java.util.function.Supplier;
 
 /**
  * The weights of one shard, in native memory and never on the Java heap. Several stages may share a
@@ -212,6 +214,10 @@ public final class LlamaModel implements AutoCloseable {
         return gpuLayers != 0;
     }
 
+    MemorySegment handle() {
+        return handle;
+    }
+
     Path file() {
         return file;
     }
@@ -222,22 +228,32 @@ public final class LlamaModel implements AutoCloseable {
     }
 
     /** Opens a context, with a {@code llama_pooling_type} if one is given. */
-    synchronized MemorySegment openContext(ContextConfig config, OptionalInt pooling)
+    MemorySegment openContext(ContextConfig config, OptionalInt pooling) throws StageException {
+        return openDependent(
+                () -> library.abi().openContext(handle, config, pooling),
+                errors ->
+                        new StageException(
+                                "llama.cpp cannot open a context of %d positions for %s (%s); lower the number of positions, or free memory"
+                                        .formatted(config.options().kvCells(), file, errors)));
+    }
+
+    /**
+     * Opens a native object that refers to this model; it counts as open until {@link
+     * #onContextClosed}.
+     *
+     * @param opener returns NULL on failure
+     * @param failure takes the errors in llama.cpp's log
+     */
+    synchronized MemorySegment openDependent(
+            Supplier<MemorySegment> opener, Function<String, StageException> failure)
             throws StageException {
         MemorySegment context;
         LOAD_LOCK.lock();
         try {
             library.log().clearErrors();
-            context = library.abi().openContext(handle, config, pooling);
+            context = opener.get();
             if (context.address() == 0) {
-                throw new StageException(
-                        "llama.cpp cannot open a context of "
-                                + config.options().kvCells()
-                                + " positions for "
-                                + file
-                                + " ("
-                                + library.log().errors()
-                                + "); lower the number of positions, or free memory");
+                throw failure.apply(library.log().errors());
             }
         } finally {
             LOAD_LOCK.unlock();

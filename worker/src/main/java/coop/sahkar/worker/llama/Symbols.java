@@ -29,6 +29,11 @@ final class Symbols {
         this.library = library;
     }
 
+    /** The library's name; for llama.cpp, the path of libllama. */
+    String library() {
+        return library;
+    }
+
     boolean has(String function) {
         return lookup.find(function).isPresent();
     }
