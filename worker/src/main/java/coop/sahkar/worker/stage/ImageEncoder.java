@@ -1,6 +1,8 @@
 package coop.sahkar.worker.stage;
 
 import coop.sahkar.proto.RgbImage;
+import java.lang.foreign.Arena;
+import java.lang.foreign.MemorySegment;
 import java.util.List;
 
 /**
@@ -17,14 +19,18 @@ public interface ImageEncoder {
     /** Rows that {@link #encode} computes. */
     record Rows(ImageTile tile) implements Part {}
 
-    /** Returns the parts that stand for an image in a prompt, in order. */
+    /**
+     * Returns the parts that stand for an image in a prompt, in order. They depend only on its
+     * size.
+     */
     List<Part> tokenize(RgbImage image) throws StageException;
 
     /**
      * Computes the rows of one tile, which can take many seconds.
      *
      * @param tile the tile's index among the {@link Rows} that {@link #tokenize} returns
-     * @return the rows in order, each as wide as the model's input
+     * @param arena allocates the result, which can exceed a worker's heap
+     * @return the F32 rows in order, each as wide as the model's input
      */
-    float[] encode(RgbImage image, int tile) throws StageException;
+    MemorySegment encode(RgbImage image, int tile, Arena arena) throws StageException;
 }
