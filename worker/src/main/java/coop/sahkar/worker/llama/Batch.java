@@ -6,18 +6,26 @@ import static java.lang.foreign.ValueLayout.JAVA_BYTE;
 import static java.lang.foreign.ValueLayout.JAVA_INT;
 
 import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.ImageSpan;
+import coop.sahkar.worker.stage.ImageSpans;
 import coop.sahkar.worker.stage.StageShape;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
+import java.util.function.IntFunction;
 
 /** A {@code llama_batch} in native memory, refilled for each decode. */
 final class Batch {
     private static final long N_TOKENS_OFFSET =
             ContextBindings.BATCH.byteOffset(groupElement("n_tokens"));
+    private static final long TOKEN_OFFSET =
+            ContextBindings.BATCH.byteOffset(groupElement("token"));
     private static final long EMBD_OFFSET = ContextBindings.BATCH.byteOffset(groupElement("embd"));
 
     /** A row's own sequence and those of {@link BatchInput#sharedWith}. */
     private static final long MAX_SEQUENCES_PER_ROW = 1 + Long.SIZE;
+
+    /** Time, height, width, and one that images do not use. */
+    private static final int MROPE_AXES = 4;
 
     private final StageShape shape;
     private final boolean tokensOnly;
@@ -40,7 +48,7 @@ final class Batch {
         this.tokensOnly = tokensOnly;
         int rows = shape.maxRows();
         tokens = arena.allocate(JAVA_INT, rows);
-        positions = arena.allocate(JAVA_INT, rows);
+        positions = arena.allocate(JAVA_INT, (long) MROPE_AXES * rows);
         sequences = arena.allocate(JAVA_INT, rows * MAX_SEQUENCES_PER_ROW);
         outputFlags = arena.allocate(rows);
         sequenceCounts = arena.allocate(JAVA_INT, rows);
@@ -50,7 +58,7 @@ final class Batch {
                     ADDRESS, row, sequences.asSlice(row * MAX_SEQUENCES_PER_ROW * Integer.BYTES));
         }
         struct = arena.allocate(ContextBindings.BATCH);
-        setPointer("token", tokensOnly ? tokens : MemorySegment.NULL);
+
         setPointer("pos", positions);
         setPointer("n_seq_id", sequenceCounts);
         setPointer("seq_id", sequenceLists);
@@ -61,11 +69,33 @@ final class Batch {
         struct.set(ADDRESS, ContextBindings.BATCH.byteOffset(groupElement(field)), target);
     }
 
-    /** Fills the batch from validated rows; hidden states are referenced, not copied. */
+    /** Fills the batch from validated rows of sequences without images. */
     MemorySegment fill(BatchInput rows) {
+        return fill(rows, rows.hidden, _ -> ImageSpans.NONE);
+    }
+
+    /**
+     * Fills the batch from validated rows.
+     *
+     * @param embeddings the input of rows that are not fed as tokens; referenced, not copied
+     * @param images the image rows of each sequence, those of this batch included
+     */
+    MemorySegment fill(BatchInput rows, MemorySegment embeddings, IntFunction<ImageSpans> images) {
         int count = rows.count();
         struct.set(JAVA_INT, N_TOKENS_OFFSET, count);
-        MemorySegment.copy(rows.position, 0, positions, JAVA_INT, 0, count);
+        for (int row = 0; row < count; row++) {
+            positions.setAtIndex(
+                    JAVA_INT,
+                    row,
+                    images.apply(rows.sequence[row]).ropePosition(rows.position[row]));
+        }
+        ImageSpan image = rows.image();
+        if (image != null) {
+            fillGridPositions(rows, image);
+        }
+        boolean feedsTokens = tokensOnly && image == null;
+        struct.set(ADDRESS, TOKEN_OFFSET, feedsTokens ? tokens : MemorySegment.NULL);
+        struct.set(ADDRESS, EMBD_OFFSET, feedsTokens ? MemorySegment.NULL : embeddings);
         for (int row = 0; row < count; row++) {
             long first = row * MAX_SEQUENCES_PER_ROW;
             sequencesInRow = 0;
@@ -75,8 +105,6 @@ final class Batch {
         }
         if (shape.isHead()) {
             MemorySegment.copy(rows.token, 0, tokens, JAVA_INT, 0, count);
-        } else if (!tokensOnly) {
-            struct.set(ADDRESS, EMBD_OFFSET, rows.hidden);
         }
         for (int row = 0; row < count; row++) {
             // Other stages forward every row's hidden state, so their last layer must output all
@@ -85,6 +113,21 @@ final class Batch {
             outputFlags.set(JAVA_BYTE, row, (byte) (needsOutput ? 1 : 0));
         }
         return struct;
+    }
+
+    /** Fills the further axes, which llama.cpp reads from an M-RoPE model's batch of embeddings. */
+    private void fillGridPositions(BatchInput rows, ImageSpan image) {
+        long count = rows.count();
+        int columns = image.tile().columns();
+        for (int row = 0; row < count; row++) {
+            int time = positions.getAtIndex(JAVA_INT, row);
+            int index = rows.position[row] - image.first();
+            positions.setAtIndex(
+                    JAVA_INT, count + row, columns == 0 ? time : time + index / columns);
+            positions.setAtIndex(
+                    JAVA_INT, 2 * count + row, columns == 0 ? time : time + index % columns);
+            positions.setAtIndex(JAVA_INT, 3 * count + row, columns == 0 ? time : 0);
+        }
     }
 
     /** Counts the rows before {@code row} in the last batch that have logits. */

@@ -3,6 +3,8 @@ package coop.sahkar.worker.llama;
 import static java.lang.foreign.MemoryLayout.paddingLayout;
 import static java.lang.foreign.MemoryLayout.structLayout;
 import static java.lang.foreign.ValueLayout.ADDRESS;
+import static java.lang.foreign.ValueLayout.JAVA_BOOLEAN;
+import static java.lang.foreign.ValueLayout.JAVA_BOOLEAN;
 import static java.lang.foreign.ValueLayout.JAVA_INT;
 import static java.lang.foreign.ValueLayout.JAVA_LONG;
 
@@ -34,6 +36,7 @@ final class ContextBindings {
     private final MethodHandle free;
     private final MethodHandle cells;
     private final MethodHandle decode;
+    private final MethodHandle setCausal;
     private final MethodHandle logits;
     private final MethodHandle pooledOutput;
     private final MethodHandle stateBytes;
@@ -49,6 +52,7 @@ final class ContextBindings {
         free = symbols.ofVoid("llama_free", ADDRESS);
         cells = symbols.of("llama_n_ctx", JAVA_INT, ADDRESS);
         decode = symbols.of("llama_decode", JAVA_INT, ADDRESS, BATCH);
+        setCausal = symbols.ofVoid("llama_set_causal_attn", ADDRESS, JAVA_BOOLEAN);
         logits = symbols.of("llama_get_logits_ith", ADDRESS, ADDRESS, JAVA_INT);
         pooledOutput = symbols.of("llama_get_embeddings_seq", ADDRESS, ADDRESS, JAVA_INT);
         stateBytes = symbols.of("llama_state_seq_get_size", JAVA_LONG, ADDRESS, JAVA_INT);
@@ -124,6 +128,15 @@ final class ContextBindings {
     int decode(MemorySegment context, MemorySegment batch) {
         try {
             return (int) decode.invokeExact(context, batch);
+        } catch (Throwable t) {
+            throw Symbols.unchecked(t);
+        }
+    }
+
+    /** Sets whether the rows of later batches attend only to earlier rows. */
+    void setCausal(MemorySegment context, boolean causal) {
+        try {
+            setCausal.invokeExact(context, causal);
         } catch (Throwable t) {
             throw Symbols.unchecked(t);
         }

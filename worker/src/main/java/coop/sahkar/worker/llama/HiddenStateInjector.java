@@ -39,7 +39,9 @@ final class HiddenStateInjector {
     /** Sets the hidden states to inject in the next batch. */
     void expect(BatchInput rows, int width) {
         hidden = rows.hidden.asSlice(0, (long) rows.count() * width * Float.BYTES);
-        injected = false;
+        // Image rows arrive as embeddings. If the tensor is that input itself, it is never
+        // computed.
+        injected = rows.image() != null;
     }
 
     /** True if the last batch received its hidden states or needed no injection. */

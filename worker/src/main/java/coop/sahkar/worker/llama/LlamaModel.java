@@ -121,6 +121,11 @@ public final class LlamaModel implements AutoCloseable {
         return library.models().width(handle);
     }
 
+    /** Floats per row of input embeddings; a multiple of the width with DeepStack. */
+    int inputWidth() {
+        return library.models().inputWidth(handle);
+    }
+
     /** The number of layers in this file. */
     public int blocks() {
         return library.models().blocks(handle);

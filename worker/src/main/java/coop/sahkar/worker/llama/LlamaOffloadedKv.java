@@ -1,5 +1,6 @@
 package coop.sahkar.worker.llama;
 
+import coop.sahkar.worker.stage.ImageSpans;
 import coop.sahkar.worker.stage.OffloadedKv;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
@@ -13,10 +14,12 @@ final class LlamaOffloadedKv implements OffloadedKv {
     private final Arena arena = Arena.ofConfined();
     private final LlamaStage stage;
     private final int positions;
+    private final ImageSpans images;
     private final MemorySegment state;
 
     /** Allocates a buffer of {@code bytes}, for the caller to fill. */
-    LlamaOffloadedKv(LlamaStage stage, int positions, long bytes) {
+    LlamaOffloadedKv(LlamaStage stage, int positions, ImageSpans images, long bytes) {
+        this.images = images;
         this.stage = stage;
         this.positions = positions;
         state = arena.allocate(bytes, ALIGNMENT);
@@ -24,6 +27,10 @@ final class LlamaOffloadedKv implements OffloadedKv {
 
     LlamaStage stage() {
         return stage;
+    }
+
+    ImageSpans images() {
+        return images;
     }
 
     MemorySegment state() {

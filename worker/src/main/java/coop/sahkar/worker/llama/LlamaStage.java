@@ -2,6 +2,8 @@ package coop.sahkar.worker.llama;
 
 import coop.sahkar.proto.Span;
 import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.ImageSpan;
+import coop.sahkar.worker.stage.ImageSpans;
 import coop.sahkar.worker.stage.KvCacheFullException;
 import coop.sahkar.worker.stage.OffloadedKv;
 import coop.sahkar.worker.stage.Sampling;
@@ -13,6 +15,7 @@ import coop.sahkar.worker.stage.TokenSampler;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.nio.ByteBuffer;
+import java.util.Arrays;
 import java.util.List;
 import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
@@ -56,6 +59,9 @@ public final class LlamaStage implements Stage {
 
     /** How many positions each sequence holds. */
     private final int[] lengths;
+
+    /** The image rows among them. */
+    private final ImageSpans[] images;
 
     private LlamaStage(LlamaModel model, Span span, int blockCount, StageOptions options)
             throws StageException {
@@ -101,9 +107,11 @@ public final class LlamaStage implements Stage {
                                 options.kvType(),
                                 library.abi().flashAttention(options) ? " flash" : "");
         batch = new Batch(shape, span.isHead() || injector.isActive(), arena);
-        rowValidator = new RowValidator(shape, model.maxPositions());
+        rowValidator = new RowValidator(shape, model.maxPositions(), model.inputWidth());
         candidates = tail ? new Candidates(vocabulary, arena) : null;
         lengths = new int[options.maxSequences()];
+        images = new ImageSpans[options.maxSequences()];
+        Arrays.fill(images, ImageSpans.NONE);
     }
 
     static LlamaStage open(LlamaModel model, Span span, int blockCount, StageOptions options)
@@ -160,16 +168,41 @@ public final class LlamaStage implements Stage {
     /**
      * {@inheritDoc}
      *
-     * <p>In this implementation, a failed batch leaves its sequences unchanged.
+     * <p>In this implementation, a failed batch of text leaves its sequences unchanged.
      */
     @Override
     public void compute(BatchInput rows) throws StageException {
         requireOwner();
         rowValidator.validate(rows, lengths);
+        ImageSpan image = rows.image();
+        if (image == null) {
+            compute(rows, rows.hidden);
+        } else {
+            computeImage(rows, image);
+        }
+    }
+
+    private void computeImage(BatchInput rows, ImageSpan image) throws StageException {
+        int sequence = rows.sequence[0];
+        rowValidator.validateImage(rows, image, images[sequence]);
+        if (image.tile().columns() > 0 && window.positions() != SlidingWindow.NONE) {
+            throw new StageException(
+                    "images with M-RoPE are not supported for a model with a sliding window");
+        }
+        images[sequence] = images[sequence].with(image);
+        library.contexts().setCausal(context, image.tile().causal());
+        try {
+            compute(rows, shape.isHead() ? rows.imageRows() : rows.hidden);
+        } finally {
+            library.contexts().setCausal(context, true);
+        }
+    }
+
+    private void compute(BatchInput rows, MemorySegment embeddings) throws StageException {
         if (checkpoints != null) {
             checkpoints.save(rows, lengths);
         }
-        MemorySegment nativeBatch = batch.fill(rows);
+        MemorySegment nativeBatch = batch.fill(rows, embeddings, sequence -> images[sequence]);
         long hiddenBytes = (long) rowsToCapture(rows) * shape.width() * Float.BYTES;
         injector.expect(rows, shape.width());
         int code = decode(nativeBatch, hiddenBytes);
@@ -328,9 +361,9 @@ public final class LlamaStage implements Stage {
             return truncate(sequence, 0);
         }
         // The recurrent state now ends there, so llama.cpp can remove the later KV cells.
-        library.abi().truncate(context, sequence, length);
+        library.abi().truncate(context, sequence, images[sequence].ropeEnd(length));
         checkpoints.discardAfter(sequence, length);
-        lengths[sequence] = length;
+        setLength(sequence, length);
         return length;
     }
 
@@ -339,14 +372,17 @@ public final class LlamaStage implements Stage {
         requireOwner();
         requireSequence(sequence);
         RecurrentStateBindings states = library.contexts().recurrentStates();
-        if (checkpoints == null || states == null || !canSerialize()) {
+        boolean separable =
+                images[sequence].separablePrefix(lengths[sequence]) == lengths[sequence];
+        if (checkpoints == null || states == null || !canSerialize() || !separable) {
             return null;
         }
         long bytes = states.bytes(context, sequence);
         if (bytes <= 0 || bytes > maxBytes) {
             return null;
         }
-        LlamaOffloadedKv saved = new LlamaOffloadedKv(this, lengths[sequence], bytes);
+        LlamaOffloadedKv saved =
+                new LlamaOffloadedKv(this, lengths[sequence], images[sequence], bytes);
         if (!states.save(context, saved.state(), sequence)) {
             saved.close();
             return null;
@@ -367,12 +403,24 @@ public final class LlamaStage implements Stage {
     }
 
     private void truncateTo(int sequence, int position) {
-        lengths[sequence] = position;
         if (checkpoints == null) {
-            window.truncate(sequence, position);
+            int length = images[sequence].separablePrefix(position);
+            window.truncate(sequence, images[sequence].ropeEnd(length));
+            setLength(sequence, length);
         } else {
-            lengths[sequence] = checkpoints.rollBack(sequence, position);
+            setLength(sequence, checkpoints.rollBack(sequence, position));
         }
+    }
+
+    private void setLength(int sequence, int length) {
+        lengths[sequence] = length;
+        images[sequence] = images[sequence].within(length);
+    }
+
+    /** True if the first {@code end} positions of a sequence can be copied without the others. */
+    private boolean isSeparable(int sequence, int end) {
+        return end == lengths[sequence]
+                || (checkpoints == null && images[sequence].separablePrefix(end) == end);
     }
 
     @Override
@@ -385,7 +433,7 @@ public final class LlamaStage implements Stage {
                     "sequence %d has %d positions and sequence %d has %d: cannot share %d"
                             .formatted(from, lengths[from], to, lengths[to], end));
         }
-        if (checkpoints != null && end < lengths[from]) {
+        if (!isSeparable(from, end)) {
             return false;
         }
         branch(from, to, 0, end);
@@ -395,14 +443,16 @@ public final class LlamaStage implements Stage {
     @Override
     public void branch(int from, int to, int shared, int end) {
         requireSequence(from);
-        boolean splitsState = checkpoints != null && (shared > 0 || end < lengths[from]);
+        boolean splitsState = (checkpoints != null && shared > 0) || !isSeparable(from, end);
         if (shared > end || end > lengths[from] || splitsState || truncate(to, shared) != shared) {
             throw new IllegalArgumentException(
                     "sequence %d cannot get positions %d to %d of sequence %d"
                             .formatted(to, shared, end, from));
         }
         if (end > shared) {
-            library.abi().copy(context, from, to, shared, end);
+            images[to] = images[from].within(end);
+            library.abi()
+                    .copy(context, from, to, images[to].ropeEnd(shared), images[to].ropeEnd(end));
             grow(to, end - shared);
         }
     }
@@ -424,7 +474,8 @@ public final class LlamaStage implements Stage {
         if (bytes <= 0 || bytes > maxBytes) {
             return null;
         }
-        LlamaOffloadedKv offloaded = new LlamaOffloadedKv(this, lengths[sequence], bytes);
+        LlamaOffloadedKv offloaded =
+                new LlamaOffloadedKv(this, lengths[sequence], images[sequence], bytes);
         if (!serializer.save(sequence, lengths[sequence], offloaded.state())) {
             offloaded.close();
             return null;
@@ -446,6 +497,7 @@ public final class LlamaStage implements Stage {
             return false;
         }
         lengths[sequence] = offloaded.positions();
+        images[sequence] = offloaded.images();
         return true;
     }
 
@@ -461,7 +513,7 @@ public final class LlamaStage implements Stage {
         if (checkpoints != null || positions < 1 || positions > shape.kvCells() || bytes == 0) {
             return null;
         }
-        LlamaOffloadedKv adopted = new LlamaOffloadedKv(this, positions, bytes);
+        LlamaOffloadedKv adopted = new LlamaOffloadedKv(this, positions, ImageSpans.NONE, bytes);
         long offset = 0;
         for (ByteBuffer piece : pieces) {
             MemorySegment from = MemorySegment.ofBuffer(piece);

@@ -16,6 +16,7 @@ final class ModelBindings {
 
     private final MethodHandle free;
     private final MethodHandle width;
+    private final MethodHandle inputWidth;
     private final MethodHandle blocks;
     private final MethodHandle trainedContext;
     private final MethodHandle hasEncoder;
@@ -31,6 +32,10 @@ final class ModelBindings {
     ModelBindings(Symbols symbols) {
         free = symbols.ofVoid("llama_model_free", ADDRESS);
         width = symbols.of("llama_model_n_embd", JAVA_INT, ADDRESS);
+        inputWidth =
+                symbols.has("llama_model_n_embd_inp")
+                        ? symbols.of("llama_model_n_embd_inp", JAVA_INT, ADDRESS)
+                        : width;
         blocks = symbols.of("llama_model_n_layer", JAVA_INT, ADDRESS);
         trainedContext = symbols.of("llama_model_n_ctx_train", JAVA_INT, ADDRESS);
         hasEncoder = symbols.of("llama_model_has_encoder", JAVA_BOOLEAN, ADDRESS);
@@ -75,6 +80,10 @@ final class ModelBindings {
 
     int width(MemorySegment model) {
         return intOf(width, model);
+    }
+
+    int inputWidth(MemorySegment model) {
+        return intOf(inputWidth, model);
     }
 
     int blocks(MemorySegment model) {

@@ -3,9 +3,12 @@ package coop.sahkar.worker.llama;
 import static java.lang.foreign.ValueLayout.JAVA_INT;
 
 import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.ImageSpan;
+import coop.sahkar.worker.stage.ImageSpans;
 import coop.sahkar.worker.stage.StageException;
 import coop.sahkar.worker.stage.StageShape;
 import java.lang.foreign.MemorySegment;
+import java.util.stream.IntStream;
 
 /**
  * Validates a batch before llama.cpp sees it; invalid rows would abort the process or silently
@@ -17,6 +20,7 @@ final class RowValidator {
 
     private final StageShape shape;
     private final int maxPositions;
+    private final int inputWidth;
     private final int[] nextPositions;
     private final int[] bits;
 
@@ -24,8 +28,10 @@ final class RowValidator {
      * Creates a validator.
      *
      * @param maxPositions the model's position limit
+     * @param inputWidth the floats per row of the model's input embeddings
      */
-    RowValidator(StageShape shape, int maxPositions) {
+    RowValidator(StageShape shape, int maxPositions, int inputWidth) {
+        this.inputWidth = inputWidth;
         this.shape = shape;
         this.maxPositions = maxPositions;
         nextPositions = new int[shape.maxSequences()];
@@ -53,6 +59,43 @@ final class RowValidator {
         }
         if (!shape.isHead()) {
             checkHidden(rows);
+        }
+    }
+
+    /**
+     * Validates image rows, after {@link #validate}.
+     *
+     * @param held the image rows that their sequence already has
+     */
+    void validateImage(BatchInput rows, ImageSpan image, ImageSpans held) throws StageException {
+        int count = rows.count();
+        int first = rows.position[0];
+        boolean continues =
+                first == image.first() ? held.at(first) == null : image.equals(held.at(first));
+        boolean oneSequence =
+                IntStream.range(0, count)
+                        .allMatch(row ->
+                                rows.sequence[row] == rows.sequence[0]
+                                        && rows.sharedWith[row] == 0);
+        if (!oneSequence || !continues || first + count > image.end()) {
+            throw new StageException(
+                    "a batch of %d rows from position %d is not a part of the image at positions %d to %d"
+                            .formatted(count, first, image.first(), image.end() - 1));
+        }
+        if (!image.tile().causal() && count != image.tile().rows()) {
+            throw new StageException(
+                    "the %d rows of a non-causal image must be one batch; this one has %d"
+                            .formatted(image.tile().rows(), count));
+        }
+        long bytes =
+                shape.isHead()
+                        ? rows.imageRows().byteSize()
+                        : (long) count * shape.width() * Float.BYTES;
+        long needed = (long) count * inputWidth * Float.BYTES;
+        if (shape.isHead() ? bytes != needed : bytes < needed) {
+            throw new StageException(
+                    "%d image rows have %d bytes, but the model's input is %d floats wide; the projector belongs to another model"
+                            .formatted(count, bytes, inputWidth));
         }
     }
 

@@ -3,6 +3,7 @@ package coop.sahkar.worker.stage;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.util.function.IntConsumer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The input of one {@link Stage#compute}: up to {@code capacity} rows, each being one token of one
@@ -12,6 +13,7 @@ import java.util.function.IntConsumer;
  * F32 in native memory, {@code width} floats per row, in row order.
  */
 public final class BatchInput {
+
     public final int[] token;
     public final int[] position;
     public final int[] sequence;
@@ -32,6 +34,8 @@ public final class BatchInput {
     private int count;
     private boolean embeddingsRequested;
     private boolean decodeStep;
+    private @Nullable ImageSpan image;
+    private MemorySegment imageRows = MemorySegment.NULL;
 
     public BatchInput(Arena arena, int capacity, int width) {
         this.token = new int[capacity];
@@ -55,6 +59,30 @@ public final class BatchInput {
         count = 0;
         embeddingsRequested = false;
         decodeStep = false;
+        image = null;
+        imageRows = MemorySegment.NULL;
+    }
+
+    /**
+     * Notes that all rows are consecutive rows of one tile, in one sequence. llama.cpp takes them
+     * in another form than tokens, and sets causal attention for a whole batch.
+     */
+    public void markImage(ImageSpan span) {
+        image = span;
+    }
+
+    /** Returns the tile that the rows belong to; null if they are text. */
+    public @Nullable ImageSpan image() {
+        return image;
+    }
+
+    /** Sets a head's input for image rows: native F32, as the {@link ImageEncoder} made them. */
+    public void setImageRows(MemorySegment rows) {
+        imageRows = rows;
+    }
+
+    public MemorySegment imageRows() {
+        return imageRows;
     }
 
     /** Notes that the rows are generated tokens and no part of a prompt, however many they are. */

@@ -61,7 +61,8 @@ public interface Stage extends AutoCloseable {
      * Removes all positions of {@code sequence} from {@code position} on.
      *
      * @return the remaining length; a {@link #recurrent} stage may also have to remove some or all
-     *     earlier positions
+     *     earlier positions, and any stage the rest of an image ({@link
+     *     ImageSpans#separablePrefix})
      */
     int truncate(int sequence, int position);
 
@@ -88,7 +89,8 @@ public interface Stage extends AutoCloseable {
     /**
      * Makes {@code to}, which must be empty, share the first {@code end} positions of {@code from}.
      *
-     * @return false if a {@link #recurrent} stage cannot do so; {@code to} is then still empty
+     * @return false if that would split a {@link #recurrent} state or an image; {@code to} is then
+     *     still empty
      */
     boolean copyPrefix(int from, int to, int end);
 
