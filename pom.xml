@@ -75,6 +75,7 @@
         <bouncycastle.version>1.87</bouncycastle.version>
         <acme4j.version>4.0.0</acme4j.version>
         <commons-compress.version>1.28.0</commons-compress.version>
+        <twelvemonkeys.version>3.15.0</twelvemonkeys.version>
         <zxing.version>3.5.4</zxing.version>
         <oshi.version>7.5.0</oshi.version>
         <portmapper.version>2.0.6</portmapper.version>
@@ -282,6 +283,16 @@
                 <groupId>org.apache.commons</groupId>
                 <artifactId>commons-compress</artifactId>
                 <version>${commons-compress.version}</version>
+            </dependency>
+            <dependency>
+                <groupId>com.twelvemonkeys.imageio</groupId>
+                <artifactId>imageio-jpeg</artifactId>
+                <version>${twelvemonkeys.version}</version>
+            </dependency>
+            <dependency>
+                <groupId>com.twelvemonkeys.imageio</groupId>
+                <artifactId>imageio-webp</artifactId>
+                <version>${twelvemonkeys.version}</version>
             </dependency>
             <dependency>
                 <groupId>com.google.zxing</groupId>

@@ -560,6 +560,12 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     }
 
     @Override
+    public boolean readsImages(String modelId) {
+        ModelRecord model = log.state().models().get(modelId);
+        return model != null && model.manifest().readsImages();
+    }
+
+    @Override
     public ModelTask task(String modelId) {
         ModelRecord model = log.state().models().get(modelId);
         return model == null ? ModelTask.GENERATION : ModelTask.of(model.manifest());

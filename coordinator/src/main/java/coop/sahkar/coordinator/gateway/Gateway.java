@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator.gateway;
 
+import coop.sahkar.coordinator.gateway.http.RequestMemory;
+import coop.sahkar.coordinator.gateway.image.ChatImages;
 import com.linecorp.armeria.common.HttpMethod;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.MediaType;
@@ -274,11 +276,12 @@ public final class Gateway implements AutoCloseable {
         configureLimits(builder, pool.time());
         RateLimiter rateLimiter = new RateLimiter(pool);
         ApiKeyAuthenticator authenticator = pool.accessControl().authenticator();
+        ChatImages images = new ChatImages(runner);
         mountApi(
                 builder,
                 pool,
                 new CompletionDispatcher(
-                        runner, rateLimiter, metrics, options.exposeRoutes(), visibility),
+                        runner, rateLimiter, images, metrics, options.exposeRoutes(), visibility),
                 metrics,
                 visibility);
         get(builder, "/health/certificate", (_, _) -> certificates.status().toResponse());
@@ -290,7 +293,7 @@ public final class Gateway implements AutoCloseable {
                 metrics,
                 VisibilityGate.install(builder, pool, options, visibility),
                 certificates,
-                new GenerationService(runner, metrics, authenticator, rateLimiter));
+                new GenerationService(runner, metrics, authenticator, rateLimiter, images));
         InstallerRoutes.mount(builder, pool, options, certificates::coversBaseUrl);
         builder.errorHandler(new HttpErrorHandler());
         builder.decorator(inner -> new AuthFilter(authenticator, inner));
@@ -344,7 +347,8 @@ public final class Gateway implements AutoCloseable {
                 .http1MaxHeaderSize(GatewayLimits.MAX_HEADER_BYTES)
                 .http2MaxHeaderListSize(GatewayLimits.MAX_HEADER_BYTES)
                 .http2MaxStreamsPerConnection(GatewayLimits.MAX_STREAMS_PER_CONNECTION)
-                .gracefulShutdownTimeoutMillis(0, 0);
+                .gracefulShutdownTimeoutMillis(0, 0)
+                .decorator(new RequestMemory(Runtime.getRuntime().maxMemory())::serve);
     }
 
     private static void mountApi(
@@ -562,7 +566,7 @@ public final class Gateway implements AutoCloseable {
                             context.clearRequestTimeout();
                             context.setMaxRequestLength(
                                     GatewayTls.maxRequestLength(request.path()));
-                            return inner.serve(context, request);
+                            return inner.serve(context, GenerationService.limit(context, request));
                         }));
     }
 

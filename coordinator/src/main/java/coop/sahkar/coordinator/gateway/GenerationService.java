@@ -1,5 +1,12 @@
 package coop.sahkar.coordinator.gateway;
 
+import org.slf4j.LoggerFactory;
+import org.slf4j.Logger;
+import com.linecorp.armeria.common.HttpRequest;
+import io.grpc.Status;
+import coop.sahkar.coordinator.gateway.core.GatewayLimits;
+import coop.sahkar.coordinator.gateway.http.RequestMemory;
+import coop.sahkar.coordinator.gateway.image.ChatImages;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.accounts.Caller;
@@ -43,23 +50,48 @@ import org.jspecify.annotations.Nullable;
  * client gets the full problem; the call itself then ends with status OK.
  */
 final class GenerationService extends GenerationGrpc.GenerationImplBase {
+    private static final Logger LOG = LoggerFactory.getLogger(GenerationService.class);
+
     private final RandomGenerator random = new SecureRandom();
     private final GenerationRunner runner;
     private final GatewayMetrics metrics;
     private final ApiKeyAuthenticator authenticator;
     private final RateLimiter rateLimiter;
     private final TokenizerClient heads;
+    private final ChatImages images;
 
     GenerationService(
             GenerationRunner runner,
             GatewayMetrics metrics,
             ApiKeyAuthenticator authenticator,
-            RateLimiter rateLimiter) {
+            RateLimiter rateLimiter,
+            ChatImages images) {
+        this.images = images;
         this.runner = runner;
         this.metrics = metrics;
         this.authenticator = authenticator;
         this.rateLimiter = rateLimiter;
         this.heads = new TokenizerClient(runner);
+    }
+
+    /** Applies the limits for large requests to a call of this service; returns others as is. */
+    static HttpRequest limit(ServiceRequestContext context, HttpRequest request) {
+        if (!request.path().startsWith("/" + GenerationGrpc.SERVICE_NAME + "/")
+                && !request.path().startsWith("/" + RestrictedGenerationGrpc.SERVICE_NAME + "/")) {
+            return request;
+        }
+        context.setMaxRequestLength(GatewayLimits.MAX_REQUEST_BYTES);
+        HttpRequest metered =
+                RequestMemory.of(context)
+                        .meter(request)
+                        .mapError(failure ->
+                                failure instanceof InvalidRequestException busy
+                                        ? Status.UNAVAILABLE
+                                                .withDescription(busy.getMessage())
+                                                .asRuntimeException()
+                                        : failure);
+        context.updateRequest(metered);
+        return metered;
     }
 
     @Override
@@ -128,10 +160,34 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
             @Nullable Deadline deadline,
             StreamListener listener) {
         try {
-            start(GrpcResponseFormat.withGrammar(request), caller, deadline, listener);
+            var _ =
+                    withPixels(
+                                    ServiceRequestContext.current(),
+                                    GrpcResponseFormat.withGrammar(request))
+                            .thenAccept(decoded -> start(decoded, caller, deadline, listener))
+                            .exceptionally(thrown -> {
+                                listener.refuse(problem(thrown));
+                                return null;
+                            });
         } catch (InvalidRequestException refused) {
             listener.refuse(refused.problem());
         }
+    }
+
+    private CompletableFuture<GenerateRequest> withPixels(
+            ServiceRequestContext context, GenerateRequest request) {
+        return request.hasChat()
+                ? images.decodeAll(context, request.getModel(), request.getChat())
+                        .thenApply(chat -> request.toBuilder().setChat(chat).build())
+                : CompletableFuture.completedFuture(request);
+    }
+
+    private static Problem problem(Throwable thrown) {
+        if (thrown.getCause() instanceof InvalidRequestException refused) {
+            return refused.problem();
+        }
+        LOG.error("a gRPC request failed", thrown);
+        return Problems.gatewayFailed();
     }
 
     private void start(
@@ -164,18 +220,23 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
             case ApiKeyAuthenticator.Result.Refused(Problem problem) ->
                     respond(observer, countFailure(problem));
             case ApiKeyAuthenticator.Result.Accepted(Caller caller) -> {
+                ServiceRequestContext context = ServiceRequestContext.current();
                 var _ =
                         rateLimiter
                                 .acquireWithoutSession(caller)
                                 .thenCompose(admission ->
-                                        count(withPairedCalls(request), caller, admission))
+                                        count(context, withPairedCalls(request), caller, admission))
+                                .exceptionally(thrown -> countFailure(problem(thrown)))
                                 .thenAccept(reply -> respond(observer, reply));
             }
         }
     }
 
     private CompletableFuture<CountTokensReply> count(
-            GenerateRequest request, Caller caller, RateLimiter.Decision admission) {
+            ServiceRequestContext context,
+            GenerateRequest request,
+            Caller caller,
+            RateLimiter.Decision admission) {
         Problem problem =
                 admission instanceof RateLimiter.Decision.Rejected(Problem limited, var _)
                         ? limited
@@ -183,6 +244,10 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
         if (problem != null) {
             return CompletableFuture.completedFuture(countFailure(problem));
         }
+        return withPixels(context, request).thenCompose(decoded -> count(decoded, caller));
+    }
+
+    private CompletableFuture<CountTokensReply> count(GenerateRequest request, Caller caller) {
         TokenizeRequest.Builder tokenize = TokenizeRequest.newBuilder();
         if (request.hasTokens()) {
             return CompletableFuture.completedFuture(

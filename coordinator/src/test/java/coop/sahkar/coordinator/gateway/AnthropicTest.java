@@ -247,7 +247,7 @@ class AnthropicTest {
             value = {
                 "{\"model\":\"tiny-Q8_0\",\"messages\":[]}                    | 400 | invalid_request_error | messages",
                 "{\"model\":\"no\",\"messages\":[{\"role\":\"user\",\"content\":\"x\"}]}| 404 | not_found_error | model",
-                "{\"model\":\"tiny-Q8_0\",\"messages\":[{\"role\":\"user\",\"content\":[{\"type\":\"image\"}]}]}|400|invalid_request_error|messages[0].content[0].type",
+                "{\"model\":\"tiny-Q8_0\",\"messages\":[{\"role\":\"user\",\"content\":[{\"type\":\"image\"}]}]}|400|invalid_request_error|messages[0].content[0].source",
                 "{\"model\":\"tiny-Q8_0\",\"messages\":[{\"role\":\"king\",\"content\":\"x\"}]}|400|invalid_request_error|messages[0].role",
                 "{\"model\":\"tiny-Q8_0\",\"messages\":5}                     | 400 | invalid_request_error | messages",
                 "{\"model\":\"tiny-Q8_0\",\"messages\":[5]}                   | 400 | invalid_request_error | messages[0]",

@@ -2,9 +2,9 @@ package coop.sahkar.coordinator.gateway;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.coordinator.gateway.core.MessageContent;
 import coop.sahkar.coordinator.gateway.completion.CompletionHeaders;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
-import coop.sahkar.coordinator.gateway.request.ChatReader;
 import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.ChatMessage;
 import java.io.ByteArrayOutputStream;
@@ -176,7 +176,7 @@ class ClientShapesTest {
         assertThat(reply.header(CompletionHeaders.ADJUSTED)).isEqualTo(field);
         ChatMessage message = lastChat().getMessages(2);
         assertThat(message.getRole()).isEqualTo("tool");
-        assertThat(message.getContent()).isEqualTo("Here:\n" + ChatReader.NON_TEXT_PLACEHOLDER);
+        assertThat(message.getContent()).isEqualTo("Here:\n" + MessageContent.PLACEHOLDER);
     }
 
     @Test
@@ -261,7 +261,7 @@ class ClientShapesTest {
             Caller.Reply refused =
                     fixture.caller.post(path, body.formatted(file.formatted(noText)));
             assertThat(refused.status()).as(noText).isEqualTo(400);
-            assertThat(refused.body()).contains("must be text or a text file");
+            assertThat(refused.body()).contains("must be text, an image or a text file");
         }
     }
 

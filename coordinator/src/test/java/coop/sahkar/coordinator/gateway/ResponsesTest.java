@@ -169,7 +169,7 @@ class ResponsesTest {
                 "\"input\":5                                     | input",
                 "\"input\":[{\"role\":\"king\"}]                 | input[0].role",
                 "\"input\":[{\"role\":\"user\"}]                 | input[0].content",
-                "\"input\":[{\"role\":\"user\",\"content\":[{\"type\":\"input_image\"}]}]|input[0].content[0].type",
+                "\"input\":[{\"role\":\"user\",\"content\":[{\"type\":\"input_image\"}]}]|input[0].content[0].image_url",
                 "\"input\":\"x\",\"instructions\":1               | instructions",
                 "\"input\":\"x\",\"tools\":{}|tools",
                 "\"input\":\"x\",\"tools\":[5]|tools[0].type",

@@ -82,6 +82,7 @@ public final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepa
     final RecordingUsageService usage = new RecordingUsageService();
     final Map<String, String> endpoints = new LinkedHashMap<>();
     public final List<Selection> selections = new CopyOnWriteArrayList<>();
+    public volatile boolean readsImages;
     public final List<Integer> released = new CopyOnWriteArrayList<>();
     volatile ModelTask task = ModelTask.GENERATION;
     final List<String> modelFailures = new CopyOnWriteArrayList<>();
@@ -354,6 +355,11 @@ public final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepa
     @Override
     public int maxConcurrentGenerations() {
         return maxConcurrent;
+    }
+
+    @Override
+    public boolean readsImages(String modelId) {
+        return readsImages;
     }
 
     @Override

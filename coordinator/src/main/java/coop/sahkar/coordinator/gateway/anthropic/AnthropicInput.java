@@ -1,11 +1,10 @@
 package coop.sahkar.coordinator.gateway.anthropic;
 
+import coop.sahkar.coordinator.gateway.core.MessageContent;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.coordinator.gateway.request.ChatReader;
 import coop.sahkar.coordinator.gateway.request.HistoryRepairs;
-import java.util.ArrayList;
-import java.util.List;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.node.ArrayNode;
@@ -22,8 +21,8 @@ final class AnthropicInput {
      */
     private static final String BILLING_PREFIX = "x-anthropic-billing-header:";
 
-    private static final String NOT_TEXT =
-            "must be text, tool_use or tool_result; the models here accept only text.";
+    private static final String UNSUPPORTED_BLOCK =
+            "must be text, image, tool_use or tool_result; other blocks are not supported.";
 
     private final ArrayNode chat;
     private final HistoryRepairs repairs;
@@ -45,15 +44,15 @@ final class AnthropicInput {
         if (system == null) {
             return;
         }
-        List<String> texts = new ArrayList<>();
+        MessageContent parts = new MessageContent();
         if (system.isArray()) {
             for (int i = 0; i < system.size(); i++) {
-                addText(blockText(system.get(i), "system[" + i + "]", true), texts);
+                addBlock(system.get(i), "system[" + i + "]", "system", true, parts);
             }
         } else {
-            addText(JsonFields.text(system, "system"), texts);
+            addText(JsonFields.text(system, "system"), parts);
         }
-        flush("system", texts);
+        flush("system", parts);
     }
 
     void readMessages(@Nullable JsonNode messages) {
@@ -70,7 +69,7 @@ final class AnthropicInput {
         if (content == null || !content.isArray() || content.isEmpty()) {
             chat.addObject()
                     .put("role", role)
-                    .put("content", reader.content(content, path + ".content", role));
+                    .set("content", reader.content(content, path + ".content", role).toJson());
         } else if (role.equals("assistant")) {
             readAssistantBlocks(content, path);
         } else {
@@ -79,7 +78,7 @@ final class AnthropicInput {
     }
 
     private void readAssistantBlocks(JsonNode content, String path) {
-        List<String> texts = new ArrayList<>();
+        MessageContent parts = new MessageContent();
         ArrayNode calls = Json.array();
         StringBuilder reasoning = new StringBuilder();
         for (int i = 0; i < content.size(); i++) {
@@ -91,14 +90,14 @@ final class AnthropicInput {
                 case "redacted_thinking" -> {}
                 case "mid_conv_system" -> readSystemBlock(block, blockPath);
                 case "text", "document", "search_result", "compaction", "" ->
-                        addText(blockText(block, blockPath, false), texts);
+                        addBlock(block, blockPath, "assistant", false, parts);
                 default ->
                         repairs.markRepaired(); // for example, results of Anthropic's server tools
             }
         }
         chat.addObject()
                 .put("role", "assistant")
-                .put("content", String.join("\n", texts))
+                .put("content", parts.text())
                 .put("reasoning_content", reasoning.toString())
                 .set("tool_calls", calls);
     }
@@ -109,34 +108,39 @@ final class AnthropicInput {
                 role.equals("user")
                         && content.valueStream().noneMatch(b -> type(b).equals("tool_result"));
         int sizeBefore = chat.size();
-        List<String> texts = new ArrayList<>();
+        MessageContent parts = new MessageContent();
         for (int i = 0; i < content.size(); i++) {
             JsonNode block = content.get(i);
             String blockPath = path + ".content[" + i + "]";
             switch (type(block)) {
                 case "tool_result" -> {
-                    flush(role, texts);
+                    flush(role, parts);
+                    MessageContent result = new MessageContent();
+                    addContent(block.path("content"), blockPath, "tool", false, result);
                     chat.addObject()
                             .put("role", "tool")
                             .put("tool_call_id", block.path("tool_use_id").asString(""))
-                            .put("content", contentText(block.path("content"), blockPath, false));
+                            .set("content", result.toJson());
                 }
                 case "mid_conv_system" -> readSystemBlock(block, blockPath);
-                default -> addText(blockText(block, blockPath, fromUser), texts);
+                default -> addBlock(block, blockPath, role, fromUser, parts);
             }
         }
-        if (texts.isEmpty() && chat.size() == sizeBefore) {
-            texts.add("");
+        if (parts.isEmpty() && chat.size() == sizeBefore) {
+            parts.add("");
         }
-        flush(role, texts);
+        flush(role, parts);
     }
 
     private void readSystemBlock(JsonNode block, String path) {
-        List<String> texts = new ArrayList<>();
-        addText(
-                contentText(block.path(block.has("content") ? "content" : "text"), path, false),
-                texts);
-        flush("system", texts);
+        MessageContent parts = new MessageContent();
+        addContent(
+                block.path(block.has("content") ? "content" : "text"),
+                path,
+                "system",
+                false,
+                parts);
+        flush("system", parts);
     }
 
     private static ObjectNode toToolCall(JsonNode block) {
@@ -147,57 +151,69 @@ final class AnthropicInput {
         return call;
     }
 
-    /** The text of the string or the blocks in a block's {@code content}. */
-    private String contentText(JsonNode content, String path, boolean strict) {
+    /** Adds the string or the blocks in a block's {@code content}. */
+    private void addContent(
+            JsonNode content, String path, String role, boolean strict, MessageContent message) {
         if (!content.isArray()) {
-            return content.isObject() ? Json.write(content) : content.asString("");
+            String text = content.isObject() ? Json.write(content) : content.asString("");
+            addText(text, message);
+            return;
         }
-        List<String> texts = new ArrayList<>();
         for (int i = 0; i < content.size(); i++) {
-            addText(blockText(content.get(i), path + ".content[" + i + "]", strict), texts);
+            addBlock(content.get(i), path + ".content[" + i + "]", role, strict, message);
         }
-        return String.join("\n", texts);
     }
 
     /**
-     * Returns the text of a block, or a placeholder.
+     * Adds a block's text or image, or a placeholder.
      *
-     * @param strict whether a non-text block in the latest turn is an error
+     * @param strict whether an unsupported block in the latest turn is an error
      */
-    private String blockText(JsonNode block, String path, boolean strict) {
+    private void addBlock(
+            JsonNode block, String path, String role, boolean strict, MessageContent message) {
         JsonNode source = block.path("source");
         String kind = type(block).equals("document") ? "document:" + type(source) : type(block);
-        return switch (kind) {
-            case "text" -> contentText(block.path("text"), path, strict);
-            case "search_result", "compaction" -> contentText(block.path("content"), path, strict);
-            case "document:text" -> source.path("data").asString("");
-            case "document:content" -> contentText(source.path("content"), path, strict);
-            case "tool_reference" -> block.path("tool_name").asString("");
+        switch (kind) {
+            case "text" -> addContent(block.path("text"), path, role, strict, message);
+            case "search_result", "compaction" ->
+                    addContent(block.path("content"), path, role, strict, message);
+            case "document:text" -> addText(source.path("data").asString(""), message);
+            case "document:content" ->
+                    addContent(source.path("content"), path, role, strict, message);
+            case "tool_reference" -> addText(block.path("tool_name").asString(""), message);
+            case "image" -> reader.addImage(message, block, path, strict ? role : lenient(role));
             default -> {
                 if (strict) {
-                    repairs.refuseIfLatest(path + ".type", NOT_TEXT);
+                    repairs.refuseIfLatest(path + ".type", UNSUPPORTED_BLOCK);
                 }
                 repairs.markRepaired();
-                yield block.isString() ? block.stringValue() : ChatReader.NON_TEXT_PLACEHOLDER;
+                addText(
+                        block.isString() ? block.stringValue() : MessageContent.PLACEHOLDER,
+                        message);
             }
-        };
+        }
+    }
+
+    /** Returns a role that allows the same parts, and whose faults are always repaired. */
+    private static String lenient(String role) {
+        return MessageContent.allowsImages(role) ? "tool" : "assistant";
     }
 
     private static String type(JsonNode block) {
         return block.path("type").asString("");
     }
 
-    private static void addText(String text, List<String> texts) {
+    private static void addText(String text, MessageContent parts) {
         if (!text.isEmpty() && !text.startsWith(BILLING_PREFIX)) {
-            texts.add(text);
+            parts.add(text);
         }
     }
 
-    /** Adds a message with the texts, if there are any, and clears them. */
-    private void flush(String role, List<String> texts) {
-        if (!texts.isEmpty()) {
-            chat.addObject().put("role", role).put("content", String.join("\n", texts));
-            texts.clear();
+    /** Adds a message with the parts, if there are any, and clears them. */
+    private void flush(String role, MessageContent parts) {
+        if (!parts.isEmpty()) {
+            chat.addObject().put("role", role).set("content", parts.toJson());
+            parts.clear();
         }
     }
 }

@@ -44,6 +44,11 @@ public final class AnthropicService extends JsonService {
     }
 
     @Override
+    protected boolean acceptsImages() {
+        return true;
+    }
+
+    @Override
     public HttpResponse handle(ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
         try {
             JsonFields fields =

@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator.gateway.completion;
 
+import com.linecorp.armeria.server.ServiceRequestContext;
+import coop.sahkar.coordinator.gateway.image.ChatImages;
 import com.linecorp.armeria.common.HttpResponse;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
@@ -33,6 +35,7 @@ import org.jspecify.annotations.Nullable;
 public final class CompletionDispatcher {
     private final GenerationRunner runner;
     private final RateLimiter rateLimiter;
+    private final ChatImages images;
     private final GatewayMetrics metrics;
     private final boolean exposeRoutes;
     private final VisibilityPolicy viewers;
@@ -42,11 +45,13 @@ public final class CompletionDispatcher {
     public CompletionDispatcher(
             GenerationRunner runner,
             RateLimiter rateLimiter,
+            ChatImages images,
             GatewayMetrics metrics,
             boolean exposeRoutes,
             VisibilityPolicy viewers) {
         this.runner = runner;
         this.rateLimiter = rateLimiter;
+        this.images = images;
         this.metrics = metrics;
         this.exposeRoutes = exposeRoutes;
         this.viewers = viewers;
@@ -83,6 +88,10 @@ public final class CompletionDispatcher {
         };
     }
 
+    public ChatImages images() {
+        return images;
+    }
+
     public RateLimiter rateLimiter() {
         return rateLimiter;
     }
@@ -93,6 +102,34 @@ public final class CompletionDispatcher {
      * @param caller the account used for rate limits and fair queuing
      */
     public HttpResponse start(OpenAiRequest original, ApiFormat format, Caller caller) {
+        return withPixels(original, format, decoded -> startDecoded(decoded, format, caller));
+    }
+
+    private HttpResponse withPixels(
+            OpenAiRequest request, ApiFormat format, Function<OpenAiRequest, HttpResponse> next) {
+        GenerateRequest generate = request.generate();
+        if (ChatImages.count(generate.getChat()) == 0) {
+            return next.apply(request);
+        }
+        String field = format.historyField();
+        return HttpResponse.of(
+                images.decode(
+                                ServiceRequestContext.current(),
+                                generate.getModel(),
+                                generate.getChat(),
+                                field)
+                        .thenApply(chat -> {
+                            boolean replaced =
+                                    ChatImages.count(chat) < ChatImages.count(generate.getChat());
+                            return request.withInput(generate.toBuilder().setChat(chat).build())
+                                    .withAdjusted(replaced ? List.of(field) : List.of());
+                        })
+                        .thenApply(next)
+                        .exceptionally(thrown ->
+                                format.errorResponse(InvalidRequestException.unwrap(thrown))));
+    }
+
+    private HttpResponse startDecoded(OpenAiRequest original, ApiFormat format, Caller caller) {
         String model = runner.models().resolveId(original.generate().getModel()).orElse("");
         OpenAiRequest resolved = original.withModel(model);
         FillInMiddle fillInMiddle = original.prompts().fillInMiddle();
@@ -116,6 +153,10 @@ public final class CompletionDispatcher {
 
     /** Starts a request, truncated if it does not fit the model's context. */
     public HttpResponse startTruncating(OpenAiRequest original, ApiFormat format, Caller caller) {
+        return withPixels(original, format, decoded -> truncateAndStart(decoded, format, caller));
+    }
+
+    private HttpResponse truncateAndStart(OpenAiRequest original, ApiFormat format, Caller caller) {
         return HttpResponse.of(
                 truncator
                         .truncate(original, caller)
@@ -123,7 +164,7 @@ public final class CompletionDispatcher {
                                 fitted.equals(original)
                                         ? original
                                         : fitted.withAdjusted(List.of(format.historyField())))
-                        .thenApply(request -> start(request, format, caller))
+                        .thenApply(request -> startDecoded(request, format, caller))
                         .exceptionally(thrown ->
                                 format.errorResponse(InvalidRequestException.unwrap(thrown))));
     }

@@ -2,8 +2,62 @@ package coop.sahkar.coordinator.gateway.core;
 
 /** All limits of the gateway. Limits on wire messages are in the proto module's {@code Limits}. */
 public final class GatewayLimits {
-    /** The size of an HTTP request body; a larger one gets status 413. */
-    public static final int MAX_REQUEST_BYTES = 8 * 1024 * 1024;
+    /** The size of a request that may have images; over HTTP, a larger one gets status 413. */
+    public static final int MAX_REQUEST_BYTES = 32 * 1024 * 1024;
+
+    /** The size of any other HTTP request body. */
+    public static final int MAX_TEXT_REQUEST_BYTES = 8 * 1024 * 1024;
+
+    /** Memory that a request may hold without drawing on the budget for large requests. */
+    public static final int SMALL_REQUEST_BYTES = 2 * 1024 * 1024;
+
+    /** Temporary memory for parsing large bodies and decoding images, of all requests together. */
+    public static final int MAX_WORKING_BYTES = 160 * 1024 * 1024;
+
+    /** Temporary memory that a request may use without waiting. */
+    public static final int SMALL_WORKING_BYTES = 5 * 1024 * 1024;
+
+    /** Pixels of an image file: a little more than a 50-megapixel phone camera has. */
+    public static final int MAX_IMAGE_PIXELS = 65_000_000;
+
+    /** Pixels of a progressive JPEG, whose decoder holds all coefficients in native memory. */
+    public static final int MAX_PROGRESSIVE_JPEG_PIXELS = 25_000_000;
+
+    /** Pixels of a WebP file, whose decoder may hold the whole image twice. */
+    public static final int MAX_WEBP_PIXELS = 16_000_000;
+
+    /** The width or height of an image file. */
+    public static final int MAX_IMAGE_SIDE = 32_768;
+
+    /** Scans of a progressive JPEG, each a pass over the whole image; encoders write up to 18. */
+    public static final int MAX_JPEG_SCANS = 24;
+
+    /** Pixels of all image files in a request. */
+    public static final long MAX_REQUEST_PIXELS = 500_000_000;
+
+    /** The size of a decoded image before it is scaled down; a larger one is subsampled. */
+    public static final int MAX_RASTER_BYTES = 64 * 1024 * 1024;
+
+    /** Pixels of an image that had to be scaled down: about 1,024 rows of 32 × 32 pixels. */
+    public static final int SCALED_IMAGE_PIXELS = 1_100_000;
+
+    /** The longer side of an image with low detail. */
+    public static final int LOW_DETAIL_SIDE = 512;
+
+    /** The compressed pixels of a request, which must fit one message and a worker's small heap. */
+    public static final int MAX_DECODED_IMAGE_BYTES = 24 * 1024 * 1024;
+
+    /** Requests that wait for their images to be decoded. */
+    public static final int MAX_DECODING_REQUESTS = 256;
+
+    /** The size of the cache of decoded images. */
+    public static final int MAX_IMAGE_CACHE_BYTES = 32 * 1024 * 1024;
+
+    /** How long a decoded image stays cached after its last use. */
+    public static final long IMAGE_CACHE_TTL_MILLIS = 15 * 60_000;
+
+    /** JSON tokens of a request. Each takes far more memory than its bytes. */
+    static final int MAX_JSON_TOKENS = 4 * 1024 * 1024;
 
     /** The nesting depth of arrays and objects in a request. */
     static final int MAX_JSON_DEPTH = 64;
@@ -26,8 +80,11 @@ public final class GatewayLimits {
     /** A connection with no request, or with incomplete request headers, is closed after this. */
     public static final long IDLE_TIMEOUT_MILLIS = 150_000;
 
-    /** A request body must arrive in full within this. */
+    /** A request body must arrive in full within this, plus the time for its size. */
     public static final long BODY_TIMEOUT_MILLIS = 30_000;
+
+    /** A body gets one more millisecond for this many bytes received, which is 1 Mbit/s. */
+    public static final int MIN_BODY_BYTES_PER_MILLI = 125;
 
     /** How long shutdown waits for clients to read pending output. */
     public static final long SHUTDOWN_FLUSH_MILLIS = 1_000;
@@ -79,6 +136,9 @@ public final class GatewayLimits {
 
     /** The total size of all stored responses. */
     public static final long MAX_RESPONSE_STORE_BYTES = 16L * 1024 * 1024;
+
+    /** The image files of all stored responses, which the two limits above do not count. */
+    public static final int MAX_STORED_IMAGE_BYTES = 24 * 1024 * 1024;
 
     public static final long STORED_RESPONSE_TTL_MILLIS = 30 * 60_000;
 

@@ -96,6 +96,11 @@ public interface GatewayPool {
         return ModelTask.GENERATION;
     }
 
+    /** True if the model with this id has a projector. */
+    default boolean readsImages(String modelId) {
+        return false;
+    }
+
     PoolStatus status();
 
     /** True if the coordinator knows a leader and has applied all committed entries. */

@@ -22,6 +22,7 @@ public final class Json {
                                     .streamReadConstraints(
                                             StreamReadConstraints.builder()
                                                     .maxNestingDepth(GatewayLimits.MAX_JSON_DEPTH)
+                                                    .maxTokenCount(GatewayLimits.MAX_JSON_TOKENS)
                                                     .maxNameLength(
                                                             GatewayLimits.MAX_JSON_NAME_CHARS)
                                                     .maxNumberLength(
@@ -88,7 +89,7 @@ public final class Json {
         var location = malformed.getLocation();
         return location == null || location.getLineNr() < 1
                 ? "The request's body is not valid JSON."
-                : "The request's body is not valid JSON, is nested too deeply or has a duplicate key, at line %d column %d."
+                : "The request's body is not valid JSON, is nested too deeply, has too many values or has a duplicate key, at line %d column %d."
                         .formatted(location.getLineNr(), location.getColumnNr());
     }
 

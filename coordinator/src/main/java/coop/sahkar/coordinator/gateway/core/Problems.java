@@ -14,6 +14,8 @@ import java.util.Locale;
 
 /** Creates the gateway's {@link Problem}s, and converts from gRPC statuses and to wire events. */
 public final class Problems {
+    private static final int LARGE_REQUEST_RETRY_MILLIS = 5_000;
+
     private Problems() {}
 
     /** Returns the final event of a failed generation. */
@@ -139,6 +141,15 @@ public final class Problems {
                         .formatted(limit, SpokenTime.of(retryMillis)),
                 "",
                 retryMillis);
+    }
+
+    public static Problem tooManyLargeRequests() {
+        return new Problem(
+                Problem.Kind.OVERLOADED,
+                "The coordinator is busy with other large requests; try again in %d s."
+                        .formatted(ceilSeconds(LARGE_REQUEST_RETRY_MILLIS)),
+                "",
+                LARGE_REQUEST_RETRY_MILLIS);
     }
 
     public static Problem queueFull(int retryMillis) {

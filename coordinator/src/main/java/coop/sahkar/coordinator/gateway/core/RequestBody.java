@@ -43,6 +43,9 @@ public final class RequestBody {
                                     .streamReadConstraints(
                                             StreamReadConstraints.builder()
                                                     .maxNestingDepth(MAX_LENIENT_DEPTH)
+                                                    .maxTokenCount(GatewayLimits.MAX_JSON_TOKENS)
+                                                    .maxStringLength(
+                                                            GatewayLimits.MAX_REQUEST_BYTES)
                                                     .build())
                                     .enable(JsonReadFeature.ALLOW_UNESCAPED_CONTROL_CHARS)
                                     .build())

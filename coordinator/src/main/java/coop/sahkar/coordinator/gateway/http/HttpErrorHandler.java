@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.http;
 
+import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import com.linecorp.armeria.common.AggregatedHttpResponse;
 import com.linecorp.armeria.common.ContentTooLargeException;
 import com.linecorp.armeria.common.HttpResponse;
@@ -34,6 +35,9 @@ public final class HttpErrorHandler implements ServerErrorHandler {
                         : thrown;
         if (cause instanceof HttpStatusException || cause instanceof HttpResponseException) {
             return null;
+        }
+        if (cause instanceof InvalidRequestException refused) {
+            return ApiDialect.of(context.path()).errorResponse(refused.problem());
         }
         if (cause instanceof ContentTooLargeException) {
             return response(HttpStatus.REQUEST_ENTITY_TOO_LARGE, context.path());
@@ -70,8 +74,10 @@ public final class HttpErrorHandler implements ServerErrorHandler {
             case 404 -> NOT_FOUND_MESSAGE;
             case 408 -> "The request took too long to arrive; send it again.";
             case 413 ->
-                    "The request is too large: at most %d bytes are allowed."
-                            .formatted(GatewayLimits.MAX_REQUEST_BYTES);
+                    "The request is too large: a chat may have %d bytes, and any other request %d."
+                            .formatted(
+                                    GatewayLimits.MAX_REQUEST_BYTES,
+                                    GatewayLimits.MAX_TEXT_REQUEST_BYTES);
             case 500 -> "The gateway failed; see its log for details. Try again.";
             default -> "The request was refused: " + status.reasonPhrase() + ".";
         };

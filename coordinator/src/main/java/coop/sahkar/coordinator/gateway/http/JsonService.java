@@ -1,5 +1,8 @@
 package coop.sahkar.coordinator.gateway.http;
 
+import com.google.protobuf.ByteString;
+import com.linecorp.armeria.common.util.TimeoutMode;
+import com.linecorp.armeria.common.AggregationOptions;
 import com.linecorp.armeria.common.AggregatedHttpRequest;
 import com.linecorp.armeria.common.HttpData;
 import com.linecorp.armeria.common.HttpHeaderNames;
@@ -21,19 +24,41 @@ import org.jspecify.annotations.Nullable;
  * Base class for JSON endpoints: reads the whole body, then handles it on a thread that may block.
  */
 public abstract class JsonService implements HttpService {
+    /** While a long string is parsed, it exists as bytes, as characters and as a string. */
+    private static final int PARSING_COPIES = 5;
+
+    private static final int INFLATE_CHUNK_BYTES = 64 * 1024;
+
     @Override
     public final HttpResponse serve(ServiceRequestContext context, HttpRequest request) {
         if (!acceptsContentType(request.contentType())) {
             return httpError(context, 415, "Send the request as content-type: application/json.");
         }
+        context.setMaxRequestLength(maxBodyBytes());
+        // A cached result would keep the body in memory until the response ends.
+        AggregationOptions options = AggregationOptions.builder().cacheResult(false).build();
         return HttpResponse.of(
-                request.aggregate()
+                RequestMemory.of(context)
+                        .meter(request.peekData(data -> extendTimeout(context, data)))
+                        .aggregate(options)
                         .thenApplyAsync(
                                 aggregated -> {
                                     context.clearRequestTimeout();
                                     return decodeAndHandle(context, aggregated);
                                 },
                                 context.blockingTaskExecutor()));
+    }
+
+    /** Photos take longer to upload from a home than the timeout for text allows. */
+    private static void extendTimeout(ServiceRequestContext context, HttpData data) {
+        context.setRequestTimeoutMillis(
+                TimeoutMode.EXTEND, data.length() / GatewayLimits.MIN_BODY_BYTES_PER_MILLI);
+    }
+
+    private int maxBodyBytes() {
+        return acceptsImages()
+                ? GatewayLimits.MAX_REQUEST_BYTES
+                : GatewayLimits.MAX_TEXT_REQUEST_BYTES;
     }
 
     private static HttpResponse httpError(
@@ -55,8 +80,8 @@ public abstract class JsonService implements HttpService {
             }
         }
         try (InputStream gzip = new GZIPInputStream(aggregated.content().toInputStream())) {
-            byte[] body = gzip.readNBytes(GatewayLimits.MAX_REQUEST_BYTES + 1);
-            return body.length > GatewayLimits.MAX_REQUEST_BYTES
+            byte[] body = inflate(context, gzip);
+            return body.length > maxBodyBytes()
                     ? HttpErrorHandler.response(HttpStatus.REQUEST_ENTITY_TOO_LARGE, context.path())
                     : restrictAndHandle(
                             context,
@@ -67,7 +92,29 @@ public abstract class JsonService implements HttpService {
         }
     }
 
+    /** Stops soon after the size limit. */
+    private byte[] inflate(ServiceRequestContext context, InputStream gzip) throws IOException {
+        ByteString body = ByteString.EMPTY;
+        while (body.size() <= maxBodyBytes()) {
+            byte[] chunk = gzip.readNBytes(INFLATE_CHUNK_BYTES);
+            if (chunk.length == 0) {
+                break;
+            }
+            RequestMemory.of(context).reserveBody(chunk.length);
+            body = body.concat(ByteString.copyFrom(chunk));
+        }
+        return body.toByteArray();
+    }
+
     private HttpResponse restrictAndHandle(
+            ServiceRequestContext context, AggregatedHttpRequest request) {
+        return RequestMemory.of(context)
+                .withWorkingMemory(
+                        (long) PARSING_COPIES * request.content().length(),
+                        () -> parseAndHandle(context, request));
+    }
+
+    private HttpResponse parseAndHandle(
             ServiceRequestContext context, AggregatedHttpRequest request) {
         if (usesWorkers()) {
             try {
@@ -77,6 +124,11 @@ public abstract class JsonService implements HttpService {
             }
         }
         return handle(context, request);
+    }
+
+    /** Whether the endpoint takes chats, whose images need a higher size limit. */
+    protected boolean acceptsImages() {
+        return false;
     }
 
     /** Whether {@code served_by} applies. True by default, so that no new endpoint ignores it. */

@@ -67,13 +67,15 @@ public final class TokenizerService extends JsonService {
                         .rateLimiter()
                         .acquireWithoutSession(Callers.of(context))
                         .thenCompose(decision ->
-                                answer(httpRequest, Callers.of(context), decision)
+                                answer(context, httpRequest, decision)
                                         .thenApply(
                                                 response -> decision.headers().applyTo(response))));
     }
 
     private CompletableFuture<HttpResponse> answer(
-            AggregatedHttpRequest httpRequest, Caller caller, RateLimiter.Decision decision) {
+            ServiceRequestContext context,
+            AggregatedHttpRequest httpRequest,
+            RateLimiter.Decision decision) {
         if (decision instanceof RateLimiter.Decision.Rejected(Problem problem, var _)) {
             return CompletableFuture.completedFuture(errorResponse(problem));
         }
@@ -84,14 +86,15 @@ public final class TokenizerService extends JsonService {
                             .models()
                             .parseWithDefaultModel(httpRequest.content().array());
             return operation == Operation.DETOKENIZE
-                    ? detokenize(fields, caller)
-                    : tokenize(fields, caller);
+                    ? detokenize(fields, Callers.of(context))
+                    : tokenize(context, fields);
         } catch (InvalidRequestException invalid) {
             return CompletableFuture.completedFuture(errorResponse(invalid.problem()));
         }
     }
 
-    private CompletableFuture<HttpResponse> tokenize(JsonFields fields, Caller caller) {
+    private CompletableFuture<HttpResponse> tokenize(
+            ServiceRequestContext context, JsonFields fields) {
         String model = fields.text("model", "");
         boolean llamaFormat = fields.has("content");
         boolean pieces = fields.flag("with_pieces") || fields.flag("return_token_strs");
@@ -118,8 +121,11 @@ public final class TokenizerService extends JsonService {
                                     : fields.flag("add_special_tokens", !llamaFormat))
                     .setParseSpecial(fields.flag("parse_special", true));
         }
-        return tokenizer
-                .tokenize(model, caller, request)
+        return dispatcher
+                .images()
+                .decode(context, model, request.getChat(), "messages")
+                .thenApply(chat -> request.hasChat() ? request.setChat(chat) : request)
+                .thenCompose(decoded -> tokenizer.tokenize(model, Callers.of(context), decoded))
                 .thenApply(reply ->
                         reply.hasProblem()
                                 ? errorResponse(Wire.fromWire(reply.getProblem()))

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.ollama;
 
+import coop.sahkar.coordinator.gateway.core.MessageContent;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
@@ -52,7 +53,7 @@ final class OllamaRequests {
      */
     static OpenAiRequest read(
             JsonFields fields, boolean chat, String model, String requestId, long randomSeed) {
-        rejectIfSet(fields, "template", "images", "context", "logprobs", "top_logprobs");
+        rejectIfSet(fields, "template", "context", "logprobs", "top_logprobs");
         String suffix = chat ? null : fields.text(FillInMiddle.SUFFIX_FIELD);
         if (!chat) {
             rejectIfSet(fields, "tools");
@@ -63,6 +64,9 @@ final class OllamaRequests {
         ObjectNode translated = Json.object();
         translated.put("model", model);
         translated.put("stream", fields.flag("stream", true));
+        if (chat || rawPrompt) {
+            rejectIfSet(fields, "images");
+        }
         if (rawPrompt) {
             translated.put("prompt", fields.text("prompt"));
             translated.put(FillInMiddle.SUFFIX_FIELD, suffix);
@@ -140,16 +144,28 @@ final class OllamaRequests {
         if (message.path("thinking").isString()) {
             message.set("reasoning_content", message.get("thinking"));
         }
-        if (!message.path("images").isEmpty()) {
-            if (message.path("role").asString("").equals("user")) {
-                repairs.refuseIfLatest(path + ".images", "is not supported; leave it out.");
-            }
-            repairs.markRepaired();
-            String text = new ChatReader(repairs).content(message.get("content"), path, "tool");
-            message.put(
-                    "content",
-                    (text.isEmpty() ? "" : text + "\n") + ChatReader.NON_TEXT_PLACEHOLDER);
+        addImages(message, path, repairs);
+    }
+
+    /** Puts a message's images before its text, as Ollama does. */
+    private static void addImages(ObjectNode message, String path, HistoryRepairs repairs) {
+        JsonNode images = message.path("images");
+        if (images.isString() && !images.stringValue().isEmpty()) {
+            images = Json.array().add(images);
         }
+        if (images.isEmpty()) {
+            return;
+        }
+        ChatReader reader = new ChatReader(repairs);
+        String role = reader.role(message, path);
+        String prefix = path.isEmpty() ? "" : path + ".";
+        MessageContent content = new MessageContent();
+        for (int i = 0; i < images.size(); i++) {
+            reader.addImage(content, images.path(i), prefix + "images[" + i + "]", role);
+        }
+        content.addUnlessEmpty(
+                reader.content(message.get("content"), prefix + "content", role).text());
+        message.set("content", content.toJson());
     }
 
     private static ArrayNode promptAsMessages(JsonFields fields) {
@@ -158,7 +174,9 @@ final class OllamaRequests {
         if (system != null && !system.isEmpty()) {
             messages.addObject().put("role", "system").put("content", system);
         }
-        messages.addObject().put("role", "user").put("content", fields.text("prompt"));
+        ObjectNode prompt =
+                messages.addObject().put("role", "user").put("content", fields.text("prompt"));
+        addImages(prompt.set("images", fields.get("images")), "", new HistoryRepairs());
         return messages;
     }
 

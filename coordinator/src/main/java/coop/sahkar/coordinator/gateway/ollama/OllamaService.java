@@ -56,6 +56,11 @@ public final class OllamaService extends JsonService {
     }
 
     @Override
+    protected boolean acceptsImages() {
+        return operation == Operation.CHAT || operation == Operation.GENERATE;
+    }
+
+    @Override
     public HttpResponse handle(ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
         try {
             JsonFields fields = RequestBody.parse(httpRequest.content().array());

@@ -52,6 +52,11 @@ public final class CompletionService extends JsonService {
     }
 
     @Override
+    protected boolean acceptsImages() {
+        return chat;
+    }
+
+    @Override
     public HttpResponse handle(ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
         try {
             return startOrResume(context, httpRequest);

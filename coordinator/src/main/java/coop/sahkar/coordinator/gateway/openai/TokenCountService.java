@@ -3,7 +3,6 @@ package coop.sahkar.coordinator.gateway.openai;
 import com.linecorp.armeria.common.AggregatedHttpRequest;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.ServiceRequestContext;
-import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.completion.CompletionDispatcher;
 import coop.sahkar.coordinator.gateway.completion.RateLimiter;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
@@ -53,6 +52,11 @@ public final class TokenCountService extends JsonService {
     }
 
     @Override
+    protected boolean acceptsImages() {
+        return true;
+    }
+
+    @Override
     public HttpResponse handle(ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
         ApiDialect dialect = ApiDialect.of(context.path());
         try {
@@ -69,19 +73,22 @@ public final class TokenCountService extends JsonService {
                                                             var _)
                                             ? CompletableFuture.completedFuture(
                                                     dialect.errorResponse(problem))
-                                            : countTokens(request, Callers.of(context), dialect)));
+                                            : countTokens(context, request, dialect)));
         } catch (InvalidRequestException invalid) {
             return dialect.errorResponse(invalid.problem());
         }
     }
 
     private CompletableFuture<HttpResponse> countTokens(
-            GenerateRequest request, Caller caller, ApiDialect dialect) {
-        return tokenizer
-                .tokenize(
-                        request.getModel(),
-                        caller,
-                        TokenizeRequest.newBuilder().setChat(request.getChat()))
+            ServiceRequestContext context, GenerateRequest request, ApiDialect dialect) {
+        return dispatcher
+                .images()
+                .decode(context, request.getModel(), request.getChat(), "")
+                .thenCompose(chat ->
+                        tokenizer.tokenize(
+                                request.getModel(),
+                                Callers.of(context),
+                                TokenizeRequest.newBuilder().setChat(chat)))
                 .thenApply(reply ->
                         reply.hasProblem()
                                 ? dialect.errorResponse(Wire.fromWire(reply.getProblem()))

@@ -1,5 +1,8 @@
 package coop.sahkar.coordinator.gateway.request;
 
+import java.util.Optional;
+import coop.sahkar.proto.v1.ChatImage;
+import coop.sahkar.coordinator.gateway.core.MessageContent;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
@@ -19,10 +22,6 @@ import tools.jackson.databind.node.ObjectNode;
  * such as {@code messages[2].role}; earlier ones are repaired (see {@link HistoryRepairs}).
  */
 public final class ChatReader {
-    /** Replaces an image, audio or any other part that is not text. */
-    public static final String NON_TEXT_PLACEHOLDER =
-            "[Something that is no text. You can read text only.]";
-
     private static final String ASSISTANT = "assistant";
     private static final String TOOL = "tool";
 
@@ -85,7 +84,7 @@ public final class ChatReader {
         }
         // Typed clients leave out the empty content of a tool or of the assistant.
         if (fields.has("content") || !(role.equals(TOOL) || role.equals(ASSISTANT))) {
-            message.setContent(content(fields.get("content"), path + ".content", role));
+            content(fields.get("content"), path + ".content", role).writeTo(message);
         }
         return message.build();
     }
@@ -166,32 +165,48 @@ public final class ChatReader {
 
     /** Reads a string or an array of text parts, and rejects anything else. */
     static String content(@Nullable JsonNode node, String path) {
-        return new ChatReader(new HistoryRepairs()).content(node, path, "user");
+        return new ChatReader(new HistoryRepairs()).content(node, path, "system").text();
     }
 
-    /**
-     * The text of a message's content in any API. Refuses only the latest user or system message.
-     */
-    public String content(@Nullable JsonNode node, String path, String role) {
+    /** Reads a message's content in any API. Refuses only the latest user or system message. */
+    public MessageContent content(@Nullable JsonNode node, String path, String role) {
+        MessageContent content = new MessageContent();
         if (node == null || node.isNull() || node.isMissingNode()) {
             rejectOrRepair(role, path, "is missing; give the message's text.");
-            return "";
+            return content;
         }
         if (node.isString()) {
-            return node.stringValue();
+            content.add(node.stringValue());
+            return content;
         }
         if (!node.isArray()) {
-            rejectOrRepair(role, path, "must be a string or an array of text parts.");
+            rejectOrRepair(role, path, "must be a string or an array of parts.");
         }
-        List<String> texts = new ArrayList<>();
         JsonNode parts = node.isArray() ? node : Json.array().add(node);
         for (int i = 0; i < parts.size(); i++) {
-            String text = readPart(parts.get(i), path + "[" + i + "]", role);
-            if (text != null) {
-                texts.add(text);
+            JsonNode part = parts.get(i);
+            String partPath = path + "[" + i + "]";
+            ChatImage parsed = MessageContent.image(part);
+            if (parsed != null) {
+                content.add(parsed);
+            } else if (ImagePart.TYPES.contains(part.path("type").asString(""))) {
+                addImage(content, part, partPath, role);
+            } else {
+                Optional.ofNullable(readPart(part, partPath, role)).ifPresent(content::add);
             }
         }
-        return String.join("\n", texts);
+        return content;
+    }
+
+    /** Adds an image part of any API, or a placeholder if it has no file and is not refused. */
+    public void addImage(MessageContent content, JsonNode part, String path, String role) {
+        if (!MessageContent.allowsImages(role)) {
+            rejectOrRepair(role, path, "is an image, which only user and tool messages may have.");
+            content.add(MessageContent.PLACEHOLDER);
+            return;
+        }
+        ImagePart.read(part, path, (field, problem) -> rejectOrRepair(role, field, problem))
+                .ifPresentOrElse(content::add, () -> content.add(MessageContent.PLACEHOLDER));
     }
 
     private @Nullable String readPart(JsonNode node, String path, String role) {
@@ -217,8 +232,8 @@ public final class ChatReader {
             rejectOrRepair(
                     role,
                     path + ".type",
-                    "must be text or a text file; the models here accept only text.");
-            return NON_TEXT_PLACEHOLDER;
+                    "must be text, an image or a text file; other parts are not supported.");
+            return MessageContent.PLACEHOLDER;
         }
         JsonNode text = object.path(field);
         if (!text.isString()) {

@@ -170,7 +170,7 @@ public record OpenAiRequest(
     }
 
     /** Returns a copy with another prompt or chat. */
-    OpenAiRequest withInput(GenerateRequest other) {
+    public OpenAiRequest withInput(GenerateRequest other) {
         return with(other, adjusted, prompts);
     }
 

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.request;
 
+import coop.sahkar.coordinator.gateway.core.MessageContent;
 import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.ChatCall;
 import coop.sahkar.proto.v1.ChatMessage;
@@ -169,7 +170,7 @@ final class Truncation {
     private static Chat cut(Chat chat, int chars) {
         Chat.Builder shorter = chat.toBuilder();
         for (ChatMessage.Builder message : shorter.getMessagesBuilderList()) {
-            message.setContent(cut(message.getContent(), chars));
+            MessageContent.map(message, text -> cut(text, chars), image -> image);
             message.setThought(cut(message.getThought(), chars));
             for (ChatCall.Builder call : message.getCallsBuilderList()) {
                 call.setArguments(cut(call.getArguments(), chars));

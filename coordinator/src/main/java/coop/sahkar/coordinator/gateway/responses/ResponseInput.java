@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.responses;
 
+import coop.sahkar.coordinator.gateway.core.MessageContent;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
@@ -65,8 +66,8 @@ final class ResponseInput {
             unsupported(path);
         } else if (type.equals("message") && (item.has("role") || item.has("content"))) {
             String role = reader.role(item, path);
-            String content = reader.content(item.get("content"), path + ".content", role);
-            messages.addObject().put("role", role).put("content", content);
+            MessageContent content = reader.content(item.get("content"), path + ".content", role);
+            messages.addObject().put("role", role).set("content", content.toJson());
         } else if (type.endsWith(CALL_SUFFIX + "_output")) {
             addToolResult(item, path);
         } else if (type.equals(FUNCTION_CALL)
@@ -115,7 +116,11 @@ final class ResponseInput {
         boolean isJson = output.isObject() && !output.has("type");
         messages.addObject()
                 .put("role", "tool")
-                .put("content", isJson ? Json.write(output) : reader.content(output, path, "tool"))
+                .set(
+                        "content",
+                        isJson
+                                ? Json.stringNode(Json.write(output))
+                                : reader.content(output, path, "tool").toJson())
                 .set("tool_call_id", item.get("call_id"));
     }
 }

@@ -1,8 +1,10 @@
 package coop.sahkar.coordinator.gateway.responses;
 
+import java.util.Objects;
+import coop.sahkar.proto.v1.ChatImage;
+import coop.sahkar.coordinator.gateway.core.MessageContent;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.Json;
-import java.nio.charset.StandardCharsets;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -28,21 +30,36 @@ public final class ResponseStore {
     public record StoredResponse(
             String account, ArrayNode messages, ObjectNode response, List<String> servedBy) {}
 
-    private record Entry(StoredResponse stored, int bytes, long expiresAtMillis) {}
+    private record Entry(StoredResponse stored, int bytes, long imageBytes, long expiresAtMillis) {}
 
     private final Map<String, Entry> entries = new LinkedHashMap<>();
     private long bytes;
+    private long imageBytes;
 
     /** Stores a response, unless it is too large. */
     public synchronized void put(String id, StoredResponse stored, long nowMillis) {
         evictExpired(nowMillis);
         int size = sizeBytes(stored);
-        if (size > GatewayLimits.MAX_STORED_RESPONSE_BYTES) {
+        long images = imageBytes(stored.messages());
+        if (size > GatewayLimits.MAX_STORED_RESPONSE_BYTES
+                || images > GatewayLimits.MAX_STORED_IMAGE_BYTES) {
             return;
         }
         entries.put(
-                id, new Entry(stored, size, nowMillis + GatewayLimits.STORED_RESPONSE_TTL_MILLIS));
+                id,
+                new Entry(
+                        stored,
+                        size,
+                        images,
+                        nowMillis + GatewayLimits.STORED_RESPONSE_TTL_MILLIS));
         bytes += size;
+        imageBytes += images;
+        for (String oldest : images == 0 ? List.<String>of() : List.copyOf(entries.keySet())) {
+            if (imageBytes > GatewayLimits.MAX_STORED_IMAGE_BYTES
+                    && Objects.requireNonNull(entries.get(oldest)).imageBytes() > 0) {
+                evict(oldest);
+            }
+        }
         while (entries.size() > GatewayLimits.MAX_STORED_RESPONSES
                 || bytes > GatewayLimits.MAX_RESPONSE_STORE_BYTES) {
             evict(entries.keySet().iterator().next());
@@ -52,10 +69,13 @@ public final class ResponseStore {
     /** Drops the oldest messages, system messages aside, until the response can be stored. */
     static StoredResponse truncated(StoredResponse stored) {
         int excess = sizeBytes(stored) - GatewayLimits.MAX_STORED_RESPONSE_BYTES;
+        long imageExcess = imageBytes(stored.messages()) - GatewayLimits.MAX_STORED_IMAGE_BYTES;
         ArrayNode messages = Json.array();
         for (JsonNode message : stored.messages()) {
-            if (excess > 0 && !message.path("role").asString("").equals("system")) {
-                excess -= Json.bytes(message).length;
+            if ((excess > 0 || imageExcess > 0)
+                    && !message.path("role").asString("").equals("system")) {
+                excess -= Json.bytes(withoutImages(List.of(message)).get(0)).length;
+                imageExcess -= imageBytes(List.of(message));
             } else {
                 messages.add(message);
             }
@@ -82,6 +102,7 @@ public final class ResponseStore {
     private void evict(String id) {
         Entry entry = entries.remove(id);
         bytes -= entry == null ? 0 : entry.bytes();
+        imageBytes -= entry == null ? 0 : entry.imageBytes();
     }
 
     /** Entries are oldest first. */
@@ -95,8 +116,40 @@ public final class ResponseStore {
         }
     }
 
+    /** Returns a copy of the messages with a placeholder for each image. */
+    static ArrayNode withoutImages(Iterable<JsonNode> messages) {
+        ArrayNode copies = Json.array();
+        for (JsonNode message : messages) {
+            JsonNode copy = message.deepCopy();
+            if (copy.get("content") instanceof ArrayNode parts) {
+                for (int i = 0; i < parts.size(); i++) {
+                    if (MessageContent.image(parts.get(i)) != null) {
+                        parts.set(
+                                i,
+                                Json.object()
+                                        .put("type", "text")
+                                        .put("text", MessageContent.PLACEHOLDER));
+                    }
+                }
+            }
+            copies.add(copy);
+        }
+        return copies;
+    }
+
+    private static long imageBytes(Iterable<JsonNode> messages) {
+        long total = 0;
+        for (JsonNode message : messages) {
+            for (JsonNode part : message.path("content")) {
+                ChatImage image = MessageContent.image(part);
+                total += image == null ? 0 : image.getFile().size();
+            }
+        }
+        return total;
+    }
+
     private static int sizeBytes(StoredResponse stored) {
-        return Json.write(stored.messages()).getBytes(StandardCharsets.UTF_8).length
+        return Json.bytes(withoutImages(stored.messages())).length
                 + Json.bytes(stored.response()).length;
     }
 }

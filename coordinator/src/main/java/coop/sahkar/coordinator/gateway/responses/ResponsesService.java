@@ -39,6 +39,11 @@ public final class ResponsesService extends JsonService {
     }
 
     @Override
+    protected boolean acceptsImages() {
+        return true;
+    }
+
+    @Override
     public HttpResponse handle(ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
         Caller caller = Callers.of(context);
 
@@ -152,7 +157,13 @@ public final class ResponsesService extends JsonService {
             ResponseRequest request,
             ObjectNode response,
             ObjectNode message) {
-        ArrayNode messages = request.history().deepCopy().add(message);
+        boolean readsImages =
+                dispatcher.images().areReadBy(request.request().generate().getModel());
+        ArrayNode messages =
+                readsImages
+                        ? request.history().deepCopy()
+                        : ResponseStore.withoutImages(request.history());
+        messages.add(message);
         ResponseStore.StoredResponse stored =
                 new ResponseStore.StoredResponse(
                         caller.account(), messages, response, caller.servedBy());

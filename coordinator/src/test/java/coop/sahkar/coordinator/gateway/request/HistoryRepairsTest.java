@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.gateway.request;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.coordinator.gateway.core.MessageContent;
 import coop.sahkar.coordinator.gateway.Caller;
 import coop.sahkar.coordinator.gateway.GatewayFixture;
 import coop.sahkar.coordinator.gateway.ScriptedHead;
@@ -85,7 +86,7 @@ class HistoryRepairsTest {
                                                                 c.getArguments()))
                                         .collect(Collectors.joining()))
                 .collect(Collectors.joining(" "))
-                .replace(ChatReader.NON_TEXT_PLACEHOLDER, "NO_TEXT")
+                .replace(MessageContent.PLACEHOLDER, "NO_TEXT")
                 .replace(ToolCallHistory.NO_RESULT, "NO_RESULT")
                 .replace('\n', '+')
                 .replace('"', '\'');
@@ -126,7 +127,7 @@ class HistoryRepairsTest {
                     responses | {'type':'compaction','encrypted_content':'x'}              | user:Q
                     responses | {'id':'msg_1'}                                             | user:Q
                     responses | {'role':'user'}                                            | user: user:Q
-                    ollama    | {'role':'user','content':'A','images':['x']}               | user:A+NO_TEXT user:Q
+                    ollama    | {'role':'user','content':'A','images':['x']}               | user:NO_TEXT+A user:Q
                     """)
     void aMessageIsRefusedWhenItIsTheLatestAndRepairedAfterwards(
             String api, String message, String expected) {
@@ -172,7 +173,7 @@ class HistoryRepairsTest {
                     responses | {'type':'function_call','name':'f'},{'type':'function_call_output'} | assistant:<call00000=f{}> tool@call00000:
                     responses | {'type':'function_call','call_id':'a','name':'f'},{'role':'assistant','content':'A'},{'type':'function_call_output','call_id':'a','output':'R'} | assistant:A<a=f{}> tool@a:R
                     ollama    | RESULT(a)                 | assistant:<a=tool{}> tool@a:R
-                    ollama    | CALL(a),{'role':'tool','content':'\\ud83d','images':['x']} | assistant:<a=f{}> tool@a:\uFFFD+NO_TEXT
+                    ollama    | CALL(a),{'role':'tool','content':'\\ud83d','images':['x']} | assistant:<a=f{}> tool@a:NO_TEXT+\uFFFD
                     """)
     void toolCallsAndResultsAreRepairedInAnyTurn(String api, String messages, String expected) {
         assertRepaired(api, post(api, expand(messages)), expected);

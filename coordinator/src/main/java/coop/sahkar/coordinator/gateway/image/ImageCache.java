@@ -1,0 +1,64 @@
+package coop.sahkar.coordinator.gateway.image;
+
+import com.google.common.base.Ticker;
+import com.google.common.cache.Cache;
+import com.google.common.cache.CacheBuilder;
+import com.google.common.hash.HashCode;
+import com.google.common.hash.Hashing;
+import coop.sahkar.coordinator.gateway.core.GatewayLimits;
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.v1.ChatImage;
+import coop.sahkar.proto.v1.ImagePixels;
+import java.time.Duration;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+
+/** Recently decoded images, since an agent resends all its screenshots each turn. Thread-safe. */
+final class ImageCache {
+    /** Roughly what an entry takes besides its pixels. */
+    private static final int ENTRY_BYTES = 512;
+
+    /** Includes the account, so that response times do not reveal what others have sent. */
+    record Key(String account, HashCode digest, boolean lowDetail) {
+        static Key of(String account, ChatImage image) {
+            return new Key(
+                    account,
+                    Hashing.sha256().hashBytes(image.getFile().asReadOnlyByteBuffer()),
+                    image.getLowDetail());
+        }
+    }
+
+    private final Cache<Key, ImagePixels> entries;
+
+    ImageCache(Time time, ScheduledExecutorService timer) {
+        long ttlMillis = GatewayLimits.IMAGE_CACHE_TTL_MILLIS;
+        entries =
+                CacheBuilder.newBuilder()
+                        .concurrencyLevel(1)
+                        .maximumWeight(GatewayLimits.MAX_IMAGE_CACHE_BYTES)
+                        .weigher((Key _, ImagePixels pixels) ->
+                                ENTRY_BYTES + pixels.getData().size())
+                        .expireAfterAccess(Duration.ofMillis(ttlMillis))
+                        .ticker(
+                                new Ticker() {
+                                    @Override
+                                    public long read() {
+                                        return time.nanoTime();
+                                    }
+                                })
+                        .build();
+        // An idle cache would keep expired entries.
+        var _ =
+                timer.scheduleWithFixedDelay(
+                        entries::cleanUp, ttlMillis, ttlMillis, TimeUnit.MILLISECONDS);
+    }
+
+    @Nullable ImagePixels find(Key key) {
+        return entries.getIfPresent(key);
+    }
+
+    void put(Key key, ImagePixels pixels) {
+        entries.put(key, pixels);
+    }
+}
