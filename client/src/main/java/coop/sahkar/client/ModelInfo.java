@@ -21,6 +21,7 @@ import java.util.Optional;
  * @param publishedAt when it was published
  * @param withdrawnAt when it stops accepting requests; empty if no withdrawal is scheduled
  * @param draftModel the id of its draft model for speculative decoding; empty if there is none
+ * @param vision whether it reads images
  */
 public record ModelInfo(
         String id,
@@ -35,8 +36,41 @@ public record ModelInfo(
         String explanation,
         Instant publishedAt,
         Optional<Instant> withdrawnAt,
-        Optional<String> draftModel) {
+        Optional<String> draftModel,
+        boolean vision) {
     public ModelInfo {
         missing = List.copyOf(missing);
+    }
+
+    /** Describes a model that reads text only. */
+    public ModelInfo(
+            String id,
+            String name,
+            String architecture,
+            String quantization,
+            long fileBytes,
+            int blockCount,
+            int contextLength,
+            boolean ready,
+            List<Span> missing,
+            String explanation,
+            Instant publishedAt,
+            Optional<Instant> withdrawnAt,
+            Optional<String> draftModel) {
+        this(
+                id,
+                name,
+                architecture,
+                quantization,
+                fileBytes,
+                blockCount,
+                contextLength,
+                ready,
+                missing,
+                explanation,
+                publishedAt,
+                withdrawnAt,
+                draftModel,
+                false);
     }
 }

@@ -461,7 +461,8 @@ class CoordinatorTest {
                         "",
                         List.of("top_a"),
                         List.of(),
-                        KvTerms.FIXED);
+                        KvTerms.FIXED,
+                        false);
         assertThat(coordinator.routes().select(query))
                 .isInstanceOfSatisfying(
                         RouteResult.NoRoute.class,

@@ -176,8 +176,8 @@ public final class Limits {
     /** Rows of an image that attend to each other, and so must be computed in one batch. */
     public static final int MAX_NON_CAUSAL_IMAGE_ROWS = 512;
 
-    /** Encoded image rows that a head caches; part of its memory plan. */
-    public static final long MAX_IMAGE_CACHE_BYTES = 256L << 20;
+    /** What a head's memory plan allows for image rows that are encoded but not yet computed. */
+    public static final long ENCODED_IMAGE_BYTES = 128L << 20;
 
     /**
      * A machine's display name: one line of up to 40 characters, without bidirectional overrides.

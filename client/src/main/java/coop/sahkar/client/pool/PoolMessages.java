@@ -192,7 +192,8 @@ final class PoolMessages {
                 status.getGoneAtMillis() == 0
                         ? Optional.empty()
                         : Optional.of(Instant.ofEpochMilli(status.getGoneAtMillis())),
-                Optional.of(status.getDraftModel()).filter(id -> !id.isEmpty()));
+                Optional.of(status.getDraftModel()).filter(id -> !id.isEmpty()),
+                status.getVision());
     }
 
     /** Converts the gRPC status of a call that did reach a coordinator. */

@@ -52,6 +52,6 @@ public record ModelSize(long neededBytes, long unitBytes, long tokenBytes) {
     /** Returns the sizes of a published model. */
     public static ModelSize of(ModelRecord model) {
         ModelManifest manifest = model.manifest();
-        return of(model.footprint(), manifest.cuts(), manifest.contextLength(), 1);
+        return of(model.footprint(), manifest.preferredCuts(), manifest.contextLength(), 1);
     }
 }

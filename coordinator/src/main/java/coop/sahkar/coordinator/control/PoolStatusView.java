@@ -272,6 +272,7 @@ public final class PoolStatusView {
                 .setPinned(model.pinned())
                 .setNeededBytes(facts(model).neededBytes())
                 .setHasSpare(readiness.holders() > 1)
+                .setVision(model.manifest().readsImages())
                 .setNameIsTaken(!model.phase().hasName());
     }
 
@@ -303,6 +304,7 @@ public final class PoolStatusView {
                 .setLicence(facts(model).card().licence())
                 .putAllSampling(facts(model).card().sampling())
                 .setFirstLoad(model.phase().isIncomplete())
+                .setVision(model.manifest().readsImages())
                 .setExpiresAtMillis(state.expiresAtMillis(model))
                 .setNeededBytes(facts(model).neededBytes())
                 .setEncoder(ModelTask.of(manifest) != ModelTask.GENERATION)

@@ -141,7 +141,9 @@ final class WorkerAdapter {
                         saturate(shard.getResting()),
                         saturate(shard.getRestingCells()),
                         shard.getRowsReused()),
-                new ShardStatus.Draft(shard.getDraftModel(), truncate(shard.getDraftProblem())));
+                new ShardStatus.Draft(shard.getDraftModel(), truncate(shard.getDraftProblem())),
+                new ShardStatus.Projector(
+                        shard.getEncodesImages(), truncate(shard.getProjectorProblem())));
     }
 
     private static String truncate(String message) {
@@ -191,6 +193,8 @@ final class WorkerAdapter {
                 .setRowsReused(shard.prefixCache().rowsReused())
                 .setDraftModel(shard.draft().modelId())
                 .setDraftProblem(shard.draft().problem())
+                .setEncodesImages(shard.projector().loaded())
+                .setProjectorProblem(shard.projector().problem())
                 .build();
     }
 

@@ -67,6 +67,8 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
     private ByteString tailKey = ByteString.EMPTY;
     private boolean flashAttention;
     private boolean encoders;
+    private boolean imageRows;
+    private boolean imageEncoder;
     private PoolNotice sentNotice = PoolNotice.getDefaultInstance();
     private boolean directLinks;
     private long instance;
@@ -155,6 +157,8 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
             tailKey = hello.getTailKey();
             flashAttention = hello.getFlashAttention();
             encoders = hello.getEncoders();
+            imageRows = hello.getImageRows();
+            imageEncoder = hello.getImageEncoder();
             instance = hello.getInstance();
             directLinks = hello.getDirectLinks() && relayMode != RelayWish.RELAY_WISH_ALWAYS;
         }
@@ -201,10 +205,7 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
         lease = leases().attached(id, supportsMultipleStages, admittedAtMillis);
         leases().setExtendedSampling(id, lease, extendedSampling);
         leases().setTailKey(id, lease, tailKey);
-        leases().setTraits(
-                        id,
-                        lease,
-                        new WorkerTraits(flashAttention, false, growingReservations, encoders));
+        leases().setTraits(id, lease, traits(false, 0));
         clockSentAtMillis = admittedAtMillis;
         sentCoordinators = List.copyOf(welcome.getCoordinatorsList());
         send(CoordinatorMessage.newBuilder().setWelcome(welcome).build());
@@ -297,11 +298,8 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
         leases().setTraits(
                         workerId,
                         lease,
-                        new WorkerTraits(
-                                flashAttention,
+                        traits(
                                 stopsIn > 0 && stopsIn <= WorkerTraits.NOTICE_SECONDS,
-                                growingReservations,
-                                encoders,
                                 terms.getUnloadIdleSeconds()));
         boolean changed =
                 leases().onReport(
@@ -458,5 +456,16 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
 
     private LeaseTable leases() {
         return service.liveness().leases();
+    }
+
+    private WorkerTraits traits(boolean stopsSoon, int unloadIdleSeconds) {
+        return new WorkerTraits(
+                flashAttention,
+                stopsSoon,
+                growingReservations,
+                encoders,
+                imageRows,
+                imageEncoder,
+                unloadIdleSeconds);
     }
 }

@@ -21,6 +21,7 @@ import coop.sahkar.proto.Span;
  * @param repairStats the cost of route repairs at this stage
  * @param prefixCache prefix cache usage
  * @param draft the draft model loaded with it
+ * @param projector the projector loaded with it
  */
 public record ShardStatus(
         String modelId,
@@ -38,7 +39,8 @@ public record ShardStatus(
         TokenTimings timings,
         RepairStats repairStats,
         PrefixCacheStats prefixCache,
-        Draft draft) {
+        Draft draft,
+        Projector projector) {
 
     /** Creates a status with no repairs, an empty prefix cache and no draft model. */
     public ShardStatus(
@@ -71,7 +73,8 @@ public record ShardStatus(
                 timings,
                 new RepairStats(0, 0, 0),
                 new PrefixCacheStats(0, 0, 0),
-                Draft.NONE);
+                Draft.NONE,
+                Projector.NONE);
     }
 
     /**
@@ -101,6 +104,17 @@ public record ShardStatus(
     public record Draft(String modelId, String problem) {
         /** No draft model is loaded or configured. */
         public static final Draft NONE = new Draft("", "");
+    }
+
+    /**
+     * The state of this head's projector.
+     *
+     * @param loaded whether the head encodes images
+     * @param problem why it does not, although the model has a projector; empty otherwise
+     */
+    public record Projector(boolean loaded, String problem) {
+        /** The shard is not a head, or its model reads text only. */
+        public static final Projector NONE = new Projector(false, "");
     }
 
     /**

@@ -8,6 +8,8 @@ package coop.sahkar.coordinator.liveness;
  * @param stopsSoon whether the hours that its donor has set end within {@link #NOTICE_SECONDS}
  * @param growingReservations whether it reserves KV cells by a session's current length
  * @param encoders whether it can serve encoder models
+ * @param imageRows whether its stages compute the rows of images
+ * @param imageEncoder whether its heads can load a projector
  * @param unloadIdleSeconds how long its donor lets an idle model hold memory; 0 for no limit
  */
 public record WorkerTraits(
@@ -15,6 +17,8 @@ public record WorkerTraits(
         boolean stopsSoon,
         boolean growingReservations,
         boolean encoders,
+        boolean imageRows,
+        boolean imageEncoder,
         int unloadIdleSeconds) {
 
     /** A worker of an older release. */
@@ -23,12 +27,12 @@ public record WorkerTraits(
     /** Long enough for another worker to download 4 GB at 20 Mbit/s. */
     public static final int NOTICE_SECONDS = 30 * 60;
 
-    /** Creates the traits of a worker that keeps idle models. */
+    /** Creates the traits of a worker that keeps idle models and serves text only. */
     public WorkerTraits(
             boolean flashAttention,
             boolean stopsSoon,
             boolean growingReservations,
             boolean encoders) {
-        this(flashAttention, stopsSoon, growingReservations, encoders, 0);
+        this(flashAttention, stopsSoon, growingReservations, encoders, false, false, 0);
     }
 }

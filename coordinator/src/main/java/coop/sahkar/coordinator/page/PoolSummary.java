@@ -130,6 +130,7 @@ public final class PoolSummary {
         fields.put("state", ModelStates.label(model));
         fields.put("load_percent", model.getLoadPercent());
         fields.put("pinned", model.getPinned());
+        fields.put("vision", model.getVision());
         fields.put("name_is_taken", model.getNameIsTaken());
         fields.put("needed_bytes", model.getNeededBytes());
         fields.put("quantization", model.getQuantization());

@@ -63,7 +63,8 @@ public final class WorkerPseudonyms {
             worker.getLatenciesBuilderList()
                     .forEach(peer -> peer.setWorkerId(pseudonym(peer.getWorkerId())));
             worker.getShardsBuilderList()
-                    .forEach(shard -> shard.clearFailure().clearDraftProblem());
+                    .forEach(shard ->
+                            shard.clearFailure().clearDraftProblem().clearProjectorProblem());
             for (var shard : worker.getAssignedBuilderList()) {
                 shard.clearSources();
                 if (shard.hasDraft()) {

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.placement;
 
+import coop.sahkar.proto.memory.ProjectorProfile;
 import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
@@ -174,7 +175,7 @@ final class PlanInputBuilder {
                 model.id(),
                 model.manifest().name(),
                 model.footprint(),
-                model.manifest().cuts(),
+                model.manifest().preferredCuts(),
                 model.manifest().oldestRelease(),
                 model.minStages(),
                 !snapshot.modelsWithoutSource().contains(model.id()),
@@ -183,6 +184,7 @@ final class PlanInputBuilder {
                 draft == null
                         ? 0
                         : draft.footprint()
+                                .withProjector(ProjectorProfile.NONE)
                                 .memoryBytes(
                                         new Span(0, draft.manifest().blockCount()),
                                         draftPositions,

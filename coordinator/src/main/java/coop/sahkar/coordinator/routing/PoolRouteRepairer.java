@@ -79,8 +79,9 @@ public final class PoolRouteRepairer implements RouteRepairer {
         List<RouteStage> surviving = surviving(state, current, request.lost());
         SortedMap<String, WorkerPresence> holders = liveness.holders(model.id());
         AllowedWorkers allowed = new AllowedWorkers(state, current.servedBy());
-        List<StageOffer> all =
+        List<StageOffer> forText =
                 outdated(current).removeFrom(allowed.filter(StageOffers.of(state, model, holders)));
+        List<StageOffer> all = images(current).filter(forText);
         List<StageOffer> offers = without(all, request.lost());
         List<StageOffer> staying = StageOffers.withoutLeaving(offers, holders);
         Optional<List<StageOffer>> route =
@@ -88,9 +89,19 @@ public final class PoolRouteRepairer implements RouteRepairer {
         if (route.isPresent()) {
             return new RouteResult.Found(sign(state, current, route.get(), request.epoch()));
         }
+        Problem problem =
+                outdated(current).explain(explainNoRoute(state, model, surviving, offers, current));
         return new RouteResult.NoRoute(
-                outdated(current).explain(explainNoRoute(state, model, surviving, offers, current)),
+                new Problem(
+                        problem.kind(),
+                        problem.message() + images(current).advice(forText),
+                        problem.field(),
+                        problem.retryAfterMillis()),
                 outlook(state, request, surviving, all));
+    }
+
+    private ImageSupport images(Ticket current) {
+        return new ImageSupport(liveness, current.modelId(), current.images());
     }
 
     private OutdatedWorkers outdated(Ticket current) {
@@ -103,6 +114,7 @@ public final class PoolRouteRepairer implements RouteRepairer {
         return current.stages().stream()
                 .filter(stage -> allowed.contains(stage.workerId()))
                 .filter(stage -> !outdated.contains(stage.workerId()))
+                .filter(stage -> images(current).allows(stage.workerId(), stage.span()))
                 .filter(stage -> !excluded.contains(stage.workerId()))
                 .filter(stage -> stillHoldsSession(liveness.of(stage.workerId()), current, stage))
                 .map(stage -> withCurrentEndpoint(state, liveness.of(stage.workerId()), stage))
@@ -273,6 +285,7 @@ public final class PoolRouteRepairer implements RouteRepairer {
                                 state.placement().generation(),
                                 current.extendedSampling())
                         .withServedBy(current.servedBy())
+                        .withImages(current.images())
                         .withKv(growth(current).termsFor(route));
         liveness.leases().onRerouted(current, next, liveness.clockMillis());
         return new SignedRoute(sealer.seal(next.withTailKey(liveness.leases().tailKey(stages))));

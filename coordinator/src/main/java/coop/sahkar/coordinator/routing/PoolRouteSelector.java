@@ -72,6 +72,9 @@ public final class PoolRouteSelector implements RouteSelector {
             return new RouteResult.NoRoute(noSuchModel(request.model(), found, state));
         }
         ModelRecord model = found.getFirst();
+        if (request.images() && !model.manifest().readsImages()) {
+            return new RouteResult.NoRoute(textOnly(model));
+        }
         if (model.isWithdrawn(clock.earliestUnixMillis())) {
             return new RouteResult.NoRoute(withdrawn(model));
         }
@@ -80,11 +83,17 @@ public final class PoolRouteSelector implements RouteSelector {
             return new RouteResult.NoRoute(
                     tooLong(model, request.positions(), "at most %d are allowed".formatted(limit)));
         }
+        return select(state, model, request, limit);
+    }
+
+    private RouteResult select(PoolState state, ModelRecord model, RouteQuery request, int limit) {
         SortedMap<String, WorkerPresence> holders = liveness.holders(model.id());
         List<StageOffer> all = offers(state, model, holders, request);
         OutdatedWorkers outdated =
                 OutdatedWorkers.of(liveness, model.id(), !request.extendedSampling().isEmpty());
-        List<StageOffer> offers = outdated.removeFrom(all);
+        List<StageOffer> forText = outdated.removeFrom(all);
+        ImageSupport images = new ImageSupport(liveness, model.id(), request.images());
+        List<StageOffer> offers = images.filter(forText);
         SortedSet<String> multiStage = StageOffers.multiStageWorkers(state, holders);
         int positions =
                 request.positions() > 0
@@ -108,6 +117,11 @@ public final class PoolRouteSelector implements RouteSelector {
                 growth.route(StageOffers.withoutLeaving(offers, holders), search)
                         .or(() -> growth.route(offers, search));
         if (route.isEmpty()) {
+            if (request.images()
+                    && !hasRoute(model, offers, multiStage, 0)
+                    && hasRoute(model, forText, multiStage, 0)) {
+                return new RouteResult.NoRoute(noRouteForImages(model, images.advice(forText)));
+            }
             boolean needsUpgrade =
                     !hasRoute(model, offers, multiStage, 0) && hasRoute(model, all, multiStage, 0);
             return new RouteResult.NoRoute(
@@ -175,6 +189,7 @@ public final class PoolRouteSelector implements RouteSelector {
                                 state.placement().generation(),
                                 !request.extendedSampling().isEmpty())
                         .withServedBy(request.servedBy())
+                        .withImages(request.images())
                         .withKv(growth.termsFor(route));
         liveness.leases().onRouted(ticket, liveness.clockMillis());
         return new SignedRoute(sealer.seal(ticket.withTailKey(liveness.leases().tailKey(stages))));
@@ -252,6 +267,22 @@ public final class PoolRouteSelector implements RouteSelector {
                 parameters.getFirst(),
                 "No route supports this use of %s. %s Until then, leave that out."
                         .formatted(String.join(", ", parameters), outdated.advice()));
+    }
+
+    private static Problem textOnly(ModelRecord model) {
+        return Problem.inField(
+                "messages",
+                "%s does not read images; use a model with \"vision\" in GET /v1/models, or publish this one with --mmproj."
+                        .formatted(model.manifest().name()));
+    }
+
+    private static Problem noRouteForImages(ModelRecord model, String advice) {
+        return new Problem(
+                Problem.Kind.MODEL_INCOMPLETE,
+                "The workers of %s serve only text now.%s"
+                        .formatted(model.manifest().name(), advice),
+                "",
+                RETRY_MILLIS);
     }
 
     private static Problem tooLong(ModelRecord model, int positions, String bound) {

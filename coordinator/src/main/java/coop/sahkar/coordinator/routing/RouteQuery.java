@@ -23,6 +23,7 @@ import org.jspecify.annotations.Nullable;
  * @param extendedSampling the request's parameters that need workers with extended sampling
  * @param servedBy the names of the accounts whose workers may be used; empty for any
  * @param kv how the session competes for KV cache
+ * @param images whether the prompt has images
  */
 public record RouteQuery(
         String model,
@@ -34,7 +35,8 @@ public record RouteQuery(
         String cacheScope,
         List<String> extendedSampling,
         List<String> servedBy,
-        KvTerms kv) {
+        KvTerms kv,
+        boolean images) {
 
     /**
      * The bonus for keeping a stage that holds the session, in microseconds per token: 200 ms of
@@ -68,7 +70,8 @@ public record RouteQuery(
                 cacheScope,
                 List.of(),
                 List.of(),
-                KvTerms.FIXED);
+                KvTerms.FIXED,
+                false);
     }
 
     /** Returns a request for the first route of a new session. */
@@ -89,7 +92,8 @@ public record RouteQuery(
                 cacheScope,
                 extendedSampling,
                 servedBy,
-                kv);
+                kv,
+                images);
     }
 
     /**
@@ -107,7 +111,8 @@ public record RouteQuery(
                 cacheScope,
                 extendedSampling,
                 servedBy,
-                kv);
+                kv,
+                images);
     }
 
     public RouteQuery withCacheScope(String scope) {
@@ -121,7 +126,8 @@ public record RouteQuery(
                 scope,
                 extendedSampling,
                 servedBy,
-                kv);
+                kv,
+                images);
     }
 
     public RouteQuery withKv(KvTerms terms) {
@@ -135,7 +141,8 @@ public record RouteQuery(
                 cacheScope,
                 extendedSampling,
                 servedBy,
-                terms);
+                terms,
+                images);
     }
 
     public RouteQuery withPositions(int newPositions) {
@@ -149,7 +156,8 @@ public record RouteQuery(
                 cacheScope,
                 extendedSampling,
                 servedBy,
-                kv);
+                kv,
+                images);
     }
 
     public RouteQuery withServedBy(List<String> accounts) {
@@ -163,6 +171,22 @@ public record RouteQuery(
                 cacheScope,
                 extendedSampling,
                 accounts,
-                kv);
+                kv,
+                images);
+    }
+
+    public RouteQuery withImages(boolean newImages) {
+        return new RouteQuery(
+                model,
+                positions,
+                avoid,
+                prefer,
+                session,
+                epoch,
+                cacheScope,
+                extendedSampling,
+                servedBy,
+                kv,
+                newImages);
     }
 }

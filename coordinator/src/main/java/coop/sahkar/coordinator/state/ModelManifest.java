@@ -87,4 +87,10 @@ public record ModelManifest(
     public Cuts cuts() {
         return new Cuts(blockCount, grain);
     }
+
+    /** Returns the subset of {@link #cuts} that leaves a head enough layers for the projector. */
+    public Cuts preferredCuts() {
+        int units = Math.max(1, Math.ceilDiv(projector().headBlocks(), grain));
+        return new Cuts(blockCount, Math.min(blockCount, units * grain));
+    }
 }

@@ -30,6 +30,7 @@ import { Machines } from "./machines.js";
  * @property {"ready" | "loading" | "on_demand" | "unavailable"} state
  * @property {number} load_percent
  * @property {boolean} pinned
+ * @property {boolean} vision
  * @property {boolean} name_is_taken whether its name refers to another model
  * @property {number} needed_bytes
  * @property {number} file_bytes
@@ -129,6 +130,7 @@ export function ModelTitle({ model }) {
       { class: style },
       t(`model_${model.state}`, { percent: formatPercent(model.load_percent, 100) }),
     ),
+    model.vision && [" ", h("span", { class: "state" }, t("reads_images"))],
     model.pinned && [" ", h("span", { class: "state" }, t("pinned"))],
   ];
 }

@@ -259,6 +259,7 @@ export const TEXTS = {
   model_loading: ["loading, {percent}", "लोड हो रहा है, {percent}"],
   model_on_demand: ["on demand", "माँग पर"],
   pinned: ["pinned", "पिन किया हुआ"],
+  reads_images: ["reads images", "चित्र पढ़ता है"],
   pin: ["Keep loaded", "लोड रखें"],
   unpin: ["Load on demand", "माँग पर लोड करें"],
   loadsOnRequest: [

@@ -231,7 +231,8 @@ class LeaseTableTest {
                 s.timings(),
                 s.repairStats(),
                 s.prefixCache(),
-                new ShardStatus.Draft(draftModel, problem));
+                new ShardStatus.Draft(draftModel, problem),
+                s.projector());
     }
 
     private static ShardStatus serving() {

@@ -1,6 +1,5 @@
 package coop.sahkar.proto.memory;
 
-import coop.sahkar.proto.Internal;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.v1.ProjectorProfileMessage;
 
@@ -13,7 +12,6 @@ import coop.sahkar.proto.v1.ProjectorProfileMessage;
  *     them all
  * @param headBlocks the layers that a head needs for DeepStack; 0 for other models
  */
-@Internal
 public record ProjectorProfile(
         long fileBytes, long bufferBytes, boolean nonCausal, int headBlocks) {
     /** A model that reads text only. */
@@ -43,8 +41,8 @@ public record ProjectorProfile(
         return fileBytes > 0;
     }
 
-    /** The host memory that a head needs to encode images and to cache their rows. */
+    /** The host memory that a head needs to encode images and to hold their rows. */
     public long memoryBytes() {
-        return isPresent() ? fileBytes + bufferBytes + Limits.MAX_IMAGE_CACHE_BYTES : 0;
+        return isPresent() ? fileBytes + bufferBytes + Limits.ENCODED_IMAGE_BYTES : 0;
     }
 }

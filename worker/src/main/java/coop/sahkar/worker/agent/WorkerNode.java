@@ -1,5 +1,6 @@
 package coop.sahkar.worker.agent;
 
+import coop.sahkar.worker.llama.LlamaProjector;
 import com.google.protobuf.ByteString;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Wire;
@@ -243,6 +244,8 @@ public final class WorkerNode implements AutoCloseable {
                         .setName(options.machineName())
                         .setTailKey(ring.directory().tailKey().publicKey())
                         .setEncoders(LlamaEncoder.isSupportedBy(library))
+                        .setImageRows(library.hasFlashAttention())
+                        .setImageEncoder(LlamaProjector.unavailableReason(library).isEmpty())
                         .build(),
                 this::report,
                 new ControlHandler(),
@@ -374,6 +377,7 @@ public final class WorkerNode implements AutoCloseable {
                 options.threads(),
                 Math.min(ModelFootprint.MAX_SEQUENCES, library.maxSequences()),
                 library.hasFlashAttention(),
+                LlamaProjector.unavailableReason(library),
                 DRAIN_MILLIS,
                 RETRY);
     }

@@ -89,6 +89,14 @@ public final class OllamaStore {
         return blob.get();
     }
 
+    /** Returns the projector's blob of a model's manifest or blob; empty if it has none. */
+    public static Optional<Path> projector(Path path) {
+        return layer(path, "projector")
+                .or(() ->
+                        manifestOfBlob(path.toAbsolutePath().normalize())
+                                .flatMap(manifest -> layer(manifest, "projector")));
+    }
+
     /** The model name of a manifest or a blob, such as {@code qwen3:8b}; empty for other files. */
     public static Optional<String> nameOf(Path path) {
         Path file = path.toAbsolutePath().normalize();

@@ -91,6 +91,36 @@ public final class ManifestBuilder {
         return manifest;
     }
 
+    /**
+     * Returns the version of a model that has this projector, and therefore another id.
+     *
+     * @throws GgufException if the projector's description is invalid
+     */
+    public static ModelManifest withProjector(ModelManifest model, Projector projector)
+            throws GgufException {
+        MetadataBuilder builder = new MetadataBuilder().copy(model.metadata(), _ -> true);
+        projector.write(builder);
+        Metadata metadata = builder.build();
+        ModelManifest manifest =
+                new ModelManifest(
+                        model.name(),
+                        ModelDigest.of(metadata, model.keyValues(), model.tensors()),
+                        model.architecture(),
+                        model.blockCount(),
+                        model.width(),
+                        model.vocabulary(),
+                        model.contextLength(),
+                        model.quantization(),
+                        model.granularity(),
+                        model.ggufVersion(),
+                        metadata,
+                        model.keyValues(),
+                        model.tensors(),
+                        model.fileBytes());
+        ManifestValidator.validate(manifest);
+        return manifest;
+    }
+
     private Metadata metadata() {
         Metadata retained = ModelManifest.filterMetadata(model.metadata());
         if (chatTemplate.isEmpty() && model.partBytes().size() == 1) {

@@ -76,6 +76,9 @@ public final class ManifestValidator {
         }
         checkNamesAndRanges();
         checkParts();
+        rejectIf(
+                !manifest.projector().map(Projector::isValid).orElse(true),
+                "its projector has an invalid size, checksum or path");
         ModelShape shape = ModelShape.of(manifest.metadata(), displayName);
         checkModelTensors(shape);
         checkDerived(shape);

@@ -80,6 +80,25 @@ public record ModelManifest(
         return metadata.text(CHAT_TEMPLATE_KEY).orElse("");
     }
 
+    /** The projector with which the model reads images; empty if it was published without one. */
+    public Optional<Projector> projector() {
+        return Projector.read(metadata);
+    }
+
+    /** Whether the shard of {@code span} is a head that can take the rows of an image. */
+    public boolean takesImages(Span span) {
+        return span.isHead()
+                && projector()
+                        .filter(found ->
+                                span.length() >= found.profile(metadata, blockCount).headBlocks())
+                        .isPresent();
+    }
+
+    /** The size of the published files and the projector together. */
+    public long totalBytes() {
+        return fileBytes + projector().map(Projector::bytes).orElse(0L);
+    }
+
     /** The size of each published file, in order; most models have one file. */
     public List<Long> partBytes() {
         int count = (int) metadata.arrayLength(PART_BYTES_KEY);

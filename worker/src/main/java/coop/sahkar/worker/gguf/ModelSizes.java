@@ -1,5 +1,6 @@
 package coop.sahkar.worker.gguf;
 
+import java.util.Optional;
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.ShardBuffers;
@@ -24,12 +25,22 @@ public record ModelSizes(ModelFootprint footprint, Cuts splitPoints) {
     public static ModelSizes of(ModelManifest manifest) throws GgufException {
         Map<String, Long> bytes = new LinkedHashMap<>();
         manifest.tensors().forEach(tensor -> bytes.put(tensor.name(), tensor.bytes()));
-        return of(
-                manifest.metadata(),
-                manifest.shortId(),
-                bytes,
-                manifest.vocabulary(),
-                manifest.keyValues().bytes());
+        ModelSizes sizes =
+                of(
+                        manifest.metadata(),
+                        manifest.shortId(),
+                        bytes,
+                        manifest.vocabulary(),
+                        manifest.keyValues().bytes());
+        return sizes.withProjector(manifest.projector(), manifest.metadata());
+    }
+
+    /** Returns the sizes of the model with this metadata, if it is published with the projector. */
+    public ModelSizes withProjector(Optional<Projector> projector, Metadata model) {
+        return projector
+                .map(found -> found.profile(model, footprint.blockCount()))
+                .map(profile -> new ModelSizes(footprint.withProjector(profile), splitPoints))
+                .orElse(this);
     }
 
     /**

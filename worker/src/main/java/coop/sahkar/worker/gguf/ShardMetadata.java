@@ -93,7 +93,7 @@ final class ShardMetadata {
         if (!span.isHead() && source.type(prefix + EMBEDDING_SCALE_KEY).isPresent()) {
             builder.f32(prefix + EMBEDDING_SCALE_KEY, 1);
         }
-        if (source.type(prefix + DEEPSTACK_LAYERS_KEY).isPresent()) {
+        if (source.type(prefix + DEEPSTACK_LAYERS_KEY).isPresent() && !manifest.takesImages(span)) {
             builder.u32(prefix + DEEPSTACK_LAYERS_KEY, 0);
         }
         source.integer(prefix + DENSE_LAYERS_KEY)

@@ -1,5 +1,8 @@
 package coop.sahkar.worker.gguf;
 
+import java.util.Locale;
+import java.util.Comparator;
+import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 import java.util.SortedSet;
@@ -33,6 +36,9 @@ public final class Sidecars {
 
     private static final int UNLABELLED_BITS = 8;
 
+    /** From the least to the most preferred; others rank below these. */
+    private static final List<String> PROJECTOR_PRECISIONS = List.of("F32", "Q8_0", "BF16", "F16");
+
     private Sidecars() {}
 
     /** True if the file name alone identifies a sidecar. */
@@ -51,6 +57,54 @@ public final class Sidecars {
         return List.of("imatrix", "adapter").contains(metadata.text("general.type").orElse(""))
                 || architecture.equals("clip")
                 || UnsupportedArchitectures.DRAFT_HEADS.contains(architecture);
+    }
+
+    /**
+     * Returns the projectors that may belong to a model, the most likely first: those in its
+     * folder, and in the parent of a folder that is named after a quantization.
+     *
+     * @param paths relative to the same root as {@code model}, with forward slashes
+     */
+    public static List<String> projectors(String model, Collection<String> paths) {
+        String folder = folder(model);
+        String parent =
+                GgufFileName.quantization(folder).isEmpty()
+                        ? folder
+                        : folder(folder.substring(0, folder.length() - 1));
+        return paths.stream()
+                .filter(path -> GgufFileName.isGguf(path) && isProjector(path))
+                .filter(path -> folder(path).equals(folder) || folder(path).equals(parent))
+                .sorted(
+                        Comparator.comparing((String path) -> !isNamedAfter(path, model))
+                                .thenComparing(path ->
+                                        -PROJECTOR_PRECISIONS.indexOf(
+                                                GgufFileName.quantization(path)))
+                                .thenComparing(path -> path))
+                .toList();
+    }
+
+    private static boolean isProjector(String path) {
+        return GgufFileName.lastSegment(path).toLowerCase(Locale.ROOT).contains("mmproj");
+    }
+
+    private static String folder(String path) {
+        return path.substring(0, path.lastIndexOf('/') + 1);
+    }
+
+    /** True if the name of a projector's file contains the name of a model's file. */
+    public static boolean isNamedAfter(String projector, String model) {
+        return ("-" + GgufFileName.baseName(projector) + "-")
+                .contains("-" + GgufFileName.baseName(model) + "-");
+    }
+
+    /** True if the files, other than sidecars, are all parts or quantizations of one model. */
+    public static boolean hasOneModel(Collection<String> paths) {
+        return paths.stream()
+                        .filter(path -> GgufFileName.isGguf(path) && !isSidecar(path))
+                        .map(GgufFileName::baseName)
+                        .distinct()
+                        .count()
+                <= 1;
     }
 
     /** True if the path contains a word that sidecars have, and some models too. */

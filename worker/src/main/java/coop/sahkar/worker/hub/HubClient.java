@@ -1,5 +1,8 @@
 package coop.sahkar.worker.hub;
 
+import coop.sahkar.worker.gguf.Sidecars;
+import java.util.TreeMap;
+import java.util.Map;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.web.RetryAfter;
 import coop.sahkar.worker.web.WebClient;
@@ -66,6 +69,20 @@ public final class HubClient {
                     "%s does not report the size of %s; use another mirror"
                             .formatted(web.hub().address(), withoutSize.get().path()));
         }
+        Map<String, HubFile> byPath = new TreeMap<>();
+        files(info).stream()
+                .filter(file -> file.bytes() > 0)
+                .forEach(file -> byPath.put(file.path(), file));
+        List<HubModel> projectors =
+                Sidecars.projectors(files.getFirst().path(), byPath.keySet()).stream()
+                        .map(byPath::get)
+                        .map(file -> model(name, info, List.of(file), List.of()))
+                        .toList();
+        return model(name, info, files, projectors);
+    }
+
+    private HubModel model(
+            HubName name, JsonNode info, List<HubFile> files, List<HubModel> projectors) {
         String commit = info.path("sha").asString(name.revision());
         String repository = info.path("id").asString(name.repository());
         List<URI> urls = new ArrayList<>();
@@ -78,7 +95,7 @@ public final class HubClient {
         }
         String gated = info.path("gated").asString("false");
         boolean restricted = !gated.equals("false") || info.path("private").asBoolean(false);
-        return new HubModel(repository, licence(info), restricted, files, urls);
+        return new HubModel(repository, licence(info), restricted, files, urls, projectors);
     }
 
     private static List<HubFile> files(JsonNode info) {

@@ -11,16 +11,19 @@ import java.util.List;
  * @param restricted whether the repository is gated or private
  * @param files in order; most models have one
  * @param urls download URLs of the files, pinned to the commit
+ * @param projectors the repository's projectors that may belong to the model, the most likely first
  */
 public record HubModel(
         String repository,
         String licence,
         boolean restricted,
         List<HubFile> files,
-        List<URI> urls) {
+        List<URI> urls,
+        List<HubModel> projectors) {
     public HubModel {
         files = List.copyOf(files);
         urls = List.copyOf(urls);
+        projectors = List.copyOf(projectors);
     }
 
     /** The total size of all files. */

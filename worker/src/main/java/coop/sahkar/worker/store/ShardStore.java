@@ -1,5 +1,6 @@
 package coop.sahkar.worker.store;
 
+import coop.sahkar.worker.gguf.Projector;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
@@ -78,15 +79,7 @@ public final class ShardStore {
             FetchProgress progress,
             Cancellation cancellation)
             throws StoreException, InterruptedException {
-        List<Source> allSources = new ArrayList<>();
-        allSources.add(new LocalSource(store));
-        for (Source source : Sources.open(sources, manifest.partBytes(), policy, transport, time)) {
-            allSources.add(
-                    source instanceof WorkerSource
-                            ? source
-                            : new CountedSource(source, onWebBytes));
-        }
-        try (PieceFetcher fetcher = new PieceFetcher(manifest.id(), allSources, policy, time)) {
+        try (PieceFetcher fetcher = fetcher(manifest, sources, manifest.partBytes())) {
             ShardPlan plan =
                     manifest.needsTokenizer(span)
                             ? planWithTokenizer(manifest, span, fetcher, cancellation)
@@ -98,14 +91,58 @@ public final class ShardStore {
         }
     }
 
+    /**
+     * Downloads a model's projector unless it is on disk, and pins it. Blocks until it is complete.
+     *
+     * @param manifest a validated manifest that has a projector
+     * @param sources the addresses of the model
+     * @throws StoreException if the download fails; a retry resumes it
+     */
+    public StoredFile obtainProjector(
+            ModelManifest manifest,
+            List<String> sources,
+            FetchProgress progress,
+            Cancellation cancellation)
+            throws StoreException, InterruptedException {
+        Projector projector = manifest.projector().orElseThrow();
+        Piece piece = new Piece(Piece.PROJECTOR, 0, projector.bytes(), projector.sha256());
+        List<String> addresses =
+                sources.stream()
+                        .flatMap(source -> Sources.sibling(source, projector.path()).stream())
+                        .toList();
+        try (PieceFetcher fetcher = fetcher(manifest, addresses, List.of(piece.bytes()))) {
+            return store.obtain(
+                    StoredKey.projector(manifest.id()),
+                    layout(piece),
+                    fetcher,
+                    progress,
+                    cancellation);
+        }
+    }
+
+    private PieceFetcher fetcher(
+            ModelManifest manifest, List<String> sources, List<Long> partBytes) {
+        List<Source> all = new ArrayList<>();
+        all.add(new LocalSource(store));
+        for (Source source : Sources.open(sources, partBytes, policy, transport, time)) {
+            all.add(
+                    source instanceof WorkerSource
+                            ? source
+                            : new CountedSource(source, onWebBytes));
+        }
+        return new PieceFetcher(manifest.id(), all, policy, time);
+    }
+
+    private static ShardLayout layout(Piece piece) {
+        return new ShardLayout(
+                piece.bytes(), List.of(), List.of(new ShardLayout.PlacedPiece(piece, 0)));
+    }
+
     /** Plans a shard that needs the tokenizer's key-value pairs, which are not in the manifest. */
     private ShardPlan planWithTokenizer(
             ModelManifest manifest, Span span, PieceFetcher fetcher, Cancellation cancellation)
             throws StoreException, GgufException, InterruptedException {
-        Piece piece = keyValues(manifest);
-        ShardLayout layout =
-                new ShardLayout(
-                        piece.bytes(), List.of(), List.of(new ShardLayout.PlacedPiece(piece, 0)));
+        ShardLayout layout = layout(keyValues(manifest));
         StoredKey key = StoredKey.keyValues(manifest.id());
         try (StoredFile stored =
                 store.obtain(key, layout, fetcher, FetchProgress.NONE, cancellation)) {
@@ -123,7 +160,22 @@ public final class ShardStore {
         return new Piece(Piece.KEY_VALUES, section.offset(), section.bytes(), section.sha256());
     }
 
-    /** Returns every piece of a model. */
+    /**
+     * Returns every piece of a model; the projector follows the model's files like a further part.
+     */
+    public static List<Piece> piecesWithProjector(ModelManifest manifest) {
+        Stream<Piece> projector =
+                manifest.projector().stream()
+                        .map(found ->
+                                new Piece(
+                                        Piece.PROJECTOR,
+                                        manifest.fileBytes(),
+                                        found.bytes(),
+                                        found.sha256()));
+        return Stream.concat(pieces(manifest).stream(), projector).toList();
+    }
+
+    /** Returns the pieces of a model's own files. */
     public static List<Piece> pieces(ModelManifest manifest) {
         return Stream.concat(
                         Stream.of(keyValues(manifest)),

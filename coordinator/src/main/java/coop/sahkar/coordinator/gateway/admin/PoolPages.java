@@ -85,6 +85,7 @@ public final class PoolPages {
         json.put("name", model.getName());
         json.put("architecture", model.getArchitecture());
         json.put("encoder", model.getEncoder());
+        json.put("vision", model.getVision());
         json.put("quantization", model.getQuantization());
         json.put("context_length", model.getContextLength());
         json.put("ready", model.getReady());

@@ -99,6 +99,8 @@ public final class StatusFields {
         fields.put("rows_reused", shard.getRowsReused());
         fields.put("draft_model", shard.getDraftModel());
         fields.put("draft_problem", shard.getDraftProblem());
+        fields.put("encodes_images", shard.getEncodesImages());
+        fields.put("projector_problem", shard.getProjectorProblem());
         return fields;
     }
 
@@ -123,6 +125,7 @@ public final class StatusFields {
                         model.getState(),
                         model.getExplanation().isEmpty() && model.getFault().isEmpty()));
         fields.put("pinned", model.getPinned());
+        fields.put("vision", model.getVision());
         fields.put("coordinator_has_copy", model.getCopy().getComplete());
         return fields;
     }

@@ -274,6 +274,10 @@ public final class RequestRules {
                         field, "%s must be a number from %s to %s.".formatted(field, min, max));
     }
 
+    public static boolean hasImages(Chat chat) {
+        return chat.getMessagesList().stream().anyMatch(message -> message.getImagesCount() > 0);
+    }
+
     /**
      * Returns the most positions that a request may use, which suffice unless its chat template is
      * unusually long. A token is at least one byte.

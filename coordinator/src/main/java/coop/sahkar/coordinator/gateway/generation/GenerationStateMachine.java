@@ -473,7 +473,8 @@ public final class GenerationStateMachine {
                         "",
                         ExtendedSampling.used(request.getSampling()),
                         request.getServedByList(),
-                        KvTerms.FIXED);
+                        KvTerms.FIXED,
+                        RequestRules.hasImages(request.getChat()));
         int tokens = plan.sessionTokens(RequestRules.estimatePromptTokens(request));
         Ticket last = plan.ticket();
         return last == null

@@ -130,6 +130,9 @@ public final class OllamaModels {
         } else {
             capabilities.add("completion").add("tools");
         }
+        if (model.getVision()) {
+            capabilities.add("vision");
+        }
         json.put("modified_at", modifiedAt(model));
         return Json.response(200, json);
     }

@@ -13,7 +13,6 @@ import coop.sahkar.deploy.network.LatencyProxy;
 import coop.sahkar.deploy.network.NamespaceNetwork;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.proto.ByteSizes;
-import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.ModelFootprint;
@@ -245,7 +244,14 @@ public final class DemoPool implements AutoCloseable {
             throws InterruptedException {
         try {
             long bytes = model.model().fileBytes();
-            long memory = bytes + headroomBytes(ModelSizes.of(model.model()).footprint(), stages);
+            long memory =
+                    bytes
+                            + headroomBytes(
+                                    ModelSizes.of(model.model())
+                                            .withProjector(
+                                                    model.projector(), model.model().metadata())
+                                            .footprint(),
+                                    stages);
             monitor.setModelBytes(bytes);
             step.accept("starting %d workers".formatted(config.workers()));
             for (int i = 1; i <= config.workers(); i++) {
@@ -325,7 +331,7 @@ public final class DemoPool implements AutoCloseable {
         int shards = Math.min(SHARDS_PER_WORKER, stages);
         long buffers =
                 model.buffers().bytes(true, kvPositions)
-                        + model.hostOnlyBytes(all, kvPositions, ShardBuffers.MAX_ROWS)
+                        + model.hostOnlyBytes(all, kvPositions, model.batchRows())
                         + model.profile().placeholderBytes();
         return Math.max(MIN_HEADROOM_BYTES, shards * (kvBytes / stages + buffers));
     }

@@ -121,10 +121,15 @@ public final class RepairClient implements RouteProvider, AutoCloseable {
         return Problem.of(Problem.Kind.NOT_LEADER, "No coordinator is reachable.");
     }
 
-    /** An older coordinator drops this flag, and may route over workers that ignore samplers. */
-    private static boolean hasExtendedSampling(SignedTicket signed) {
+    /**
+     * An older coordinator drops these flags, and may route over workers that lack the features.
+     */
+    private static boolean dropsRequirement(SignedTicket current, SignedTicket next) {
         try {
-            return Ticket.parseFrom(signed.getTicket()).getExtendedSampling();
+            Ticket before = Ticket.parseFrom(current.getTicket());
+            Ticket after = Ticket.parseFrom(next.getTicket());
+            return (before.getExtendedSampling() && !after.getExtendedSampling())
+                    || (before.getImages() && !after.getImages());
         } catch (InvalidProtocolBufferException _) {
             return false;
         }
@@ -133,7 +138,7 @@ public final class RepairClient implements RouteProvider, AutoCloseable {
     private static Problem outdatedCoordinator() {
         return Problem.of(
                 Problem.Kind.NOT_LEADER,
-                "A coordinator is too old for the samplers of this request; upgrade it.");
+                "A coordinator is too old for the samplers or images of this request; upgrade it.");
     }
 
     /** Handles one coordinator's reply. */
@@ -159,8 +164,7 @@ public final class RepairClient implements RouteProvider, AutoCloseable {
             }
             switch (reply.getReplyCase()) {
                 case NEXT -> {
-                    if (hasExtendedSampling(request.getCurrent())
-                            && !hasExtendedSampling(reply.getNext())) {
+                    if (dropsRequirement(request.getCurrent(), reply.getNext())) {
                         tryNext(request, remaining, callback, outdatedCoordinator());
                     } else {
                         admit(reply);

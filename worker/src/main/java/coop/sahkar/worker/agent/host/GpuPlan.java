@@ -1,7 +1,6 @@
 package coop.sahkar.worker.agent.host;
 
 import coop.sahkar.proto.Limits;
-import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.LayerBytes;
@@ -52,7 +51,7 @@ record GpuPlan(WeightPlacement weights, int rows, long gpuBytes, long hostBytes)
         GpuPlan onCpu() {
             return new GpuPlan(
                     WeightPlacement.CPU,
-                    ShardBuffers.MAX_ROWS,
+                    model.batchRows(),
                     0,
                     model.memoryBytes(span, kvCells, mode));
         }
@@ -63,7 +62,7 @@ record GpuPlan(WeightPlacement weights, int rows, long gpuBytes, long hostBytes)
          * its place on the GPU, and the host has room for them.
          */
         GpuPlan fit(List<Budget> cards, long hostBudget) {
-            GpuPlan narrow = fitWeights(cards, ShardBuffers.MAX_ROWS);
+            GpuPlan narrow = fitWeights(cards, model.batchRows());
             GpuPlan wide = fitWeights(cards, wideRows());
             return wide.weights.gpuLayers() == narrow.weights.gpuLayers()
                             && wide.hostBytes <= hostBudget
@@ -98,7 +97,7 @@ record GpuPlan(WeightPlacement weights, int rows, long gpuBytes, long hostBytes)
             boolean fits =
                     (long) ModelFootprint.GPU_ROWS * model.buffers().width() * Float.BYTES
                             <= Limits.MAX_FRAME_BYTES;
-            return fits ? ModelFootprint.GPU_ROWS : ShardBuffers.MAX_ROWS;
+            return fits ? ModelFootprint.GPU_ROWS : model.batchRows();
         }
 
         private GpuPlan fitWeights(List<Budget> cards, int rows) {

@@ -1,6 +1,6 @@
 package coop.sahkar.worker.agent.host;
 
-import coop.sahkar.proto.ShardBuffers;
+import java.util.Optional;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.ModelFootprint;
@@ -17,6 +17,7 @@ import java.util.function.LongSupplier;
  * @param threads compute threads per stage
  * @param maxSequences maximum number of sessions per stage
  * @param flashAttention whether llama.cpp has flash attention and an 8-bit KV cache
+ * @param imageProblem why llama.cpp cannot encode images, with the remedy; empty if it can
  * @param drainMillis how long sessions may keep running on an unassigned shard
  * @param retry backoff before a failed shard is retried
  */
@@ -26,12 +27,13 @@ public record HostOptions(
         int threads,
         int maxSequences,
         boolean flashAttention,
+        Optional<String> imageProblem,
         long drainMillis,
         Backoff retry) {
     /** Creates options for a machine without GPUs. */
     public HostOptions(
             long lentBytes, int threads, int maxSequences, long drainMillis, Backoff retry) {
-        this(lentBytes, () -> 0, threads, maxSequences, true, drainMillis, retry);
+        this(lentBytes, () -> 0, threads, maxSequences, true, Optional.empty(), drainMillis, retry);
     }
 
     /** Returns the total lent memory, host and GPU. */
@@ -50,7 +52,7 @@ public record HostOptions(
                 threads,
                 kvCells,
                 Math.min(maxSequences, model.maxSequences(kvCells)),
-                Math.min(ShardBuffers.MAX_ROWS, kvCells),
+                Math.min(model.batchRows(), kvCells),
                 mode == KvMode.Q8 ? StageOptions.KvType.Q8_0 : StageOptions.KvType.F16);
     }
 

@@ -1,5 +1,7 @@
 package coop.sahkar.worker.agent.host;
 
+import coop.sahkar.worker.stage.ImageEncoder;
+import java.util.Optional;
 import coop.sahkar.worker.draft.DraftModel;
 import coop.sahkar.worker.engine.StageEngine;
 import coop.sahkar.worker.prompt.ChatTemplate;
@@ -17,6 +19,7 @@ import org.jspecify.annotations.Nullable;
  * @param chatTemplate the model's chat template
  * @param contextLength maximum tokens per session on this worker
  * @param draft the draft model for speculative decoding; holds null if there is none
+ * @param imageEncoder empty unless the model's projector is loaded
  */
 record HostedHead(
         ShardKey key,
@@ -24,4 +27,5 @@ record HostedHead(
         Vocabulary vocabulary,
         ChatTemplate chatTemplate,
         int contextLength,
-        AtomicReference<@Nullable DraftModel> draft) {}
+        AtomicReference<@Nullable DraftModel> draft,
+        Optional<ImageEncoder> imageEncoder) {}

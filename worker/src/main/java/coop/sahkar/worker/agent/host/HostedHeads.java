@@ -1,5 +1,6 @@
 package coop.sahkar.worker.agent.host;
 
+import coop.sahkar.worker.stage.ImageEncoder;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;
 import coop.sahkar.worker.draft.DraftModel;
@@ -59,6 +60,11 @@ public final class HostedHeads implements HeadHost, HostPorts.HeadRegistry {
         @Override
         public int contextLength() {
             return head.contextLength();
+        }
+
+        @Override
+        public Optional<ImageEncoder> imageEncoder() {
+            return head.imageEncoder();
         }
 
         @Override

@@ -1,5 +1,9 @@
 package coop.sahkar.worker.agent.host;
 
+import coop.sahkar.worker.stage.ImageEncoder;
+import org.slf4j.LoggerFactory;
+import org.slf4j.Logger;
+import java.util.Optional;
 import coop.sahkar.worker.agent.reconcile.DesiredShard;
 import coop.sahkar.worker.agent.reconcile.ShardPhase;
 import coop.sahkar.worker.agent.reconcile.ShardStatus;
@@ -14,6 +18,8 @@ import org.jspecify.annotations.Nullable;
 
 /** A shard and its open resources. Modified only by the shard host's thread. */
 final class HostedShard {
+    private static final Logger LOG = LoggerFactory.getLogger(HostedShard.class);
+
     final ShardStateMachine.Instance instance;
     final DesiredShard spec;
     final Cancellation cancellation = new Cancellation();
@@ -26,6 +32,9 @@ final class HostedShard {
 
     /** Why the assigned draft model is not running; empty if there is no problem. */
     volatile String draftProblem = "";
+
+    /** Why this head does not encode the model's images; empty if it does, or need not. */
+    volatile String projectorProblem = "";
 
     // Copied from the state machine after its effects were performed; see update().
     volatile ShardPhase phase = ShardPhase.FETCHING;
@@ -70,7 +79,18 @@ final class HostedShard {
                 failure,
                 stats(),
                 draftModel == null ? "" : draftModel.name(),
-                draftProblem);
+                draftProblem,
+                imageEncoder().isPresent(),
+                projectorProblem);
+    }
+
+    Optional<ImageEncoder> imageEncoder() {
+        return Optional.ofNullable(weights.get()).flatMap(StageLoader.Loaded::imageEncoder);
+    }
+
+    void onProjectorFailed(String problem) {
+        projectorProblem = problem;
+        LOG.warn("{} will serve text only: {}", key().description(), problem);
     }
 
     /** Returns null before loading starts. */
@@ -97,7 +117,7 @@ final class HostedShard {
         weights.free(key().description());
         ShardFetcher.Fetched file = fetched;
         if (file != null) {
-            file.stored().close();
+            file.unpin();
         }
     }
 }

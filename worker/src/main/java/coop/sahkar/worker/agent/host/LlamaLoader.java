@@ -1,5 +1,9 @@
 package coop.sahkar.worker.agent.host;
 
+import coop.sahkar.worker.stage.ImageEncoder;
+import coop.sahkar.worker.llama.LlamaProjector;
+import org.jspecify.annotations.Nullable;
+import java.util.Optional;
 import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.ModelFootprint;
@@ -28,10 +32,36 @@ public final class LlamaLoader implements StageLoader {
         this.gpus = gpus;
     }
 
-    private record Model(LlamaModel model, LoadedStage stage, Runnable releaseMemory)
-            implements Loaded {
+    private static final class Model implements Loaded {
+        private final LlamaModel model;
+        private final LoadedStage stage;
+        private final Runnable releaseMemory;
+        private volatile @Nullable LlamaProjector projector;
+
+        Model(LlamaModel model, LoadedStage stage, Runnable releaseMemory) {
+            this.model = model;
+            this.stage = stage;
+            this.releaseMemory = releaseMemory;
+        }
+
+        @Override
+        public LoadedStage stage() {
+            return stage;
+        }
+
+        @Override
+        public void loadProjector(Path file, int threads) throws StageException {
+            projector = LlamaProjector.open(model, file, threads, null);
+        }
+
+        @Override
+        public Optional<ImageEncoder> imageEncoder() {
+            return Optional.ofNullable(projector);
+        }
+
         @Override
         public void close() {
+            Optional.ofNullable(projector).ifPresent(LlamaProjector::close);
             model.close();
             releaseMemory.run();
         }

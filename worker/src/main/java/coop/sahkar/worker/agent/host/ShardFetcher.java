@@ -1,5 +1,6 @@
 package coop.sahkar.worker.agent.host;
 
+import coop.sahkar.proto.memory.ProjectorProfile;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.ModelFootprint;
@@ -57,6 +58,8 @@ public final class ShardFetcher {
      * @param kvMode how the shard's KV cache is stored
      * @param memoryBytes memory needed once loaded
      * @param chatTemplate the model's chat template; null unless the shard is a head
+     * @param projector the projector's file, pinned until closed; null unless the shard encodes
+     *     images
      */
     record Fetched(
             ModelManifest manifest,
@@ -64,7 +67,15 @@ public final class ShardFetcher {
             ModelFootprint footprint,
             KvMode kvMode,
             long memoryBytes,
-            @Nullable ChatTemplate chatTemplate) {}
+            @Nullable ChatTemplate chatTemplate,
+            @Nullable StoredFile projector) {
+        void unpin() {
+            stored.close();
+            if (projector != null) {
+                projector.close();
+            }
+        }
+    }
 
     /**
      * Creates a fetcher.
@@ -113,15 +124,12 @@ public final class ShardFetcher {
                             shard.spec.sources(),
                             progress,
                             shard.cancellation);
+            ChatTemplate template = chatTemplate(shard, stored);
+            StoredFile projector = fetchProjector(shard, manifest, stored);
             listener.onFetched(
                     shard,
                     new Fetched(
-                            manifest,
-                            stored,
-                            footprint,
-                            mode,
-                            neededBytes,
-                            chatTemplate(shard, stored)));
+                            manifest, stored, footprint, mode, neededBytes, template, projector));
         } catch (StoreException | GgufException e) {
             onFailure.accept(shard, String.valueOf(e.getMessage()));
         } catch (CancellationException | InterruptedException e) {
@@ -130,6 +138,43 @@ public final class ShardFetcher {
             LOG.error("internal error while fetching {}", shard.key().description(), e);
             onFailure.accept(
                     shard, "internal error while fetching: " + e + "; see the worker's log");
+        }
+    }
+
+    /**
+     * Returns null if the shard serves text only, and records the reason if the model reads images.
+     */
+    private @Nullable StoredFile fetchProjector(
+            HostedShard shard, ModelManifest manifest, StoredFile weights)
+            throws InterruptedException {
+        Span span = shard.key().span();
+        if (!span.isHead() || manifest.projector().isEmpty()) {
+            return null;
+        }
+        if (options.imageProblem().isPresent() || !manifest.takesImages(span)) {
+            shard.projectorProblem =
+                    options.imageProblem()
+                            .orElse(
+                                    "the head has too few layers for the projector; upgrade the coordinators");
+            return null;
+        }
+        long weightBytes = shard.bytesTotal;
+        FetchProgress progress =
+                (bytes, total) -> {
+                    shard.bytesTotal = weightBytes + total;
+                    shard.bytesDone = weightBytes + bytes;
+                };
+        try (TunneledSources sources = sourceConnector.apply(shard.spec.sources())) {
+            return store.obtainProjector(
+                    manifest, sources.addresses(), progress, shard.cancellation);
+        } catch (StoreException e) {
+            shard.onProjectorFailed(
+                    "the projector cannot be downloaded (%s); publish the model again, and restart the worker"
+                            .formatted(e.getMessage()));
+            return null;
+        } catch (InterruptedException | RuntimeException e) {
+            weights.close();
+            throw e;
         }
     }
 
@@ -159,7 +204,8 @@ public final class ShardFetcher {
         try {
             ModelManifest manifest = manifests.get(spec.modelId());
             Span all = new Span(0, manifest.blockCount());
-            ModelFootprint footprint = ModelSizes.of(manifest).footprint();
+            ModelFootprint footprint =
+                    ModelSizes.of(manifest).footprint().withProjector(ProjectorProfile.NONE);
             StoredFile stored =
                     obtain(manifest, all, spec.sources(), FetchProgress.NONE, cancellation);
             return new FetchedDraft(

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.agent.host;
 
+import coop.sahkar.worker.store.disk.StoredFile;
 import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.proto.time.Time;
@@ -247,7 +248,7 @@ public final class ShardHost implements AutoCloseable {
     private void onFetched(HostedShard shard, ShardFetcher.Fetched result) {
         post(() -> {
             if (hosted.get(shard.key()) != shard) {
-                result.stored().close();
+                result.unpin();
                 return;
             }
             shard.fetched = result;
@@ -314,7 +315,16 @@ public final class ShardHost implements AutoCloseable {
                                 shard.key().span(),
                                 fetched.footprint(),
                                 stageOptions);
-        shard.weights.set(loaded);
+        StoredFile projector = fetched.projector();
+        try {
+            if (projector != null) {
+                loaded.loadProjector(projector.path(), options.threads());
+            }
+        } catch (StageException e) {
+            shard.onProjectorFailed(String.valueOf(e.getMessage()));
+        } finally {
+            shard.weights.set(loaded);
+        }
         return loaded.stage();
     }
 
@@ -367,7 +377,8 @@ public final class ShardHost implements AutoCloseable {
                                     vocabulary,
                                     template,
                                     context,
-                                    shard.draft));
+                                    shard.draft,
+                                    loaded.imageEncoder()));
         }
         LOG.info("serving {}", shard.key().description());
     }

@@ -1,5 +1,7 @@
 package coop.sahkar.worker.agent.host;
 
+import coop.sahkar.worker.stage.ImageEncoder;
+import java.util.Optional;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.worker.encoder.Encoder;
@@ -14,6 +16,16 @@ public interface StageLoader {
     /** A loaded shard; close it after its stage. */
     interface Loaded extends AutoCloseable {
         LoadedStage stage();
+
+        /** Loads the model's projector, which is closed with the weights. For heads only. */
+        default void loadProjector(Path file, int threads) throws StageException {
+            throw new StageException("this worker cannot encode images");
+        }
+
+        /** Empty unless a projector is loaded. Callable from any thread. */
+        default Optional<ImageEncoder> imageEncoder() {
+            return Optional.empty();
+        }
 
         /** Frees the weights and invalidates the vocabulary. The stage must already be closed. */
         @Override

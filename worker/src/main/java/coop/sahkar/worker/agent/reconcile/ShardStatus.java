@@ -18,6 +18,8 @@ import org.jspecify.annotations.Nullable;
  * @param stats stage statistics; null unless the shard is in memory
  * @param draftModel id of the running draft model; empty if there is none
  * @param draftProblem why the assigned draft model is not running; empty otherwise
+ * @param encodesImages whether this head has loaded the model's projector
+ * @param projectorProblem why it has not; empty otherwise
  */
 public record ShardStatus(
         ShardKey key,
@@ -27,7 +29,9 @@ public record ShardStatus(
         String failure,
         @Nullable StageStats stats,
         String draftModel,
-        String draftProblem) {
+        String draftProblem,
+        boolean encodesImages,
+        String projectorProblem) {
 
     public ShardReport toReport() {
         ShardReport.Builder report =
@@ -39,7 +43,9 @@ public record ShardStatus(
                         .setBytesTotal(bytesTotal)
                         .setFailure(failure)
                         .setDraftModel(draftModel)
-                        .setDraftProblem(draftProblem);
+                        .setDraftProblem(draftProblem)
+                        .setEncodesImages(encodesImages)
+                        .setProjectorProblem(projectorProblem);
         if (stats != null) {
             report.setKvCells(stats.kvCells())
                     .setKvReserved(stats.kvReserved())

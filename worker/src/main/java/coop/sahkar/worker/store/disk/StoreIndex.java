@@ -1,5 +1,7 @@
 package coop.sahkar.worker.store.disk;
 
+import coop.sahkar.worker.store.piece.Piece;
+import java.util.function.Predicate;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
@@ -171,14 +173,15 @@ final class StoreIndex {
      * Finds a piece in a model's complete files and pins its file. The file may be unverified,
      * because the downloader verifies the piece.
      */
-    synchronized Optional<Location> locateAndPin(String modelId, String piece) {
+    synchronized Optional<Location> locateAndPin(
+            Predicate<String> modelId, Predicate<Piece> piece) {
         for (Entry entry : entries.values()) {
             PieceIndex pieces = entry.verified == null ? entry.unverified : entry.verified;
-            if (pieces == null || !entry.key.modelId().equals(modelId)) {
+            if (pieces == null || !modelId.test(entry.key.modelId())) {
                 continue;
             }
             for (ShardLayout.PlacedPiece placed : pieces.pieces()) {
-                if (placed.piece().name().equals(piece)) {
+                if (piece.test(placed.piece())) {
                     entry.pinCount++;
                     return Optional.of(new Location(entry.key, placed));
                 }

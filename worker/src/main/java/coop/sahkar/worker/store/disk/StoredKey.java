@@ -42,6 +42,10 @@ public record StoredKey(String modelId, String fileName) implements Comparable<S
         return new StoredKey(modelId, "key-values.bin");
     }
 
+    public static StoredKey projector(String modelId) {
+        return new StoredKey(modelId, "mmproj.gguf");
+    }
+
     @Override
     public int compareTo(StoredKey other) {
         return ORDER.compare(this, other);

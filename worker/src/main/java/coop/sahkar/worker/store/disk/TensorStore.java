@@ -95,6 +95,7 @@ public final class TensorStore implements TensorCatalog {
         for (ShardKey shard : shards) {
             keys.add(StoredKey.shard(shard.modelId(), shard.span()));
             keys.add(StoredKey.keyValues(shard.modelId()));
+            keys.add(StoredKey.projector(shard.modelId()));
         }
         index.setLastCopies(keys);
     }
@@ -321,7 +322,15 @@ public final class TensorStore implements TensorCatalog {
 
     @Override
     public Optional<Handle> find(String modelId, String piece) {
-        return index.locateAndPin(modelId, piece).flatMap(this::open);
+        return index.locateAndPin(modelId::equals, held -> held.name().equals(piece))
+                .flatMap(this::open);
+    }
+
+    @Override
+    public Optional<Handle> findInAnyVersion(String modelId, Piece piece) {
+        return index.locateAndPin(
+                        other -> ShardKey.haveSameName(modelId, other), piece::hasSameContent)
+                .flatMap(this::open);
     }
 
     private Optional<Handle> open(StoreIndex.Location location) {

@@ -10,7 +10,8 @@ import java.nio.ByteBuffer;
 import java.util.Optional;
 
 /**
- * Reads pieces that are already on this machine, for example in the shard of an overlapping span.
+ * Reads pieces that are already on this machine, for example in the shard of an overlapping span,
+ * or in another version of the model.
  */
 public final class LocalSource implements Source {
     private static final int BUFFER_BYTES = 1 << 20;
@@ -34,7 +35,7 @@ public final class LocalSource implements Source {
     @Override
     public void read(String modelId, Piece piece, long from, Sink sink, Cancellation cancellation)
             throws SourceException, IOException {
-        Optional<TensorCatalog.Handle> found = catalog.find(modelId, piece.name());
+        Optional<TensorCatalog.Handle> found = catalog.findInAnyVersion(modelId, piece);
         if (found.isEmpty()) {
             throw missingPiece("it is not stored locally");
         }

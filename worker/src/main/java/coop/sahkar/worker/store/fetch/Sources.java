@@ -56,6 +56,21 @@ public final class Sources {
     }
 
     /**
+     * Returns the address of a file that was published with a model; empty if the source cannot
+     * have it.
+     *
+     * @param path the file's URL relative to the model's; empty if it is not on the web
+     */
+    public static Optional<String> sibling(String address, String path) {
+        if (address.startsWith(WorkerSource.SCHEME)) {
+            return Optional.of(address);
+        }
+        return path.isEmpty() || validate(address).isPresent()
+                ? Optional.empty()
+                : Optional.of(URI.create(address).resolve(path).toString());
+    }
+
+    /**
      * Opens the usable sources and logs the others.
      *
      * @param partBytes the size of each published file

@@ -18,6 +18,9 @@ public record Piece(String name, long offset, long bytes, String sha256) {
     /** The name prefix of pieces that are plain file ranges instead of tensors. */
     public static final String FILE_PREFIX = "the file ";
 
+    /** The name of the piece that is the whole file of the model's projector. */
+    public static final String PROJECTOR = FILE_PREFIX + "mmproj.gguf";
+
     private static final Pattern SHA256 = Pattern.compile("[0-9a-f]{64}");
 
     public Piece {
@@ -27,6 +30,11 @@ public record Piece(String name, long offset, long bytes, String sha256) {
         if (!SHA256.matcher(sha256).matches()) {
             throw new IllegalArgumentException("not a SHA-256 in hex: " + sha256);
         }
+    }
+
+    /** True if the other piece has this name and checksum, at any offset. */
+    public boolean hasSameContent(Piece other) {
+        return name.equals(other.name) && sha256.equals(other.sha256);
     }
 
     /** Returns the piece's name for error messages. */

@@ -34,6 +34,11 @@ public record ShardKey(String modelId, Span span) implements Comparable<ShardKey
         }
     }
 
+    /** True if two model IDs are equal, or are versions of one model. */
+    public static boolean haveSameName(String modelId, String otherId) {
+        return otherId.startsWith(modelId.substring(0, modelId.indexOf('@') + 1));
+    }
+
     @Override
     public int compareTo(ShardKey other) {
         return ORDER.compare(this, other);

@@ -26,4 +26,9 @@ public interface TensorCatalog {
      * @param piece the tensor name, or {@link Piece#KEY_VALUES} for the key-value section
      */
     Optional<Handle> find(String modelId, String piece);
+
+    /** Opens a piece of this model, or an equal piece of another version with the same name. */
+    default Optional<Handle> findInAnyVersion(String modelId, Piece piece) {
+        return find(modelId, piece.name());
+    }
 }

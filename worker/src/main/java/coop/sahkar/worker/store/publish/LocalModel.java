@@ -41,6 +41,11 @@ public final class LocalModel implements ModelOrigin {
         return new LocalModel(GgufFile.open(OllamaStore.weights(path)), fileName);
     }
 
+    /** Returns the absolute path of the GGUF file. */
+    Path path() {
+        return file.path().toAbsolutePath().normalize();
+    }
+
     @Override
     public GgufModel model() {
         return file.model();
@@ -53,7 +58,7 @@ public final class LocalModel implements ModelOrigin {
 
     @Override
     public String defaultName() {
-        Path path = file.path().toAbsolutePath().normalize();
+        Path path = path();
         Path folder = path.resolveSibling("").getFileName();
         return DefaultName.of(
                 model(), fileName, repository(path), folder == null ? "" : folder.toString());

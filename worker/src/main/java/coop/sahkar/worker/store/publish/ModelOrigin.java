@@ -1,5 +1,7 @@
 package coop.sahkar.worker.store.publish;
 
+import coop.sahkar.worker.gguf.Projector;
+import java.util.Optional;
 import coop.sahkar.worker.gguf.GgufModel;
 import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.gguf.TensorSummary;
@@ -27,6 +29,16 @@ public interface ModelOrigin extends AutoCloseable {
      */
     List<TensorSummary> scan(int threads, ProgressListener progress)
             throws IOException, StoreException, InterruptedException;
+
+    /** Returns the projector that is published with the model; empty if there is none. */
+    default Optional<Projector> projector() {
+        return Optional.empty();
+    }
+
+    /** Returns the SHA-256 of the first file if it is known without reading the file. */
+    default Optional<String> knownSha256() {
+        return Optional.empty();
+    }
 
     /** Returns the addresses from which workers can download the model without this process. */
     List<String> addresses();

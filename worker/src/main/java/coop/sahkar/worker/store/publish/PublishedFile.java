@@ -1,5 +1,6 @@
 package coop.sahkar.worker.store.publish;
 
+import coop.sahkar.worker.store.piece.ShardKey;
 import coop.sahkar.worker.store.piece.FileRange;
 import coop.sahkar.worker.store.piece.Piece;
 import java.io.IOException;
@@ -102,6 +103,16 @@ public final class PublishedFile implements ModelOrigin.ServedCatalog {
             offset -= part.bytes();
         }
         return Optional.empty();
+    }
+
+    @Override
+    public Optional<Handle> findInAnyVersion(String requestedModel, Piece piece) {
+        Piece held = pieces.get(piece.name());
+        return held != null
+                        && held.hasSameContent(piece)
+                        && ShardKey.haveSameName(modelId, requestedModel)
+                ? find(modelId, piece.name())
+                : Optional.empty();
     }
 
     @Override

@@ -1,10 +1,10 @@
 package coop.sahkar.worker.store.publish;
 
+import coop.sahkar.worker.gguf.Projector;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.v1.Manifest;
 import coop.sahkar.proto.v1.PublishReply;
 import coop.sahkar.proto.v1.PublishRequest;
-import coop.sahkar.worker.gguf.GgufModel;
 import coop.sahkar.worker.gguf.ManifestBuilder;
 import coop.sahkar.worker.gguf.ModelManifest;
 import coop.sahkar.worker.gguf.ProgressListener;
@@ -75,10 +75,22 @@ public final class Publisher {
             new ManifestBuilder(origin.model(), name, options.chatTemplate()).check();
             List<TensorSummary> summaries = origin.scan(options.threads(), progress);
             Optional<String> warning = ZeroCheck.check(origin.model(), summaries);
-            ModelManifest manifest =
-                    buildManifest(origin.model(), name, TensorSummary.digests(summaries), options);
+            List<String> digests = TensorSummary.digests(summaries);
+            ModelManifest manifest = buildManifest(origin, name, options.chatTemplate(), digests);
+            Optional<ModelManifest> previous = previousVersion(manifest, options);
+            String previousTemplate = previous.map(ModelManifest::chatTemplate).orElse("");
+            if (options.chatTemplate().isEmpty() && !previousTemplate.isEmpty()) {
+                manifest = buildManifest(origin, name, previousTemplate, digests);
+            }
+            // A version that only adds a projector takes over the name without being asked to.
+            boolean addsProjector =
+                    manifest.projector().isPresent()
+                            && previousTemplate.equals(manifest.chatTemplate())
+                            && previous.filter(other -> other.projector().isEmpty()).isPresent();
             beforeRegistration.accept(manifest.id());
-            PublishOptions resolved = options.withChatTemplate(manifest.chatTemplate());
+            PublishOptions resolved =
+                    options.withChatTemplate(manifest.chatTemplate())
+                            .withReplace(options.replace() || addsProjector);
             Publication published =
                     serveAndRegister(origin, manifest, warning, externalSources, resolved);
             succeeded = true;
@@ -93,37 +105,37 @@ public final class Publisher {
     }
 
     private static ModelManifest buildManifest(
-            GgufModel model, String name, List<String> digests, PublishOptions options)
-            throws IOException, StoreException, InterruptedException {
+            ModelOrigin origin, String name, String chatTemplate, List<String> digests)
+            throws IOException {
         ModelManifest manifest =
-                new ManifestBuilder(model, name, options.chatTemplate()).build(digests);
-        String previous =
-                options.chatTemplate().isEmpty() ? previousTemplate(manifest, options) : "";
-        return previous.isEmpty()
-                ? manifest
-                : new ManifestBuilder(model, name, previous).build(digests);
+                new ManifestBuilder(origin.model(), name, chatTemplate).build(digests);
+        Optional<Projector> projector = origin.projector();
+        return projector.isPresent()
+                ? ManifestBuilder.withProjector(manifest, projector.get())
+                : manifest;
     }
 
     /**
-     * Returns the chat template override from an earlier publication of the same model; empty if it
-     * had none or was never published.
+     * Returns the manifest under which the same file was published with this name, this one if
+     * possible; empty if it never was.
      */
-    private static String previousTemplate(ModelManifest manifest, PublishOptions options)
+    private static Optional<ModelManifest> previousVersion(
+            ModelManifest manifest, PublishOptions options)
             throws StoreException, InterruptedException {
         ModelsClient client =
                 new ModelsClient(options.coordinators(), options.transport(), options.time());
         List<String> ids = client.findIdsByName(manifest.name());
         if (ids.contains(manifest.id())) {
-            return "";
+            return Optional.of(manifest);
         }
         for (String id : ids) {
             ModelManifest other = client.manifest(id);
             if (other.tensors().equals(manifest.tensors())
                     && other.keyValues().equals(manifest.keyValues())) {
-                return other.chatTemplate();
+                return Optional.of(other);
             }
         }
-        return "";
+        return Optional.empty();
     }
 
     private static void throwIfPresent(Optional<String> problem) throws StoreException {

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.store.publish;
 
+import java.util.Optional;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.gguf.DefaultName;
 import coop.sahkar.worker.gguf.GgufModel;
@@ -161,6 +162,12 @@ public final class RemoteModel implements ModelOrigin {
         return model.tensors().stream()
                 .filter(tensor -> tensor.offset() >= file.offset() && tensor.offset() < end)
                 .toList();
+    }
+
+    @Override
+    public Optional<String> knownSha256() {
+        return Optional.of(hubModel.files().getFirst().sha256())
+                .filter(sha256 -> !sha256.isEmpty());
     }
 
     @Override

@@ -1,6 +1,13 @@
 package coop.sahkar.worker.store.publish;
 
-import coop.sahkar.proto.Sha256;
+import coop.sahkar.worker.store.fetch.LocalSource;
+import coop.sahkar.worker.store.piece.TensorCatalog;
+import coop.sahkar.worker.store.piece.ShardKey;
+import coop.sahkar.worker.gguf.Projector;
+import java.util.Collection;
+import java.util.ArrayList;
+import java.net.URI;
+import java.io.File;
 import coop.sahkar.worker.gguf.ModelManifest;
 import coop.sahkar.worker.store.ShardStore;
 import coop.sahkar.worker.store.disk.ShardLayout;
@@ -12,15 +19,11 @@ import coop.sahkar.worker.store.fetch.Sources;
 import coop.sahkar.worker.store.piece.Cancellation;
 import coop.sahkar.worker.store.piece.FetchPolicy;
 import coop.sahkar.worker.store.piece.FetchProgress;
-import coop.sahkar.worker.store.piece.FileRange;
 import coop.sahkar.worker.store.piece.Piece;
 import coop.sahkar.worker.store.piece.Source;
 import coop.sahkar.worker.store.piece.StoreException;
 import java.io.IOException;
-import java.nio.ByteBuffer;
-import java.nio.channels.FileChannel;
 import java.nio.file.Path;
-import java.security.MessageDigest;
 import java.util.List;
 import java.util.Optional;
 
@@ -28,7 +31,6 @@ import java.util.Optional;
  * A complete, verified copy of a published model, which workers can download until it is closed.
  */
 public final class ServedCopy implements AutoCloseable {
-    private static final int BUFFER_BYTES = 1 << 20;
 
     private final PublishedFile file;
     private final PublisherServer server;
@@ -50,12 +52,14 @@ public final class ServedCopy implements AutoCloseable {
     /**
      * Downloads what a folder lacks of a model, and serves it.
      *
+     * @param others copies that supply the tensors which this model shares with its other versions
      * @throws StoreException if the download fails; a retry resumes it
      */
     public static ServedCopy download(
             ModelManifest manifest,
             Path folder,
             List<String> sources,
+            Collection<ServedCopy> others,
             PublishOptions options,
             FetchProgress progress,
             Cancellation cancellation)
@@ -69,13 +73,19 @@ public final class ServedCopy implements AutoCloseable {
                                 .map(piece -> new ShardLayout.PlacedPiece(piece, piece.offset()))
                                 .toList());
         TensorStore store = TensorStore.open(folder, Long.MAX_VALUE, options.time());
-        List<Source> opened =
+        List<Source> opened = new ArrayList<>();
+        others.stream()
+                .filter(other -> ShardKey.haveSameName(other.modelId, manifest.id()))
+                .forEach(other -> opened.add(new LocalSource(other.file)));
+        opened.addAll(
                 Sources.open(
                         sources,
                         manifest.partBytes(),
                         FetchPolicy.DEFAULT,
                         options.transport(),
-                        options.time());
+                        options.time()));
+        long total = manifest.totalBytes();
+        List<Path> files = new ArrayList<>();
         try (PieceFetcher fetcher =
                         new PieceFetcher(
                                 manifest.id(), opened, FetchPolicy.DEFAULT, options.time());
@@ -84,42 +94,65 @@ public final class ServedCopy implements AutoCloseable {
                                 new StoredKey(manifest.id(), "weights.bin"),
                                 layout,
                                 fetcher,
-                                progress,
+                                (done, _) -> progress.onProgress(done, total),
                                 cancellation)) {
-            return serve(
-                    PublishedFile.open(List.of(stored.path()), manifest.id(), pieces),
-                    manifest,
-                    options);
+            files.add(stored.path());
         }
+        if (manifest.projector().isPresent()) {
+            try (StoredFile stored =
+                    new ShardStore(store, FetchPolicy.DEFAULT, options.transport(), options.time())
+                            .obtainProjector(
+                                    manifest,
+                                    sources,
+                                    (done, _) ->
+                                            progress.onProgress(manifest.fileBytes() + done, total),
+                                    cancellation)) {
+                files.add(stored.path());
+            }
+        }
+        return serve(
+                PublishedFile.open(files, manifest.id(), ShardStore.piecesWithProjector(manifest)),
+                manifest,
+                options);
     }
 
-    /** Serves a GGUF file in place; empty if it is not exactly this model. Reads all of it. */
+    /**
+     * Serves a GGUF file, and the projector beside it, in place; empty if they are not exactly this
+     * model. Reads all of it.
+     */
     public static Optional<ServedCopy> inPlace(
             ModelManifest manifest, Path path, PublishOptions options, Cancellation cancellation)
             throws IOException, InterruptedException {
         if (manifest.partBytes().size() > 1 || path.toFile().length() != manifest.fileBytes()) {
             return Optional.empty();
         }
-        List<Piece> pieces = ShardStore.pieces(manifest);
-        ByteBuffer buffer = ByteBuffer.allocate(BUFFER_BYTES);
-        try (FileChannel channel = FileChannel.open(path)) {
+        List<Path> files = new ArrayList<>(List.of(path));
+        Projector projector = manifest.projector().orElse(null);
+        if (projector != null) {
+            File beside =
+                    new File(
+                            path.toAbsolutePath().toFile().getParentFile(),
+                            URI.create(projector.path()).getPath());
+            if (!beside.isFile() || beside.length() != projector.bytes()) {
+                return Optional.empty();
+            }
+            files.add(beside.toPath());
+        }
+        List<Piece> pieces = ShardStore.piecesWithProjector(manifest);
+        try (PublishedFile file = PublishedFile.open(files, manifest.id(), pieces)) {
             for (Piece piece : pieces) {
-                cancellation.throwIfCancelled();
-                FileRange range = new FileRange(channel, piece.offset(), piece.bytes(), () -> {});
-                MessageDigest digest = Sha256.newDigest();
-                for (long at = 0; at < piece.bytes(); at += BUFFER_BYTES) {
-                    range.read(
-                            at,
-                            buffer.clear().limit((int) Math.min(BUFFER_BYTES, piece.bytes() - at)));
-                    digest.update(buffer.flip());
-                }
-                if (!Sha256.hex(digest).equals(piece.sha256())) {
-                    return Optional.empty();
+                try (TensorCatalog.Handle handle =
+                        file.find(manifest.id(), piece.name()).orElse(null)) {
+                    if (handle == null
+                            || !ModelWithProjector.sha256(handle, cancellation::throwIfCancelled)
+                                    .equals(piece.sha256())) {
+                        return Optional.empty();
+                    }
                 }
             }
         }
         return Optional.of(
-                serve(PublishedFile.open(List.of(path), manifest.id(), pieces), manifest, options));
+                serve(PublishedFile.open(files, manifest.id(), pieces), manifest, options));
     }
 
     private static ServedCopy serve(

@@ -134,6 +134,14 @@ public final class StatusReport {
                                             modelName(shard.getModelId()),
                                             NetworkErrors.rewrite(shard.getDraftProblem())));
                 }
+                if (!shard.getProjectorProblem().isEmpty()) {
+                    problems.add(
+                            "%s reads no images for %s: %s"
+                                    .formatted(
+                                            id,
+                                            modelName(shard.getModelId()),
+                                            NetworkErrors.rewrite(shard.getProjectorProblem())));
+                }
             }
         }
         return problems;

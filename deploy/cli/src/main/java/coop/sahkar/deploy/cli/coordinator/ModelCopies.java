@@ -156,8 +156,7 @@ final class ModelCopies implements AutoCloseable {
                 && last.sources().containsAll(sources)) {
             return;
         }
-        ModelCopy.Builder state =
-                ModelCopy.newBuilder().setBytesTotal(model.manifest().fileBytes());
+        ModelCopy.Builder state = ModelCopy.newBuilder().setBytesTotal(bytesOf(model));
         try {
             ServedCopy copy = copy(model, sources);
             served.put(model.id(), copy);
@@ -198,6 +197,7 @@ final class ModelCopies implements AutoCloseable {
                 manifest,
                 own,
                 sources,
+                served.values(),
                 options,
                 (done, total) ->
                         states.put(
@@ -211,7 +211,7 @@ final class ModelCopies implements AutoCloseable {
 
     /** Deletes the copies of replaced models if the budget requires it. */
     private void makeRoom(ModelRecord model) throws IOException {
-        long bytes = model.manifest().fileBytes();
+        long bytes = bytesOf(model);
         if (usedBytes() + bytes > budgetBytes && model.phase() != PublicationPhase.REPLACED) {
             deleteAllExcept(
                     models().values().stream()
@@ -239,8 +239,12 @@ final class ModelCopies implements AutoCloseable {
     private long usedBytes() {
         return models().values().stream()
                 .filter(model -> Files.exists(folder.resolve(model.id())))
-                .mapToLong(model -> model.manifest().fileBytes())
+                .mapToLong(ModelCopies::bytesOf)
                 .sum();
+    }
+
+    private static long bytesOf(ModelRecord model) {
+        return model.manifest().fileBytes() + model.manifest().projector().fileBytes();
     }
 
     @Override

@@ -35,7 +35,8 @@ public final class MemoryEstimate {
         GgufModel model = origin.model();
         try {
             new ManifestBuilder(model, modelName, "").check();
-            ModelSizes sizes = ModelSizes.of(model);
+            ModelSizes sizes =
+                    ModelSizes.of(model).withProjector(origin.projector(), model.metadata());
             Metadata metadata = model.metadata();
             String prefix = metadata.text("general.architecture").orElse("") + ".";
             int context =

@@ -48,7 +48,7 @@ public final class ModelLocator {
     private ModelLocator() {}
 
     /**
-     * Opens the model and prints a description of it.
+     * Opens the model, with its projector if it has one, and prints a description of it.
      *
      * @param reference a path, or a name such as {@code hf.co/USER/REPO:Q4_K_M}
      * @param note receives the description
@@ -71,6 +71,23 @@ public final class ModelLocator {
             Map<String, String> environment,
             Consumer<String> note)
             throws InterruptedException {
+        return open(reference, file, true, environment, note);
+    }
+
+    /** Opens exactly the named GGUF file, and does not look for a projector. */
+    static ModelOrigin openAlone(
+            String reference, Map<String, String> environment, Consumer<String> note)
+            throws InterruptedException {
+        return open(reference, findLocalFile(reference, environment), false, environment, note);
+    }
+
+    private static ModelOrigin open(
+            String reference,
+            Optional<Path> file,
+            boolean findProjector,
+            Map<String, String> environment,
+            Consumer<String> note)
+            throws InterruptedException {
         try {
             if (file.isPresent()) {
                 LocalModel local = LocalModel.open(file.get());
@@ -84,14 +101,14 @@ public final class ModelLocator {
                                         model.metadata()
                                                 .text("general.license")
                                                 .orElse("unspecified")));
-                return local;
+                return findProjector ? ProjectorLocator.besideFile(local, file.get(), note) : local;
             }
             HubEndpoint hub = HubEndpoint.of(environment);
             Optional<HubName> name = HubName.of(reference, String.valueOf(hub.address().getHost()));
             if (name.isEmpty() || looksLikeFile(reference)) {
                 throw new CommandFailure(ExitCode.USAGE, notFoundMessage(reference, environment));
             }
-            return openFromHub(name.get(), environment, note);
+            return openFromHub(name.get(), findProjector, environment, note);
         } catch (IllegalArgumentException e) {
             throw new CommandFailure(ExitCode.USAGE, e.getMessage() + ".", e);
         } catch (IOException | StoreException e) {
@@ -228,7 +245,10 @@ public final class ModelLocator {
 
     @SuppressWarnings("MustBeClosedChecker") // Closed by the model, or in the finally block.
     private static ModelOrigin openFromHub(
-            HubName name, Map<String, String> environment, Consumer<String> note)
+            HubName name,
+            boolean findProjector,
+            Map<String, String> environment,
+            Consumer<String> note)
             throws IOException, StoreException, InterruptedException {
         WebClient web = WebClient.of(environment, CONNECT_TIMEOUT);
         boolean ownedByModel = false;
@@ -249,7 +269,10 @@ public final class ModelLocator {
             RemoteModel model = RemoteModel.open(found, web);
             ownedByModel = true;
             note.accept(describe(model.model()));
-            return model;
+            return findProjector
+                    ? ProjectorLocator.onHub(
+                            model, found, () -> WebClient.of(environment, CONNECT_TIMEOUT), note)
+                    : model;
         } finally {
             if (!ownedByModel) {
                 web.close();

@@ -338,6 +338,7 @@ public final class ModelsCommand extends Subcommand {
                         ? "not ready"
                         : "missing layers " + HumanFormat.blocks(model.missing());
         return (model.ready() ? "ready" : StatusReport.pendingState(coverage).orElse(notReady))
+                + (model.vision() ? ", reads images" : "")
                 + (coverage.getPinned() ? ", pinned" : "")
                 + (coverage.getNameIsTaken() ? ", by id only" : "")
                 + model.draftModel()
@@ -363,6 +364,7 @@ public final class ModelsCommand extends Subcommand {
         fields.put("ready", model.ready());
         fields.put("state", ModelStates.label(coverage.getState(), model.ready()));
         fields.put("pinned", coverage.getPinned());
+        fields.put("vision", model.vision());
         fields.put("needed_bytes", coverage.getNeededBytes());
         fields.put(
                 "missing_blocks",

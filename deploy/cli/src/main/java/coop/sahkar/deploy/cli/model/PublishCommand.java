@@ -1,5 +1,7 @@
 package coop.sahkar.deploy.cli.model;
 
+import coop.sahkar.worker.store.publish.ModelWithProjector;
+import java.io.IOException;
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.deploy.cli.connect.ExposeOption;
@@ -46,6 +48,7 @@ import picocli.CommandLine.Parameters;
             "  sahkar publish hf.co/USER/REPO:Q4_K_M",
             "  sahkar publish model-00001-of-00003.gguf --min-stages 3",
             "  sahkar publish base.gguf --chat-template chatml",
+            "  sahkar publish model.gguf --mmproj mmproj-F16.gguf",
             "  sahkar publish corrected.gguf --name model --replace",
             "  sahkar publish model.gguf --url https://models.example/model.gguf",
             "",
@@ -91,6 +94,18 @@ public final class PublishCommand extends Subcommand {
     private @Nullable String template;
 
     @Option(
+            names = "--mmproj",
+            paramLabel = "FILE",
+            description =
+                    "The multimodal projector with which the model reads images: a GGUF file, or hf.co/USER/REPO/FILE.gguf. Default: the one beside the model, if it matches.")
+    private @Nullable String projector;
+
+    @Option(
+            names = "--no-mmproj",
+            description = "Publish the model without a projector, for text only.")
+    private boolean withoutProjector;
+
+    @Option(
             names = "--url",
             paramLabel = "URL",
             split = ",",
@@ -125,8 +140,7 @@ public final class PublishCommand extends Subcommand {
         expose.check(List.of(listen.listen()), encrypted);
         String chatTemplate = readTemplate();
         try (ResourceScope lifetime = new ResourceScope()) {
-            ModelOrigin origin =
-                    lifetime.add(ModelLocator.open(modelReference, System.getenv(), this::note));
+            ModelOrigin origin = open(lifetime);
             InferenceClient client = lifetime.add(pool.client());
             client.models(); // Fails fast if no coordinator is reachable.
             note(
@@ -134,7 +148,7 @@ public final class PublishCommand extends Subcommand {
                             origin,
                             name,
                             PoolCalls.status(pool.addresses(), pool.publisherTransport())));
-            boolean serve = stay || (urls.isEmpty() && origin.requiresServing());
+            boolean serve = stay || needsServing(origin);
             List<String> hintsWithoutRelay = new ArrayList<>();
             if (serve) {
                 listen.defaultToAddressFacing(
@@ -154,7 +168,8 @@ public final class PublishCommand extends Subcommand {
             suggestDraftModel(published.modelId(), client, transport);
             if (serve || urls.isEmpty()) {
                 lifetime.add(this::warnIfInterrupted);
-                awaitDownloads(published.modelId(), serve);
+                awaitDownloads(
+                        published.modelId(), serve, replace || origin.projector().isPresent());
             }
             if (stay) {
                 note("Serving %s until Ctrl-C.".formatted(modelReference));
@@ -166,14 +181,36 @@ public final class PublishCommand extends Subcommand {
         return ExitCode.OK;
     }
 
+    private ModelOrigin open(ResourceScope lifetime) throws InterruptedException {
+        if (projector != null && withoutProjector) {
+            throw new CommandFailure(ExitCode.USAGE, "Use either --mmproj or --no-mmproj.");
+        }
+        if (projector == null && !withoutProjector) {
+            return lifetime.add(ModelLocator.open(modelReference, System.getenv(), this::note));
+        }
+        ModelOrigin model =
+                lifetime.add(ModelLocator.openAlone(modelReference, System.getenv(), this::note));
+        if (projector == null) {
+            return model;
+        }
+        try {
+            return ModelWithProjector.of(
+                    model,
+                    lifetime.add(ModelLocator.openAlone(projector, System.getenv(), _ -> {})));
+        } catch (StoreException | IOException e) {
+            throw new CommandFailure(ExitCode.FAILED, e.getMessage() + ".", e);
+        }
+    }
+
     /** Waits until the model is served and, if this process is its source, has another one. */
-    private void awaitDownloads(String modelId, boolean serve) throws InterruptedException {
+    private void awaitDownloads(String modelId, boolean serve, boolean takesName)
+            throws InterruptedException {
         if (!serve) {
             note(
                     "Workers are downloading it from the hub. Ctrl-C stops only this wait, not the download.");
         }
         fetched = !serve;
-        ModelReadiness.awaitServed(pool.addresses(), pool.publisherTransport(), modelId, replace);
+        ModelReadiness.awaitServed(pool.addresses(), pool.publisherTransport(), modelId, takesName);
         if (serve) {
             ModelReadiness.awaitCopy(
                     pool.addresses(), pool.publisherTransport(), modelId, stay, this::note);
@@ -213,6 +250,13 @@ public final class PublishCommand extends Subcommand {
                     "Workers are still missing part of %s; publish it again to resume."
                             .formatted(modelReference));
         }
+    }
+
+    /** A web server that {@code --url} names has the projector only if it has a relative URL. */
+    private boolean needsServing(ModelOrigin origin) {
+        return urls.isEmpty()
+                ? origin.requiresServing()
+                : origin.projector().filter(found -> found.path().isEmpty()).isPresent();
     }
 
     /** Explains why the model cannot be used for chat; empty if it can. */
