@@ -174,7 +174,8 @@ final class GenerationManager {
                         start.sampling().embedding(),
                         hasCheckpoints && vocabulary != null
                                 ? CheckpointPlan.of(start.prompt(), vocabulary::isEndOfGeneration)
-                                : List.of());
+                                : List.of(),
+                        start.images().spans());
         return Open.atHead(start.ticket(), start.sampling(), retention, null, profile, tokens);
     }
 
@@ -205,7 +206,7 @@ final class GenerationManager {
 
     /** Reports to a generation's sink that it will not run. */
     static void reject(GenerationStart start, Problem problem) {
-        start.drafter().close();
+        start.discard();
         try {
             start.sink().onFailed(problem, "");
         } catch (RuntimeException e) {

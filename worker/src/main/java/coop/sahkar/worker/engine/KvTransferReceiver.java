@@ -68,7 +68,9 @@ final class KvTransferReceiver {
      */
     void onReopened(StageSession session, Open open, long nowNanos) {
         // Recurrent state is never accepted from a peer, because it cannot be validated.
-        boolean canReceive = session.held() == 0 && !stage.recurrent();
+        // The KV of images is not either, because it does not say where they are.
+        boolean canReceive =
+                session.held() == 0 && !stage.recurrent() && open.profile().images().isEmpty();
         RouteStage predecessor = canReceive ? findPredecessor(session, open) : null;
         int maxPositions =
                 Math.min(open.cachedPrefix().positions(), session.ticket().maxPositions());

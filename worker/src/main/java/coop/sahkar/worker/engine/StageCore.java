@@ -660,7 +660,12 @@ public final class StageCore {
 
     private void onProbe(Probe probe) {
         Ticket ticket = probe.ticket().ticket();
-        ProbeResponse response = ProbeResponses.of(probe, table.find(ticket.session()), meter);
+        StageSession session = table.find(ticket.session());
+        if (session != null && session.epoch() == ticket.epoch() && session.isAwaitingImage()) {
+            session.touch(
+                    nanoClock.getAsLong()); // a CPU can encode for longer than the idle timeout
+        }
+        ProbeResponse response = ProbeResponses.of(probe, session, meter);
         outbox.send(ticket.head(), response);
     }
 
@@ -703,6 +708,7 @@ public final class StageCore {
             endEverywhere(session);
             return;
         }
+        generation.releaseImages(session.held());
         int drafts = generations.maxDrafts(table.all().size(), session);
         for (Chunk next = generation.nextChunk(drafts, arrivedNanos);
                 next != null;

@@ -23,6 +23,7 @@ import java.util.Arrays;
  *     another head started it
  * @param cacheTtlMillis how long stages may cache the session after it ends; 0 disables caching
  * @param drafter proposes draft tokens; ownership passes to the engine thread
+ * @param images the prompt's images; ownership passes to the engine thread
  */
 @SuppressWarnings("ArrayRecordComponent")
 public record GenerationStart(
@@ -36,7 +37,36 @@ public record GenerationStart(
         GenerationSink sink,
         int turn,
         int cacheTtlMillis,
-        Drafter drafter) {
+        Drafter drafter,
+        PromptImages images) {
+
+    /** Creates a start whose prompt has no images. */
+    public GenerationStart(
+            SealedTicket ticket,
+            Sampling sampling,
+            int[] prompt,
+            int[] committed,
+            int deliveredTokens,
+            int maxTokens,
+            TextAssembler assembler,
+            GenerationSink sink,
+            int turn,
+            int cacheTtlMillis,
+            Drafter drafter) {
+        this(
+                ticket,
+                sampling,
+                prompt,
+                committed,
+                deliveredTokens,
+                maxTokens,
+                assembler,
+                sink,
+                turn,
+                cacheTtlMillis,
+                drafter,
+                PromptImages.none());
+    }
 
     /**
      * Creates a start whose client has all committed tokens, with drafts looked up in its own text.
@@ -97,6 +127,13 @@ public record GenerationStart(
                 sink,
                 turn,
                 cacheTtlMillis,
-                drafter);
+                drafter,
+                images);
+    }
+
+    /** Frees what the start owns, if the generation will not run. */
+    public void discard() {
+        drafter.close();
+        images.close();
     }
 }

@@ -7,6 +7,8 @@ import coop.sahkar.proto.Ticket;
 import coop.sahkar.worker.draft.DraftPipeline;
 import coop.sahkar.worker.draft.Drafter;
 import coop.sahkar.worker.prompt.TextAssembler;
+import coop.sahkar.worker.stage.ImageSpan;
+import coop.sahkar.worker.stage.StageException;
 import coop.sahkar.worker.stage.StageMessage;
 import coop.sahkar.worker.stage.StageMessage.DraftFrame;
 import coop.sahkar.worker.stage.TokenLogprob;
@@ -35,6 +37,7 @@ public final class HeadGeneration {
     private static final int STALL_ROUND_TRIPS = 8;
 
     private final Drafter drafter;
+    private final PromptImages images;
     private final DraftPipeline pipeline;
     private final RouteRepair repair;
     private final RouteMonitor routeMonitor;
@@ -110,6 +113,7 @@ public final class HeadGeneration {
             long nowNanos) {
         this.ticket = start.ticket().ticket();
         this.drafter = start.drafter();
+        this.images = start.images();
         this.pipeline = drafter.pipeline();
         this.repair = new RouteRepair(start.ticket(), timeoutFactor);
         this.routeMonitor = new RouteMonitor(ticket.stages().size(), timeoutFactor, nowNanos);
@@ -168,8 +172,18 @@ public final class HeadGeneration {
         if (done || fed >= known || fed - Math.max(acked, cachedAtStart) >= window) {
             return null;
         }
-        int first = fed;
-        int end = first + AttentionTiles.nextChunkRows(chunkRows, first, known - first);
+        ImageSpan image = images.spans().at(fed);
+        boolean wholeImage = image != null && !image.tile().causal();
+        int first = image != null && wholeImage ? image.first() : fed;
+        if (!isEncoded(first, nowNanos)) {
+            return null;
+        }
+        int remaining = Math.min(known - first, images.spans().rowsToBoundary(first));
+        int end =
+                first
+                        + (wholeImage
+                                ? remaining
+                                : AttentionTiles.nextChunkRows(chunkRows, first, remaining));
         int[] drafts = new int[0];
         if (pipeline.isPreferred() && end == known) {
             drafter.discardDrafts();
@@ -178,9 +192,7 @@ public final class HeadGeneration {
             drafter.discardDrafts();
         } else {
             int draftLimit = Math.min(maxDrafts, promptLength + maxTokens - known - 1);
-            drafts =
-                    drafter.nextDrafts(
-                            tokens, known, draftLimit, vocabulary::isEndOfGeneration, nowNanos);
+            drafts = drafter.nextDrafts(tokens, known, draftLimit, this::endsDrafts, nowNanos);
             if (drafts == null) {
                 return null; // wait for the pending draft tokens
             }
@@ -192,6 +204,35 @@ public final class HeadGeneration {
         int[] rows = Arrays.copyOfRange(tokens, first, fed + drafts.length);
         System.arraycopy(drafts, 0, rows, fed - first, drafts.length);
         return new Chunk(first, rows, fed == known, drafts.length, acceptedDrafts);
+    }
+
+    /** False while the row at this position waits for the vision encoder, which is no stall. */
+    private boolean isEncoded(int position, long nowNanos) {
+        try {
+            if (images.prepare(position)) {
+                return true;
+            }
+            routeMonitor.skipRoundTrip();
+            resetStallTimer(nowNanos);
+        } catch (StageException e) {
+            fail(
+                    Problem.of(Problem.Kind.INTERNAL, String.valueOf(e.getMessage())),
+                    ticket.head().workerId());
+        }
+        return false;
+    }
+
+    private boolean endsDrafts(int token) {
+        return vocabulary.isEndOfGeneration(token) || images.isPlaceholder(token);
+    }
+
+    public PromptImages images() {
+        return images;
+    }
+
+    /** Frees the encoded images among the positions that the head's stage holds. */
+    public void releaseImages(int held) {
+        images.releaseBefore(Math.min(held, fed));
     }
 
     /** Pipelined speculation; the caller sends what it produces. */
@@ -206,8 +247,7 @@ public final class HeadGeneration {
 
     /** Returns the next pipelined drafts; null if there are none to send now. */
     public @Nullable DraftFrame nextDrafts(long nowNanos) {
-        return pipeline.nextFrame(
-                ticket, promptLength + maxTokens - 1, vocabulary::isEndOfGeneration, nowNanos);
+        return pipeline.nextFrame(ticket, promptLength + maxTokens - 1, this::endsDrafts, nowNanos);
     }
 
     /** Continues with an ordinary row, because a stage lacks an accepted draft of this line. */
@@ -309,7 +349,7 @@ public final class HeadGeneration {
 
     /** A copy of the tokens so far, for a generation that continues from them. */
     public PastTurn snapshotTokens() {
-        return new PastTurn(Arrays.copyOf(tokens, known));
+        return new PastTurn(Arrays.copyOf(tokens, known), images.tiles());
     }
 
     /** How long stages may cache the session after it ends; 0 disables caching. */

@@ -122,6 +122,14 @@ public final class RouteMonitor {
         return lastProgressNanos != 0;
     }
 
+    /**
+     * Keeps the time until the next progress, which the route does not cause, out of the round
+     * trips.
+     */
+    void skipRoundTrip() {
+        lastProgressNanos = 0;
+    }
+
     /** Records progress, and takes the time since the last one for a round trip. */
     public void onProgress(long nowNanos) {
         onRoundTrip(nowNanos - lastProgressNanos, nowNanos);

@@ -19,6 +19,7 @@ import coop.sahkar.proto.v1.StopRequest;
 import coop.sahkar.proto.v1.TokenizeReply;
 import coop.sahkar.proto.v1.TokenizeRequest;
 import coop.sahkar.worker.head.GenerationStart;
+import coop.sahkar.worker.head.PromptImages;
 import coop.sahkar.worker.prompt.ChatDetokenizers;
 import coop.sahkar.worker.prompt.ChatTemplate;
 import coop.sahkar.worker.prompt.Conversation;
@@ -32,6 +33,9 @@ import io.grpc.stub.StreamObserver;
 import java.time.LocalDateTime;
 import java.time.ZoneOffset;
 import java.util.Optional;
+import java.util.concurrent.Executor;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 
@@ -51,6 +55,16 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
     private final String workerId;
     private final Time time;
     private final TokenizerService tokenizer;
+
+    /** Its queue holds a few tiles for each running generation; the thread ends when it is idle. */
+    private final Executor encoderThread =
+            new ThreadPoolExecutor(
+                    0,
+                    1,
+                    1,
+                    TimeUnit.SECONDS,
+                    new LinkedBlockingQueue<>(),
+                    Thread.ofPlatform().name("image-encoder").daemon(true).factory());
 
     public HeadService(String workerId, HeadHost host, SessionDirectory directory, Time time) {
         this.workerId = workerId;
@@ -103,9 +117,10 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
             GenerationEventStream events =
                     new GenerationEventStream(
                             call, model.get().vocabulary()::piece, epoch, unregister);
+            long orphanMillis = orphanMillis(request); // the handler must not retain the images
             call.setOnCancelHandler(() ->
                     schedule(
-                            orphanMillis(request),
+                            orphanMillis,
                             () -> {
                                 model.get().cancel(ticket.session(), ticket.epoch());
                                 unregister.run();
@@ -145,8 +160,10 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
                         events,
                         turn(request, epoch),
                         Math.max(0, request.getRestMillis()),
-                        prepared.drafter());
+                        prepared.drafter(),
+                        images(prepared.images(), model));
         if (!model.start(generation)) {
+            generation.discard();
             events.onFailed(overloaded(), workerId);
         } else if (call.isCancelled() && orphanMillis(request) == 0) {
             model.cancel(
@@ -166,6 +183,18 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
     private long requestTimeMillis(RunRequest request) {
         long requested = request.getAskedAtMillis();
         return requested > 0 && requested < MAX_TIMESTAMP_MILLIS ? requested : time.unixMillis();
+    }
+
+    private PromptImages images(ChatImages.Tokenized prompt, HeadHost.HeadModel model) {
+        return prompt.tiles().isEmpty()
+                ? PromptImages.none()
+                : new PromptImages(
+                        prompt.tiles(),
+                        prompt.placeholder(),
+                        new TileEncoder(
+                                prompt.pixels(),
+                                model.imageEncoder().orElseThrow(),
+                                encoderThread));
     }
 
     /** How long the generation continues after its gateway is lost. */

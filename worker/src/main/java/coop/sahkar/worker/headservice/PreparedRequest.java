@@ -34,6 +34,7 @@ import java.util.stream.IntStream;
  *     context
  * @param drafter proposes draft tokens
  * @param historyRewritten whether the chat was changed so that its template accepts it
+ * @param images the images in the prompt
  */
 @SuppressWarnings("ArrayRecordComponent")
 public record PreparedRequest(
@@ -43,10 +44,19 @@ public record PreparedRequest(
         int maxTokens,
         List<String> stops,
         Drafter drafter,
-        boolean historyRewritten) {
+        boolean historyRewritten,
+        ChatImages.Tokenized images) {
 
     /** A tokenized prompt. */
-    record Prompt(int[] tokens, boolean historyRewritten) {}
+    record Prompt(ChatImages.Tokenized content, boolean historyRewritten) {
+        Prompt(int[] tokens) {
+            this(ChatImages.Tokenized.ofText(tokens), false);
+        }
+
+        int[] tokens() {
+            return content.tokens();
+        }
+    }
 
     /**
      * Validates a request and tokenizes its prompt.
@@ -70,6 +80,11 @@ public record PreparedRequest(
         checkStops(request.getStopList());
         Prompt tokenized = prompt(request, model, now, true);
         int[] prompt = tokenized.tokens();
+        if (!tokenized.content().tiles().isEmpty() && !ticket.images()) {
+            throw rejected(
+                    "messages",
+                    "The coordinator that routed this request is too old for images; upgrade it.");
+        }
         int[] committed = committed(run, vocabulary);
         int available = Math.min(model.contextLength(), ticket.maxPositions()) - prompt.length;
         if (available < 1 || committed.length > available) {
@@ -95,7 +110,8 @@ public record PreparedRequest(
                 limit,
                 List.copyOf(request.getStopList()),
                 drafter(request, prompt, vocabulary),
-                tokenized.historyRewritten());
+                tokenized.historyRewritten(),
+                tokenized.content());
     }
 
     /**
@@ -184,9 +200,9 @@ public record PreparedRequest(
                     case PROMPT -> {
                         RejectedRequestException.checkSize(
                                 utf8Length(request.getPrompt()), "prompt");
-                        yield new Prompt(tokenizeRawPrompt(request, model), false);
+                        yield new Prompt(tokenizeRawPrompt(request, model));
                     }
-                    case TOKENS -> new Prompt(tokenIds(request.getTokens().getTokensList()), false);
+                    case TOKENS -> new Prompt(tokenIds(request.getTokens().getTokensList()));
                     case CHAT -> tokenizeChat(request, model, now, addGenerationPrompt);
                     case BATCH, INPUT_NOT_SET ->
                             throw rejected("prompt", "Provide a prompt or chat messages.");
@@ -221,21 +237,24 @@ public record PreparedRequest(
             boolean addGenerationPrompt)
             throws RejectedRequestException {
         MarkerEscaper typed = MarkerEscaper.of(model.vocabulary(), model.chatTemplate());
+        ChatImages images = new ChatImages(request.getChat());
         ChatTemplate.Rendered rendered =
-                renderChat(request, model, now, addGenerationPrompt, typed);
+                renderChat(request, images, model, now, addGenerationPrompt, typed);
         return new Prompt(
-                typed.tokenize(rendered.text(), !rendered.startsWithBos()), rendered.rewritten());
+                images.tokenize(rendered.text(), !rendered.startsWithBos(), typed, model),
+                rendered.rewritten());
     }
 
     /** Renders a chat with the model's template; control token text inside messages is escaped. */
     private static ChatTemplate.Rendered renderChat(
             GenerateRequest request,
+            ChatImages images,
             HeadHost.HeadModel model,
             LocalDateTime now,
             boolean addGenerationPrompt,
             MarkerEscaper typed)
             throws RejectedRequestException {
-        Conversation conversation = Conversation.of(request.getChat());
+        Conversation conversation = Conversation.of(images.chat());
         List<ChatTurn> turns = conversation.turns().stream().map(typed::escapeMarkers).toList();
         boolean continuesLast = request.getChat().getContinuesLast();
         List<ChatTurn> completeTurns = continuesLast ? turns.subList(0, turns.size() - 1) : turns;
@@ -278,8 +297,11 @@ public record PreparedRequest(
             boolean addGenerationPrompt)
             throws RejectedRequestException {
         MarkerEscaper typed = MarkerEscaper.of(model.vocabulary(), model.chatTemplate());
-        return MarkerEscaper.stripSeparators(
-                renderChat(request, model, now, addGenerationPrompt, typed).text());
+        ChatImages images = new ChatImages(request.getChat());
+        return images.describe(
+                MarkerEscaper.stripSeparators(
+                        renderChat(request, images, model, now, addGenerationPrompt, typed)
+                                .text()));
     }
 
     private static int[] committed(RunRequest run, Vocabulary vocabulary)

@@ -6,6 +6,7 @@ import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Wire;
+import coop.sahkar.proto.v1.ChatImage;
 import coop.sahkar.proto.v1.DetokenizeReply;
 import coop.sahkar.proto.v1.DetokenizeRequest;
 import coop.sahkar.proto.v1.GenerateRequest;
@@ -64,7 +65,12 @@ final class TokenizerService {
             throws RejectedRequestException {
         if (request.hasChat()) {
             GenerateRequest chat = GenerateRequest.newBuilder().setChat(request.getChat()).build();
-            checkSize(chat.getSerializedSize(), "messages");
+            int imageBytes =
+                    request.getChat().getMessagesList().stream()
+                            .flatMap(message -> message.getImagesList().stream())
+                            .mapToInt(ChatImage::getSerializedSize)
+                            .sum();
+            checkSize(chat.getSerializedSize() - imageBytes, "messages");
             return PreparedRequest.prompt(chat, model, now, !request.getWithoutAnswer()).tokens();
         }
         String text = request.getText();

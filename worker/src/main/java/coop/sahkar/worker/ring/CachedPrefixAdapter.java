@@ -6,6 +6,9 @@ import coop.sahkar.proto.v1.OpenSession;
 import coop.sahkar.proto.v1.SharedBeginning;
 import coop.sahkar.worker.stage.CachedPrefix;
 import coop.sahkar.worker.stage.GenerationProfile;
+import coop.sahkar.worker.stage.ImageSpan;
+import coop.sahkar.worker.stage.ImageSpans;
+import coop.sahkar.worker.stage.ImageTile;
 import coop.sahkar.worker.stage.SharedPrefix;
 
 /** Converts the {@link OpenSession} fields that describe what a stage has cached and will hold. */
@@ -42,10 +45,17 @@ final class CachedPrefixAdapter {
                 .setCacheMillis(profile.cacheMillis())
                 .setBackground(profile.background())
                 .addAllCheckpoints(profile.checkpoints());
+        for (ImageSpan span : profile.images().spans()) {
+            wire.addImagesBuilder()
+                    .setFirst(span.first())
+                    .setRows(span.tile().rows())
+                    .setColumns(span.tile().columns())
+                    .setNonCausal(!span.tile().causal());
+        }
     }
 
     /** Reads the fields, clamping them to their limits. */
-    static GenerationProfile readProfile(OpenSession wire, Ticket ticket) {
+    static GenerationProfile readProfile(OpenSession wire, Ticket ticket) throws LinkViolation {
         return new GenerationProfile(
                 clampPositions(wire.getTokens(), ticket),
                 Math.max(0, wire.getCacheMillis()),
@@ -53,7 +63,25 @@ final class CachedPrefixAdapter {
                 wire.getCheckpointsList().stream()
                         .limit(GenerationProfile.MAX_CHECKPOINTS)
                         .sorted()
-                        .toList());
+                        .toList(),
+                readImages(wire));
+    }
+
+    private static ImageSpans readImages(OpenSession wire) throws LinkViolation {
+        try {
+            return new ImageSpans(
+                    wire.getImagesList().stream()
+                            .map(span ->
+                                    new ImageSpan(
+                                            span.getFirst(),
+                                            new ImageTile(
+                                                    span.getRows(),
+                                                    span.getColumns(),
+                                                    !span.getNonCausal())))
+                            .toList());
+        } catch (IllegalArgumentException e) {
+            throw new LinkViolation("invalid image rows: " + e.getMessage());
+        }
     }
 
     private static SharedPrefix sharedPrefix(SharedBeginning wire, Ticket ticket) {

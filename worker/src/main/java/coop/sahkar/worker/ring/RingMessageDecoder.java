@@ -142,7 +142,8 @@ public final class RingMessageDecoder {
     }
 
     /** Admits a session with a valid ticket. Only the tail decrypts its secrets. */
-    private List<Action> admit(OpenSession wire, SealedTicket sealed, String sender) {
+    private List<Action> admit(OpenSession wire, SealedTicket sealed, String sender)
+            throws LinkViolation {
         SamplingMessage sampling = wire.getSampling();
         boolean encrypted = !wire.getTailSecrets().isEmpty();
         TokenKey key = null;

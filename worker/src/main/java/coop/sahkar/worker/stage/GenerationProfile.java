@@ -10,11 +10,17 @@ import java.util.List;
  * @param cacheMillis how long a stage may cache the session if it preempts it
  * @param background whether its rows wait for those of interactive sessions
  * @param checkpoints the lengths at which a hybrid model saves its recurrent state, ascending
+ * @param images the prompt's image rows
  */
 public record GenerationProfile(
-        int tokens, int cacheMillis, boolean background, List<Integer> checkpoints) {
+        int tokens,
+        int cacheMillis,
+        boolean background,
+        List<Integer> checkpoints,
+        ImageSpans images) {
     /** What an older head sends. */
-    public static final GenerationProfile NONE = new GenerationProfile(0, 0, false, List.of());
+    public static final GenerationProfile NONE =
+            new GenerationProfile(0, 0, false, List.of(), ImageSpans.NONE);
 
     /** The most checkpoints that a head names, and that a session keeps. */
     public static final int MAX_CHECKPOINTS = 8;
@@ -25,11 +31,18 @@ public record GenerationProfile(
 
     /** Returns a copy for a later point in the same generation. */
     public GenerationProfile withTokens(int count) {
-        return new GenerationProfile(count, cacheMillis, background, checkpoints);
+        return new GenerationProfile(count, cacheMillis, background, checkpoints, images);
     }
 
-    /** Returns how many rows may be computed after {@code held} before a checkpoint is due. */
-    public int rowsToCheckpoint(int held) {
+    /**
+     * Returns how many rows may be computed after {@code held} before a checkpoint is due, or a
+     * tile starts or ends.
+     */
+    public int rowsToBoundary(int held) {
+        return Math.min(rowsToCheckpoint(held), images.rowsToBoundary(held));
+    }
+
+    private int rowsToCheckpoint(int held) {
         for (int length : checkpoints) {
             if (length > held) {
                 return length - held;

@@ -86,7 +86,7 @@ class HeadGenerationTest {
                         TICKET, Routes.sampling(1), PROMPT, received, 9, text, sink, 1, 0);
         HeadGeneration generation =
                 new HeadGeneration(
-                        reconnected.resumeFrom(new PastTurn(past)),
+                        reconnected.resumeFrom(new PastTurn(past, List.of())),
                         new LetterVocabulary(),
                         4,
                         2,
@@ -98,7 +98,7 @@ class HeadGenerationTest {
         assertThat(sink.tokens).containsExactly(2, 3);
         assertThat(generation.fixedPositions()).isEqualTo(PROMPT.length + 2);
         past[0]++;
-        assertThat(reconnected.resumeFrom(new PastTurn(past))).isEqualTo(reconnected);
+        assertThat(reconnected.resumeFrom(new PastTurn(past, List.of()))).isEqualTo(reconnected);
     }
 
     @Test

@@ -4,7 +4,9 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import com.google.protobuf.ByteString;
 import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.RgbImage;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;
@@ -13,6 +15,7 @@ import coop.sahkar.proto.Tickets;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.Chat;
+import coop.sahkar.proto.v1.ChatImage;
 import coop.sahkar.proto.v1.ChatMessage;
 import coop.sahkar.proto.v1.ExtendedSamplingMessage;
 import coop.sahkar.proto.v1.GenerateRequest;
@@ -26,9 +29,13 @@ import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.head.ByteVocabulary;
 import coop.sahkar.worker.head.GenerationEnd;
 import coop.sahkar.worker.head.GenerationStart;
+import coop.sahkar.worker.head.PromptImages;
 import coop.sahkar.worker.prompt.ChatTemplate;
 import coop.sahkar.worker.ring.Ring;
 import coop.sahkar.worker.ring.RingOptions;
+import coop.sahkar.worker.stage.ImageEncoder;
+import coop.sahkar.worker.stage.ImageSpan;
+import coop.sahkar.worker.stage.ImageTile;
 import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.StageInbox;
 import coop.sahkar.worker.stage.StageMessage;
@@ -40,6 +47,9 @@ import io.grpc.ManagedChannel;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import io.grpc.stub.StreamObserver;
 import java.io.IOException;
+import java.lang.foreign.Arena;
+import java.lang.foreign.MemorySegment;
+import java.lang.foreign.ValueLayout;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.security.KeyPair;
@@ -54,6 +64,8 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.function.UnaryOperator;
+import java.util.stream.IntStream;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -75,6 +87,12 @@ final class HeadServiceTest {
         final BlockingQueue<GenerationStart> started = new LinkedBlockingQueue<>();
         final List<SessionId> cancelled = new CopyOnWriteArrayList<>();
         volatile boolean full;
+        volatile @Nullable ImageEncoder encoder;
+
+        @Override
+        public Optional<ImageEncoder> imageEncoder() {
+            return Optional.ofNullable(encoder);
+        }
 
         @Override
         public Vocabulary vocabulary() {
@@ -101,6 +119,26 @@ final class HeadServiceTest {
         @Override
         public void cancel(SessionId session, int epoch) {
             cancelled.add(session);
+        }
+    }
+
+    /**
+     * Makes one row per pixel of the first line, between brackets; a row is that pixel's red value.
+     */
+    private static final class RedEncoder implements ImageEncoder {
+        @Override
+        public List<Part> tokenize(RgbImage image) {
+            return List.of(
+                    new Text(List.of((int) '[')),
+                    new Rows(new ImageTile(image.width(), 0, true)),
+                    new Text(List.of((int) ']')));
+        }
+
+        @Override
+        public MemorySegment encode(RgbImage image, int tile, Arena arena) {
+            float[] rows = new float[image.width()];
+            IntStream.range(0, rows.length).forEach(i -> rows[i] = image.rgb()[3 * i]);
+            return arena.allocateFrom(ValueLayout.JAVA_FLOAT, rows);
         }
     }
 
@@ -176,6 +214,13 @@ final class HeadServiceTest {
 
     private RunRequest runRequest(
             boolean extendedSampling, UnaryOperator<GenerateRequest.Builder> change) {
+        return runRequest(UnaryOperator.identity(), extendedSampling, change);
+    }
+
+    private RunRequest runRequest(
+            UnaryOperator<Ticket> route,
+            boolean extendedSampling,
+            UnaryOperator<GenerateRequest.Builder> change) {
         Ticket ticket =
                 new Ticket(
                         new SessionId(1, 2),
@@ -190,7 +235,8 @@ final class HeadServiceTest {
                         extendedSampling);
         GenerateRequest.Builder request = GenerateRequest.newBuilder().setRequestId("r1");
         return RunRequest.newBuilder()
-                .setTicket(Tickets.toWire(Tickets.seal(ticket, "k", keys.getPrivate())))
+                .setTicket(
+                        Tickets.toWire(Tickets.seal(route.apply(ticket), "k", keys.getPrivate())))
                 .setRequest(change.apply(request))
                 .build();
     }
@@ -245,6 +291,101 @@ final class HeadServiceTest {
         run(runRequest(r -> r.setChat(Chat.newBuilder().addMessages(message))));
         assertThat(started().prompt())
                 .containsExactly(ByteVocabulary.BEGIN, 'u', 's', 'e', 'r', ':', 'a', ';');
+    }
+
+    private static ChatImage image(int offset, int red) {
+        byte[] rgb = {(byte) red, 0, 0, (byte) (red + 1), 0, 0};
+        return ChatImage.newBuilder()
+                .setOffset(offset)
+                .setPixels(new RgbImage(2, 1, rgb).toWire())
+                .build();
+    }
+
+    private RunRequest withImages(boolean routeTakesImages, ChatImage... images) {
+        ChatMessage.Builder message =
+                ChatMessage.newBuilder()
+                        .setRole("user")
+                        .setContent("éb")
+                        .addAllImages(List.of(images));
+        return runRequest(
+                ticket -> ticket.withImages(routeTakesImages),
+                true,
+                r -> r.setChat(Chat.newBuilder().addMessages(message)));
+    }
+
+    @Test
+    void imagesBecomeRowsAtTheirOffsets() throws Exception {
+        model.encoder = new RedEncoder();
+        Events events = run(withImages(true, image(0, 7), image(2, 9)));
+
+        GenerationStart start = started();
+        assertThat(start.prompt())
+                .containsExactly(
+                        ByteVocabulary.BEGIN,
+                        'u',
+                        's',
+                        'e',
+                        'r',
+                        ':',
+                        '[',
+                        0,
+                        0,
+                        ']',
+                        0xc3,
+                        0xa9,
+                        '[',
+                        0,
+                        0,
+                        ']',
+                        'b',
+                        ';');
+        List<PromptImages.Tile> tiles = start.images().tiles();
+        assertThat(tiles).extracting(tile -> tile.span().first()).containsExactly(7, 13);
+        assertThat(tiles.getFirst().digest()).isNotEqualTo(tiles.getLast().digest());
+        await().until(() -> !events.received.isEmpty());
+        assertThat(events.received.getFirst().getStarted().getPromptTokens()).isEqualTo(18);
+        start.discard();
+    }
+
+    @Test
+    void tilesAreEncodedFromACopyOfThePixels() {
+        TileEncoder encoder =
+                new TileEncoder(
+                        Map.of(
+                                "a",
+                                image(0, 7).getPixels(),
+                                "b",
+                                image(0, 9).getPixels().toBuilder().setWidth(3).build()),
+                        new RedEncoder(),
+                        Runnable::run);
+        ImageSpan span = new ImageSpan(0, new ImageTile(2, 0, true));
+
+        PromptImages.Rows rows = encoder.encode(new PromptImages.Tile(span, "a", 0)).join();
+        assertThat(rows.floats().toArray(ValueLayout.JAVA_FLOAT)).containsExactly(7, 8);
+        rows.release().run();
+        assertThat(rows.floats().scope().isAlive()).isFalse();
+        assertThat(encoder.encode(new PromptImages.Tile(span, "b", 0)).exceptionNow())
+                .hasMessageContaining("do not match the image's size");
+        encoder.close();
+    }
+
+    @Test
+    void imagesThatTheRouteCannotTakeAreRefused() {
+        assertThat(refusal(withImages(true, image(0, 7))).message()).contains("cannot read images");
+        model.encoder = new RedEncoder();
+        assertThat(refusal(withImages(false, image(0, 7))).message()).contains("upgrade it");
+        assertThat(
+                        refusal(
+                                        withImages(
+                                                true,
+                                                image(0, 7).toBuilder()
+                                                        .setFile(ByteString.copyFromUtf8("GIF"))
+                                                        .build()))
+                                .message())
+                .contains("upgrade it");
+        assertThat(refusal(withImages(true, image(2, 7), image(0, 7))).message())
+                .contains("must ascend");
+        assertThat(refusal(withImages(true, image(4, 7))).message()).contains("must ascend");
     }
 
     @Test

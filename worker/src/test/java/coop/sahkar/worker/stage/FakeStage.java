@@ -1,7 +1,11 @@
 package coop.sahkar.worker.stage;
 
+import static org.assertj.core.api.Assertions.assertThat;
+
 import coop.sahkar.proto.Span;
 import coop.sahkar.worker.warmup.ArithmeticStage;
+import java.lang.foreign.ValueLayout;
+import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /** A stage of a six-layer model that can be made to fail and records which thread closed it. */
@@ -12,6 +16,12 @@ public final class FakeStage extends ArithmeticStage {
     private @Nullable String refusal;
     public long bytesPerPosition = Long.BYTES;
     public boolean failsRestore;
+
+    /**
+     * Where every sequence has image rows. Each row is one float, which the head takes for a token.
+     */
+    public ImageSpans images = ImageSpans.NONE;
+
     public volatile @Nullable Runnable beforeCompute;
     public volatile @Nullable Thread closedBy;
 
@@ -44,7 +54,34 @@ public final class FakeStage extends ArithmeticStage {
             refusal = null;
             throw new StageException(reason);
         }
+        checkImageRows(rows);
         super.compute(rows);
+    }
+
+    private void checkImageRows(BatchInput rows) {
+        ImageSpan image = rows.image();
+        for (int row = 0; row < rows.count(); row++) {
+            if (!Objects.equals(images.at(rows.position[row]), image)) {
+                throw new AssertionError(
+                        "position " + rows.position[row] + " is in a batch of " + image);
+            }
+            if (image != null) {
+                assertThat(rows.sequence[row]).isEqualTo(rows.sequence[0]);
+                if (shape().isHead()) {
+                    rows.token[row] =
+                            (int) rows.imageRows().getAtIndex(ValueLayout.JAVA_FLOAT, row);
+                }
+            }
+        }
+        if (image != null && !image.tile().causal()) {
+            assertThat(rows.count()).isEqualTo(image.tile().rows());
+        }
+    }
+
+    @Override
+    public int truncate(int sequence, int position) {
+        boolean cuts = position < cells(sequence) && !recurrent();
+        return super.truncate(sequence, cuts ? images.separablePrefix(position) : position);
     }
 
     @Override

@@ -22,7 +22,7 @@ import java.util.Set;
  * each in the order in which sessions became ready. Short prompts go before long ones and before
  * embeddings, and a {@link PrefillPacer} shrinks or spaces chunks while sessions are decoding. A
  * {@link Stage#recurrent} stage alternates between prefill, one chunk at a time, and either decode
- * rows or one session's drafts.
+ * rows or one session's drafts. The rows of an image share a batch with no others.
  */
 public final class BatchScheduler {
     /** A prompt with at most this many rows left is short; in a long context, with one chunk. */
@@ -107,7 +107,7 @@ public final class BatchScheduler {
         boolean prefillsNow = prefillPending && (nextDecode == null || !lastWasPrefill);
         if (!recurrent) {
             // A few decode rows would add a whole attention tile to a chunk in a long context.
-            if (!(prefillsNow && longContext)) {
+            if (!(prefillsNow && (longContext || prompts.getFirst().isAtImage()))) {
                 pickDecodes(slices, all, stages, prefillsNow, nowNanos);
             }
             // Decode rows that have waited for a chunk do not wait for another in their own batch.
@@ -129,7 +129,7 @@ public final class BatchScheduler {
         lastWasPrefill = prefillsNow;
         lastHadLongContext = prefillsNow && longContext;
         slices.forEach(slice -> ready.add(slice.session()));
-        if (!recurrent) {
+        if (!recurrent && rows.image() == null) {
             List.copyOf(ready).forEach(session -> pickDrafts(session, slices, drafts));
         }
         return new ScheduledBatch(rows, slices, drafts);
@@ -217,7 +217,9 @@ public final class BatchScheduler {
         for (StageSession session : queue) {
             if (remaining <= 0
                     || capacity - remaining >= enough
-                    || hasLongContext(session) != longContext) {
+                    || hasLongContext(session) != longContext
+                    || rows.image() != null
+                    || (session.isAtImage() && rows.count() > 0)) {
                 return;
             }
             int weight = isShort(session) ? 1 : -SHORT_ROWS_PER_LONG_ROW;

@@ -16,6 +16,7 @@ import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.CachedPrefix;
 import coop.sahkar.worker.stage.FrameSlicer;
 import coop.sahkar.worker.stage.GenerationProfile;
+import coop.sahkar.worker.stage.ImageSpan;
 import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.SequencePool;
 import coop.sahkar.worker.stage.Stage;
@@ -161,8 +162,17 @@ public final class StageSession {
 
     /** Makes this the head's session for a generation. */
     public void attachGeneration(HeadGeneration generation) {
+        detachGeneration();
         this.generation = generation;
         this.pastTurn = null;
+    }
+
+    /** Queued rows refer to a generation's images, which therefore outlive its end. */
+    private void detachGeneration() {
+        if (generation != null) {
+            generation.images().close();
+            generation = null;
+        }
     }
 
     /** Returns the tokens of the current or most recent generation. Head only. */
@@ -215,7 +225,7 @@ public final class StageSession {
         dropDrafts();
         tokens.closeSampler();
         pastTurn = pastTurn();
-        generation = null;
+        detachGeneration();
         requestedFrom = FrameRules.NO_REQUEST;
         if (log != null) {
             log.setIdle(true);
@@ -453,13 +463,26 @@ public final class StageSession {
         return end;
     }
 
+    /** Returns the queued rows; none while the rest of a non-causal image is yet to arrive. */
     public int waitingRows() {
-        return end - held;
+        ImageSpan image = profile.images().at(held);
+        return image != null && !image.tile().causal() && end < image.end() ? 0 : end - held;
+    }
+
+    /** True if the next row to compute belongs to an image. */
+    public boolean isAtImage() {
+        return profile.images().at(held) != null;
+    }
+
+    /** True if an image of the prompt has not been computed yet. */
+    public boolean isAwaitingImage() {
+        return profile.images().next(held) != null;
     }
 
     /** True if the queue holds exactly one row that requests a token, plus any draft tokens. */
     public boolean isDecoding() {
         return end > held
+                && !isAtImage()
                 && waiting.first().wantToken()
                 && end - held == 1 + waiting.first().drafts();
     }
@@ -563,12 +586,16 @@ public final class StageSession {
     /**
      * Adds up to {@code maxRows} rows of the first queued frame, which must exist, to a batch.
      * Later frames wait for the next batch, so that a prompt's chunks are pipelined through the
-     * route.
+     * route. The rows are either text, or of one tile, which must start the batch.
      */
     public BatchSlice fill(BatchInput rows, int width, int maxRows) {
+        ImageSpan image = profile.images().at(held);
+        if (image != null) {
+            return fillImage(image, rows, width, maxRows);
+        }
         int row = rows.count();
         long arrived = waiting.firstArrivedNanos();
-        int limit = Math.min(maxRows, profile.rowsToCheckpoint(held));
+        int limit = Math.min(maxRows, profile.rowsToBoundary(held));
         Frame frame = waiting.first();
         if (frame.drafts() > 0 && frame.endPosition() - held > limit) {
             dropWaiting(frame.confirmedEnd()); // draft tokens are not worth a separate batch
@@ -594,6 +621,32 @@ public final class StageSession {
                 from == 0 ? frame.acceptedDrafts() : new int[0],
                 arrived,
                 frame.computedMicros());
+    }
+
+    /** A non-causal tile is taken whole, even if a replay has cut it into several frames. */
+    private BatchSlice fillImage(ImageSpan image, BatchInput rows, int width, int maxRows) {
+        long arrived = waiting.firstArrivedNanos();
+        int limit =
+                image.tile().causal()
+                        ? Math.min(
+                                Math.min(maxRows, profile.rowsToBoundary(held)),
+                                waiting.first().endPosition() - held)
+                        : Math.min(image.end() - held, rows.capacity());
+        while (rows.count() < limit) {
+            Frame frame = waiting.first();
+            int from = held + rows.count() - frame.firstPosition();
+            int count = Math.min(frame.tokens().length - from, limit - rows.count());
+            copyRows(frame, from, count, 0, rows, width);
+            if (from + count == frame.tokens().length) {
+                waiting.removeFirst();
+            }
+        }
+        rows.markImage(image);
+        if (generation != null) {
+            rows.setImageRows(generation.images().rows(image, held, limit));
+        }
+        return new BatchSlice(
+                this, 0, held, Arrays.copyOf(rows.token, limit), false, 0, new int[0], arrived, 0);
     }
 
     /** Records that the positions below {@code position} have been computed, here or elsewhere. */
@@ -642,6 +695,9 @@ public final class StageSession {
         dropWaiting(0);
         held = 0;
         end = 0;
+        if (generation != null) {
+            generation.images().close();
+        }
         kv.close();
         tokens.closeSampler();
         if (log != null) {
