@@ -140,6 +140,21 @@ public interface Stage extends AutoCloseable {
      */
     @Nullable OffloadedKv importKv(int positions, List<ByteBuffer> chunks);
 
+    /** True for a tail that has its model's multi-token prediction block. */
+    default boolean hasMtp() {
+        return false;
+    }
+
+    /**
+     * Predicts the tokens after one that was sampled from a row of the last {@link #compute}.
+     * Changes no sequence, and keeps that batch's logits valid.
+     *
+     * @return at most {@code count} tokens; none without {@link #hasMtp}, or if the block fails
+     */
+    default MtpDrafts predict(int row, int token, int count) {
+        return MtpDrafts.NONE;
+    }
+
     /** Creates a sampler over this stage's vocabulary. Tail only. */
     TokenSampler newSampler(Sampling sampling);
 
