@@ -40,6 +40,15 @@ public record RgbImage(int width, int height, byte[] rgb) {
     }
 
     /**
+     * Returns a black image.
+     *
+     * @throws IllegalArgumentException if it would be empty or too large
+     */
+    public static RgbImage blank(int width, int height) {
+        return new RgbImage(width, height, new byte[byteCount(width, height)]);
+    }
+
+    /**
      * Decompresses an image.
      *
      * @throws IllegalArgumentException if the data is damaged or does not match the dimensions

@@ -178,7 +178,10 @@ final class ChatImages {
         }
     }
 
-    /** An agent's screenshots have one size, so only one of them is preprocessed in each turn. */
+    /**
+     * An agent's screenshots have one size, and the parts depend on nothing else. A request to
+     * count tokens has no pixels.
+     */
     private static List<ImageEncoder.Part> parts(
             ImagePixels image,
             ImageEncoder encoder,
@@ -188,7 +191,7 @@ final class ChatImages {
         List<ImageEncoder.Part> parts = partsBySize.get(size);
         if (parts == null) {
             try {
-                parts = encoder.tokenize(RgbImage.fromWire(image));
+                parts = encoder.tokenize(RgbImage.blank(image.getWidth(), image.getHeight()));
             } catch (StageException | IllegalArgumentException e) {
                 throw rejected(
                         "The model cannot read an image of %d × %d pixels: %s"
