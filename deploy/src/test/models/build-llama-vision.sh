@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Prints a folder with llama.cpp v1.0 and its libmtmd as shared libraries, as in its makers' release archives, with only
-# a CPU backend. With --server, it also has llama-server. Builds them once, in the user's cache.
-# Needs pip, cmake, ninja and g++.
+# a CPU backend. It also has complete-image, the tests' reference, and with --server, llama-server.
+# Builds them once, in the user's cache. Needs pip, cmake, ninja and g++.
 set -euo pipefail
 
 # This source archive contains llama.cpp v1.0.
@@ -18,6 +18,7 @@ case $* in
         exit 2
         ;;
 esac
+reference=$(cd "$(dirname "$0")" && pwd)/complete-image.cpp
 folder=${XDG_CACHE_HOME:-$HOME/.cache}/sahkar/llama-vision/${SHA256:0:12}
 
 fetch() {
@@ -45,6 +46,10 @@ build() {
         -DGGML_OPENMP=OFF -DGGML_CCACHE=OFF -DLLAMA_BUILD_TESTS=OFF -DLLAMA_BUILD_EXAMPLES=OFF -DLLAMA_BUILD_APP=OFF \
         -DLLAMA_USE_PREBUILT_UI=OFF -DLLAMA_OPENSSL=OFF -DLLAMA_ALL_WARNINGS=OFF
     cmake --build build --parallel "${CMAKE_BUILD_PARALLEL_LEVEL:-$(nproc)}" --target "${targets[@]}"
+    # shellcheck disable=SC2016 # for the linker
+    g++ -std=c++17 -Wno-deprecated-declarations -Illama.cpp/{include,ggml/include,tools/mtmd} "$reference" -o build/complete-image \
+        -Lbuild/bin -lmtmd -lllama -lggml -lggml-base -Wl,-rpath,'$ORIGIN'
+    mv build/complete-image build/bin
 }
 
 mkdir -p "$folder"
