@@ -95,7 +95,8 @@ class ProjectorIT {
             RgbImage wide = noise(192, 96, 1);
             List<ImageTile> tiles = tiles(projector, wide);
             switch (type) {
-                case IDEFICS3 -> assertThat(tiles).hasSize(3).containsOnly(new ImageTile(16, 0, true));
+                case IDEFICS3 ->
+                        assertThat(tiles).hasSize(3).containsOnly(new ImageTile(16, 0, true));
                 case GEMMA3 -> assertThat(tiles).containsExactly(new ImageTile(256, 0, false));
                 case QWEN3VL -> {
                     assertThat(tiles).containsExactly(new ImageTile(18, 6, true));
@@ -126,7 +127,8 @@ class ProjectorIT {
             }
             for (RgbImage image : List.of(noise(2000, 1, 1), noise(1, 2_000_000, 1))) {
                 assertThatThrownBy(() -> projector.tokenize(image)).hasMessageContaining("crop it");
-                assertThatThrownBy(() -> encode(projector, image, 0)).hasMessageContaining("crop it");
+                assertThatThrownBy(() -> encode(projector, image, 0))
+                        .hasMessageContaining("crop it");
             }
         }
 
@@ -147,16 +149,19 @@ class ProjectorIT {
             projector.close();
 
             assertThatThrownBy(loop::get).hasMessageContaining("was unloaded");
-            assertThatThrownBy(() -> projector.tokenize(image)).hasMessageContaining("was unloaded");
+            assertThatThrownBy(() -> projector.tokenize(image))
+                    .hasMessageContaining("was unloaded");
         }
 
         private static void wrongFilesAreRefused(LlamaLibrary library, Path scratch)
                 throws Exception {
-            Path plain = RandomVisionModel.IDEFICS3.writeWithoutImageTokens(scratch.resolve("plain"));
+            Path plain =
+                    RandomVisionModel.IDEFICS3.writeWithoutImageTokens(scratch.resolve("plain"));
             Path own = RandomVisionModel.projectorOf(RandomVisionModel.IDEFICS3.write(scratch));
             Path wider = RandomVisionModel.projectorOf(RandomVisionModel.QWEN3VL.write(scratch));
             byte[] bytes = Files.readAllBytes(own);
-            Path truncated = Files.write(scratch.resolve("half"), Arrays.copyOf(bytes, bytes.length / 2));
+            Path truncated =
+                    Files.write(scratch.resolve("half"), Arrays.copyOf(bytes, bytes.length / 2));
             try (LlamaModel model = LlamaModel.load(library, plain, 0)) {
                 assertRefused(model, own, "vocabulary lacks its image tokens");
                 assertRefused(model, wider, "mismatch between text model");

@@ -18,6 +18,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
+import java.util.Locale;
 import java.util.Random;
 import java.util.stream.LongStream;
 
@@ -33,25 +34,34 @@ enum RandomVisionModel {
     QWEN3VL(Architecture.QWEN3VL, "qwen3vl_merger");
 
     /** Replace the last words of the vocabulary. */
-    static final List<String> IMAGE_TOKENS =
+    private static final List<String> IMAGE_TOKENS =
             List.of("\n\n", "<fake_token_around_image>", "<global-img>");
 
-    static final String TEMPLATE =
+    private static final String TEMPLATE =
             "{% for m in messages %}{{ m['role'] }}: {{ m['content'] }};{% endfor %}assistant:";
 
     private static final int CONTEXT = 4096;
-    private static final int LAYERS = 12;
+    private static final int LAYERS = 18;
     private static final int WIDTH = 32;
     private static final int PATCH = 16;
     private static final int DEEPSTACK_LAYERS = 3;
 
+    @SuppressWarnings("ImmutableEnumChecker") // A record of values.
     private final RandomModel text;
+
     private final String projectorType;
 
     RandomVisionModel(Architecture architecture, String projectorType) {
         // A tied output matrix would repeat the last token, whatever the image.
-        text = RandomModel.small(architecture, TensorType.F16, 1).withBlocks(LAYERS).withTied(false);
+        text =
+                RandomModel.small(architecture, TensorType.F16, 1)
+                        .withBlocks(LAYERS)
+                        .withTied(false);
         this.projectorType = projectorType;
+    }
+
+    String modelId() {
+        return name().toLowerCase(Locale.ROOT);
     }
 
     /** The projector that {@link #write} puts beside a model. */
@@ -61,9 +71,9 @@ enum RandomVisionModel {
 
     /** Writes the model and its projector into a new subfolder, and returns the model. */
     Path write(Path parent) throws IOException {
-        Path folder = Files.createDirectories(parent.resolve(projectorType));
-        Path plain = writeWithoutImageTokens(parent.resolve(projectorType + "-plain.gguf"));
-        Path model = folder.resolve(projectorType + ".gguf");
+        Path folder = Files.createDirectories(parent.resolve(modelId()));
+        Path plain = writeWithoutImageTokens(parent.resolve(modelId() + ".plain"));
+        Path model = folder.resolve(modelId() + ".gguf");
         try (GgufFile file = GgufFile.open(plain)) {
             List<MetadataValue> tokens =
                     new ArrayList<>(
@@ -116,7 +126,7 @@ enum RandomVisionModel {
                         .u32("clip.vision.projection_dim", text.width())
                         .u32("clip.vision.projector.scale_factor", 2)
                         .u32("clip.vision.image_size", imageSize)
-                        .u32("clip.vision.preproc_image_size", 2 * imageSize)
+                        .u32("clip.vision.preproc_image_size", 2L * imageSize)
                         .u32("clip.vision.patch_size", PATCH)
                         .u32("clip.vision.embedding_length", WIDTH)
                         .u32("clip.vision.feed_forward_length", 2 * WIDTH)
