@@ -74,7 +74,7 @@ public final class LlamaProjector implements ImageEncoder, AutoCloseable {
         this.mtmd = mtmd;
         this.model = model;
         this.file = file;
-        width = mtmd.inputWidth(model.handle());
+        width = model.inputWidth();
         try (Arena arena = Arena.ofConfined()) {
             Struct params =
                     mtmd.defaults(arena)

@@ -87,7 +87,6 @@ final class MtmdBindings {
     private final MethodHandle defaults;
     private final MethodHandle init;
     private final MethodHandle free;
-    private final MethodHandle inputWidth;
     private final MethodHandle supportsVision;
     private final MethodHandle nonCausal;
     private final MethodHandle mrope;
@@ -107,8 +106,7 @@ final class MtmdBindings {
     private final MethodHandle encode;
     private final MethodHandle output;
 
-    private MtmdBindings(Symbols llama, Symbols mtmd) {
-        inputWidth = llama.of("llama_model_n_embd_inp", JAVA_INT, ADDRESS);
+    private MtmdBindings(Symbols mtmd) {
         defaults = mtmd.of("mtmd_context_params_default", PARAMS);
         init = mtmd.of("mtmd_init_from_file", ADDRESS, ADDRESS, ADDRESS, PARAMS);
         free = mtmd.ofVoid("mtmd_free", ADDRESS);
@@ -154,7 +152,7 @@ final class MtmdBindings {
         try {
             Symbols mtmd =
                     new Symbols(SymbolLookup.libraryLookup(file, Arena.global()), file.toString());
-            MtmdBindings bindings = new MtmdBindings(llama, mtmd);
+            MtmdBindings bindings = new MtmdBindings(mtmd);
             if (!bindings.hasExpectedDefaults()) {
                 throw unavailable(file + " is another build");
             }
@@ -223,11 +221,6 @@ final class MtmdBindings {
 
     void free(MemorySegment context) {
         release(free, context);
-    }
-
-    /** Floats per input row of a text model; more than its width with DeepStack. */
-    int inputWidth(MemorySegment model) {
-        return call(() -> (int) inputWidth.invokeExact(model));
     }
 
     boolean supportsVision(MemorySegment context) {

@@ -21,6 +21,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
 import org.slf4j.Logger;
@@ -308,6 +309,25 @@ public final class GpuAllocator {
                                         + " on "
                                         + share.card().name())
                         .collect(Collectors.joining(", ", " (", ")"));
+    }
+
+    /**
+     * Reserves GPU memory for the projector of a loaded head, until {@link #releaseProjector}. Its
+     * host memory stays reserved, since it may yet have to run on the CPU.
+     *
+     * @return empty if the head uses no GPU, or its layers have left no room
+     */
+    synchronized Optional<Gpu> allocateProjector(GpuPlan head, long bytes) throws StageException {
+        if (!isUsable() || reservedGpuBytes + bytes > maxGpuBytes) {
+            return Optional.empty();
+        }
+        Optional<Gpu> gpu = head.projectorGpu(budgets(chosenCards(), Long.MAX_VALUE), bytes);
+        reservedGpuBytes += gpu.isPresent() ? bytes : 0;
+        return gpu;
+    }
+
+    synchronized void releaseProjector(long bytes) {
+        reservedGpuBytes -= bytes;
     }
 
     /** Releases the memory of an unloaded shard. */

@@ -30,6 +30,22 @@ record GpuPlan(WeightPlacement weights, int rows, long gpuBytes, long hostBytes)
     private static final double OVERFILL_STEP = 1.1;
     private static final Pattern EXPERTS = Pattern.compile("\\." + WeightPlacement.EXPERT_TENSOR);
 
+    /**
+     * Places a head's projector on one of the GPUs that this plan uses; empty if none has room.
+     *
+     * @param cards the memory that is left after this plan's weights are loaded
+     */
+    Optional<Gpu> projectorGpu(List<Budget> cards, long bytes) {
+        return cards.stream()
+                .filter(budget -> budget.bytes() >= bytes)
+                .map(Budget::card)
+                .filter(card ->
+                        weights.gpuLayers() > 0
+                                && weights.shares().stream()
+                                        .anyMatch(share -> share.card().name().equals(card.name())))
+                .findFirst();
+    }
+
     /** The memory that a plan may use on one card. */
     record Budget(Gpu card, long bytes) {}
 

@@ -7,8 +7,10 @@ import java.util.Optional;
 import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.ModelFootprint;
+import coop.sahkar.proto.memory.ProjectorProfile;
 import coop.sahkar.worker.encoder.Encoder;
 import coop.sahkar.worker.engine.StageWarmup;
+import coop.sahkar.worker.llama.Gpu;
 import coop.sahkar.worker.llama.LlamaEncoder;
 import coop.sahkar.worker.llama.LlamaLibrary;
 import coop.sahkar.worker.llama.LlamaModel;
@@ -32,16 +34,23 @@ public final class LlamaLoader implements StageLoader {
         this.gpus = gpus;
     }
 
-    private static final class Model implements Loaded {
+    private final class Model implements Loaded {
         private final LlamaModel model;
         private final LoadedStage stage;
-        private final Runnable releaseMemory;
+        private final GpuPlan allocation;
+        private final ProjectorProfile projectorProfile;
+        private volatile long projectorGpuBytes;
         private volatile @Nullable LlamaProjector projector;
 
-        Model(LlamaModel model, LoadedStage stage, Runnable releaseMemory) {
+        Model(
+                LlamaModel model,
+                LoadedStage stage,
+                GpuPlan allocation,
+                ProjectorProfile projectorProfile) {
             this.model = model;
             this.stage = stage;
-            this.releaseMemory = releaseMemory;
+            this.allocation = allocation;
+            this.projectorProfile = projectorProfile;
         }
 
         @Override
@@ -51,7 +60,10 @@ public final class LlamaLoader implements StageLoader {
 
         @Override
         public void loadProjector(Path file, int threads) throws StageException {
-            projector = LlamaProjector.open(model, file, threads, null);
+            long bytes = projectorProfile.fileBytes() + projectorProfile.bufferBytes();
+            Gpu gpu = gpus.allocateProjector(allocation, bytes).orElse(null);
+            projectorGpuBytes = gpu == null ? 0 : bytes;
+            projector = LlamaProjector.open(model, file, threads, gpu);
         }
 
         @Override
@@ -63,7 +75,8 @@ public final class LlamaLoader implements StageLoader {
         public void close() {
             Optional.ofNullable(projector).ifPresent(LlamaProjector::close);
             model.close();
-            releaseMemory.run();
+            gpus.releaseProjector(projectorGpuBytes);
+            gpus.release(allocation);
         }
     }
 
@@ -81,8 +94,7 @@ public final class LlamaLoader implements StageLoader {
                 span,
                 footprint,
                 options,
-                (model, allocation) ->
-                        openStage(model, span, footprint.blockCount(), options, allocation));
+                (model, allocation) -> openStage(model, span, footprint, options, allocation));
     }
 
     @Override
@@ -135,8 +147,13 @@ public final class LlamaLoader implements StageLoader {
     }
 
     private Loaded openStage(
-            LlamaModel model, Span span, int blockCount, StageOptions options, GpuPlan allocation)
+            LlamaModel model,
+            Span span,
+            ModelFootprint footprint,
+            StageOptions options,
+            GpuPlan allocation)
             throws StageException {
+        int blockCount = footprint.blockCount();
         // A draft model keeps its smaller batches.
         boolean widen = options.maxRows() == ShardBuffers.MAX_ROWS;
         LlamaStage opened =
@@ -147,7 +164,7 @@ public final class LlamaLoader implements StageLoader {
             LoadedStage stage =
                     new LoadedStage(opened, needsVocabulary ? model.vocabulary() : null);
             StageWarmup.warmUp(stage);
-            return new Model(model, stage, () -> gpus.release(allocation));
+            return new Model(model, stage, allocation, footprint.profile().projector());
         } catch (RuntimeException | Error e) {
             opened.close();
             throw e;

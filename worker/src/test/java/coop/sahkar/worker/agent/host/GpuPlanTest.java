@@ -63,6 +63,15 @@ class GpuPlanTest {
     }
 
     @Test
+    void aProjectorGoesOnlyToAGpuOfItsHeadThatHasRoom() {
+        GpuPlan head = shard(WHOLE, 0).fit(cards(AMPLE), AMPLE);
+
+        assertThat(head.projectorGpu(cards(MB), MB).map(Gpu::name)).contains("CUDA0");
+        assertThat(head.projectorGpu(cards(MB - 1, AMPLE), MB)).isEmpty();
+        assertThat(shard(WHOLE, 0).onCpu().projectorGpu(cards(AMPLE), MB)).isEmpty();
+    }
+
+    @Test
     void aDenseModelOffloadsWholeLayers() {
         assertThat(withoutShares(shard(WHOLE, 0).fit(cards(7_000 * MB), AMPLE).weights()))
                 .isEqualTo(new WeightPlacement(13 + 1, 0, true));
