@@ -3,10 +3,13 @@ package coop.sahkar.proto;
 /** The llama.cpp releases whose model loaders are supported, oldest first. */
 @Internal
 public enum LlamaRelease {
-    /** The release bundled with the worker. */
+    /** The fallback that is part of the worker's jar. */
     B4916("b4916"),
     /** The release of autumn 2026, which a donor can configure the worker to use. */
-    V0_5("v0.5");
+    V0_5("v0.5"),
+
+    /** The release that the build bundles. */
+    V0_9("v0.9");
 
     private final String title;
 

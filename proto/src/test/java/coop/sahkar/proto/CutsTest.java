@@ -3,6 +3,9 @@ package coop.sahkar.proto;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import java.util.List;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
 class CutsTest {
@@ -45,5 +48,17 @@ class CutsTest {
     void refusesAGrainLargerThanTheModel() {
         assertThatThrownBy(() -> new Cuts(5, 6)).hasMessage("5 blocks cannot be cut by 6");
         assertThatThrownBy(() -> new Cuts(5, 0)).hasMessageContaining("cut by 0");
+    }
+
+    @Test
+    void irregularUnitsStartAtTheGivenBlocks() {
+        Cuts cuts = new Cuts(10, List.of(0, 3, 4));
+
+        assertThat(cuts.span(1, 3)).isEqualTo(new Span(3, 10));
+        assertThat(cuts.allow(new Span(3, 4))).isTrue();
+        assertThat(cuts.allow(new Span(4, 7))).isFalse();
+        assertThat(IntStream.of(0, 2, 3, 9, 10).map(cuts::unitOf)).containsExactly(0, 0, 1, 2, 3);
+        assertThat(Stream.of(List.of(1, 3), List.of(0, 3, 3), List.of(0, 10), List.<Integer>of()))
+                .noneMatch(starts -> Cuts.isValid(10, starts));
     }
 }

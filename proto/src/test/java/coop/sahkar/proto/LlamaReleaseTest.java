@@ -14,8 +14,8 @@ class LlamaReleaseTest {
 
     @Test
     void treatsAnUnknownReleaseAsTheNewest() {
-        assertThat(LlamaRelease.named("llama.cpp v0.9")).isEqualTo(LlamaRelease.V0_5);
+        assertThat(LlamaRelease.named("llama.cpp v1.0")).isEqualTo(LlamaRelease.V0_9);
         assertThat(LlamaRelease.named("llama.cpp v0.9").atLeast(LlamaRelease.B4916)).isTrue();
-        assertThat(LlamaRelease.B4916.atLeast(LlamaRelease.V0_5)).isFalse();
+        assertThat(LlamaRelease.B4916.atLeast(LlamaRelease.V0_9)).isFalse();
     }
 }

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.capacity;
 
+import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.proto.Cuts;
@@ -52,6 +53,10 @@ public record ModelSize(long neededBytes, long unitBytes, long tokenBytes) {
     /** Returns the sizes of a published model. */
     public static ModelSize of(ModelRecord model) {
         ModelManifest manifest = model.manifest();
-        return of(model.footprint(), manifest.preferredCuts(), manifest.contextLength(), 1);
+        return of(
+                model.footprint(),
+                manifest.preferredCuts(FeatureLevel.SUPPORTED),
+                manifest.contextLength(),
+                1);
     }
 }

@@ -67,6 +67,7 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
     private ByteString tailKey = ByteString.EMPTY;
     private boolean flashAttention;
     private boolean encoders;
+    private boolean v09Models;
     private boolean imageRows;
     private boolean imageEncoder;
     private PoolNotice sentNotice = PoolNotice.getDefaultInstance();
@@ -157,6 +158,7 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
             tailKey = hello.getTailKey();
             flashAttention = hello.getFlashAttention();
             encoders = hello.getEncoders();
+            v09Models = hello.getV09Models();
             imageRows = hello.getImageRows();
             imageEncoder = hello.getImageEncoder();
             instance = hello.getInstance();
@@ -466,6 +468,7 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
                 encoders,
                 imageRows,
                 imageEncoder,
+                v09Models,
                 unloadIdleSeconds);
     }
 }

@@ -10,6 +10,7 @@ package coop.sahkar.coordinator.liveness;
  * @param encoders whether it can serve encoder models
  * @param imageRows whether its stages compute the rows of images
  * @param imageEncoder whether its heads can load a projector
+ * @param v09Models whether it can serve the architectures that need llama.cpp v0.9
  * @param unloadIdleSeconds how long its donor lets an idle model hold memory; 0 for no limit
  */
 public record WorkerTraits(
@@ -19,6 +20,7 @@ public record WorkerTraits(
         boolean encoders,
         boolean imageRows,
         boolean imageEncoder,
+        boolean v09Models,
         int unloadIdleSeconds) {
 
     /** A worker of an older release. */
@@ -33,6 +35,6 @@ public record WorkerTraits(
             boolean stopsSoon,
             boolean growingReservations,
             boolean encoders) {
-        this(flashAttention, stopsSoon, growingReservations, encoders, false, false, 0);
+        this(flashAttention, stopsSoon, growingReservations, encoders, false, false, false, 0);
     }
 }

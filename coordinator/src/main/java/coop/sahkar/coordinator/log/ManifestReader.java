@@ -4,6 +4,7 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import coop.sahkar.coordinator.state.Encoded;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.rules.ManifestRules;
+import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.memory.MemoryProfile;
@@ -66,6 +67,9 @@ public final class ManifestReader {
                 m.getVocabulary(),
                 m.getContextLength(),
                 m.getGrain(),
+                Cuts.isValid(m.getBlockCount(), m.getSplitPointsList())
+                        ? m.getSplitPointsList()
+                        : List.of(),
                 LlamaRelease.named(m.getOldestLlama()),
                 m.getFileBytes(),
                 m.getKvBytesPerPositionPerBlock(),

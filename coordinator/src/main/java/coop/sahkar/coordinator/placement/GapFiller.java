@@ -97,15 +97,15 @@ final class GapFiller {
         byAvailableMemory.sort(
                 Comparator.comparingLong((WorkerAllocation l) -> -availableBytes(l))
                         .thenComparingInt(WorkerAllocation::index));
-        int unit = gap.first() / cuts.grain();
-        int end = gap.isTail(cuts.blockCount()) ? cuts.units() : gap.end() / cuts.grain();
+        int unit = cuts.unitOf(gap.first());
+        int end = cuts.unitOf(gap.end());
         for (WorkerAllocation worker : byAvailableMemory) {
             Span part = hasConflictingShard(worker) ? null : longestFittingSpan(worker, unit, end);
             if (part == null) {
                 continue;
             }
             if (assign(worker, part)) {
-                unit += Math.max(1, part.length() / cuts.grain());
+                unit = cuts.unitOf(part.end());
                 if (part.isTail(cuts.blockCount()) || unit >= end) {
                     return true;
                 }

@@ -39,8 +39,8 @@ final class GapFinder {
         cost[0] = 0;
         for (int unit = 0; unit < cuts.units(); unit++) {
             for (Span span : model.spans()) {
-                if (span.first() == blockOf(unit)) {
-                    relax(unit, unitOf(span.end()), 0, true);
+                if (span.first() == cuts.blockOf(unit)) {
+                    relax(unit, cuts.unitOf(span.end()), 0, true);
                 }
             }
             for (int end = unit + 1; end <= cuts.units(); end++) {
@@ -63,13 +63,5 @@ final class GapFinder {
             predecessor[end] = unit;
             assigned[end] = isAssigned;
         }
-    }
-
-    private int blockOf(int unit) {
-        return unit * cuts.grain();
-    }
-
-    private int unitOf(int block) {
-        return block == cuts.blockCount() ? cuts.units() : block / cuts.grain();
     }
 }

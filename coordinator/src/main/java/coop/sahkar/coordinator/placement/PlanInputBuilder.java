@@ -175,7 +175,7 @@ final class PlanInputBuilder {
                 model.id(),
                 model.manifest().name(),
                 model.footprint(),
-                model.manifest().preferredCuts(),
+                model.manifest().preferredCuts(state.cluster().level()),
                 model.manifest().oldestRelease(),
                 model.minStages(),
                 !snapshot.modelsWithoutSource().contains(model.id()),

@@ -17,8 +17,8 @@ import org.jspecify.annotations.Nullable;
  * a model.
  *
  * <p>Constraints: a worker's shards (weights, KV cache and overhead) fit into the memory it
- * contributes, and its llama.cpp is new enough for them; spans are contiguous and split at
- * multiples of the grain; a shard is assigned only if its weights are available from a published
+ * contributes, and its llama.cpp is new enough for them; spans are contiguous and split at the
+ * model's split points; a shard is assigned only if its weights are available from a published
  * source or a worker; a served model stays served during a change; a model has at least {@code
  * minStages} stages if there are that many workers.
  *

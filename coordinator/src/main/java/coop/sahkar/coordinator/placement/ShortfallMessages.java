@@ -4,6 +4,7 @@ import coop.sahkar.coordinator.capacity.ModelSize;
 import coop.sahkar.coordinator.routing.Coverage;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.Span;
 import java.util.List;
 import java.util.Optional;
@@ -38,6 +39,10 @@ final class ShortfallMessages {
             return "%s is an encoder model, which no online worker can serve. Upgrade a worker, and let it use the bundled llama.cpp."
                     .formatted(model.name());
         }
+        if (capable.isEmpty() && model.oldestRelease() == LlamaRelease.V0_9) {
+            return "%s has an architecture that no online worker can serve. Upgrade a worker, and let it use the bundled llama.cpp."
+                    .formatted(model.name());
+        }
         if (capable.isEmpty()) {
             return "%s needs llama.cpp %s or newer, which no online worker has. Start one with \"sahkar worker --llama DIR\"."
                     .formatted(model.name(), model.oldestRelease().title());
@@ -60,10 +65,16 @@ final class ShortfallMessages {
                                 shortfall,
                                 workers.size(),
                                 workers.size() - capable.size(),
-                                encoder
-                                        ? "are too old for encoder models"
-                                        : "have a llama.cpp older than "
-                                                + model.oldestRelease().title());
+                                whyTooOld(model));
+    }
+
+    private static String whyTooOld(PlanModel model) {
+        if (model.footprint().profile().encoder()) {
+            return "are too old for encoder models";
+        }
+        return model.oldestRelease() == LlamaRelease.V0_9
+                ? "are too old for its architecture"
+                : "have a llama.cpp older than " + model.oldestRelease().title();
     }
 
     /**

@@ -39,7 +39,7 @@ final class SplitGrids {
     static int[] splitPoints(Cuts cuts) {
         int parts = Math.min(cuts.units(), MAX_SEGMENTS);
         return IntStream.rangeClosed(0, parts)
-                .map(i -> i == parts ? cuts.blockCount() : cuts.units() * i / parts * cuts.grain())
+                .map(i -> cuts.blockOf(cuts.units() * i / parts))
                 .toArray();
     }
 

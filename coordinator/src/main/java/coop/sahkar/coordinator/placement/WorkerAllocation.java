@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.placement;
 import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.Span;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -139,9 +140,10 @@ final class WorkerAllocation {
 
     /** True if its llama.cpp and its release of Sahkar are new enough for the model. */
     boolean canLoad(PlanModel model) {
-        if (model.footprint().profile().encoder()) {
+        boolean encoder = model.footprint().profile().encoder();
+        if (encoder || model.oldestRelease() == LlamaRelease.V0_9) {
             // A new leader knows a worker's shards before it knows its traits.
-            return worker.traits().encoders()
+            return (encoder ? worker.traits().encoders() : worker.traits().v09Models())
                     || worker.serving().stream()
                             .anyMatch(shard -> shard.modelId().equals(model.id()));
         }

@@ -68,8 +68,11 @@ public final class FeatureLevel {
     /** Adds models on demand, replacing a model, aliases, machine names and saved addresses. */
     public static final int ON_DEMAND = 16;
 
+    /** Adds shards that start at a manifest's irregular split points. */
+    public static final int SPLIT_POINTS = 17;
+
     /** The highest level that this release supports. */
-    public static final int SUPPORTED = ON_DEMAND;
+    public static final int SUPPORTED = SPLIT_POINTS;
 
     /** The longest prefix cache lifetime that releases before {@link #SHARING} can read. */
     private static final int SHORT_PREFIX_CACHE_MILLIS = 10 * 60 * 1000;

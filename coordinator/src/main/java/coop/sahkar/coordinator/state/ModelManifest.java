@@ -19,6 +19,7 @@ import java.util.Optional;
  * @param vocabulary the vocabulary size
  * @param contextLength the training context length, in positions
  * @param grain spans begin at multiples of this many layers and have at least this many
+ * @param splitPoints the layers at which spans may begin, in place of the grain; usually empty
  * @param oldestRelease the oldest llama.cpp release that loads it
  * @param fileBytes the size of the published file
  * @param kvBytesPerPositionPerBlock the KV cache bytes per position and layer
@@ -38,6 +39,7 @@ public record ModelManifest(
         int vocabulary,
         int contextLength,
         int grain,
+        List<Integer> splitPoints,
         LlamaRelease oldestRelease,
         long fileBytes,
         long kvBytesPerPositionPerBlock,
@@ -66,6 +68,7 @@ public record ModelManifest(
 
     public ModelManifest {
         tensors = List.copyOf(tensors);
+        splitPoints = List.copyOf(splitPoints);
     }
 
     /** Returns {@code name@digest}. */
@@ -85,12 +88,25 @@ public record ModelManifest(
 
     /** Returns the points at which the model may be split. */
     public Cuts cuts() {
-        return new Cuts(blockCount, grain);
+        return splitPoints.isEmpty()
+                ? new Cuts(blockCount, grain)
+                : new Cuts(blockCount, splitPoints);
     }
 
-    /** Returns the subset of {@link #cuts} that leaves a head enough layers for the projector. */
-    public Cuts preferredCuts() {
-        int units = Math.max(1, Math.ceilDiv(projector().headBlocks(), grain));
-        return new Cuts(blockCount, Math.min(blockCount, units * grain));
+    /** Returns the split points that all coordinators at this feature level accept. */
+    public Cuts cuts(int featureLevel) {
+        return featureLevel >= FeatureLevel.SPLIT_POINTS ? cuts() : new Cuts(blockCount, grain);
+    }
+
+    /**
+     * Returns the subset of {@link #cuts(int)} that leaves a head enough layers for the projector.
+     */
+    public Cuts preferredCuts(int featureLevel) {
+        int headBlocks = projector().headBlocks();
+        return new Cuts(
+                blockCount,
+                cuts(featureLevel).starts().stream()
+                        .filter(block -> block == 0 || block >= headBlocks)
+                        .toList());
     }
 }

@@ -128,6 +128,44 @@ class DonorPlacementTest {
         assertThat(mixed.assignments()).containsOnlyKeys("current");
     }
 
+    @Test
+    void aCurrentArchitectureIsSplitAtItsSplitPointsAmongWorkersThatAnnounceSupport() {
+        Cuts cuts = new Cuts(LAYERS, List.of(0, 7, 11));
+        PlanModel model =
+                new PlanModel(
+                        "n@" + "0".repeat(64), "n", FOOTPRINT, cuts, LlamaRelease.V0_9, 3, true, 1);
+        WorkerTraits upgraded = new WorkerTraits(true, false, true, true, false, false, true, 0);
+        // A released worker has the same llama.cpp, but does not know the architecture.
+        List<PlanWorker> workers =
+                Stream.of("a", "b", "c", "released")
+                        .map(id ->
+                                new PlanWorker(id, 8000 * MB, 4000 * MB, LlamaRelease.V0_9)
+                                        .withTraits(id.equals("released") ? CURRENT : upgraded))
+                        .toList();
+
+        Plan alone =
+                Planner.plan(
+                        new PlanInput(
+                                List.of(workers.getLast()),
+                                List.of(model),
+                                Placement.EMPTY,
+                                SESSION_POSITIONS,
+                                256));
+        Plan mixed =
+                Planner.plan(
+                        new PlanInput(
+                                workers, List.of(model), Placement.EMPTY, SESSION_POSITIONS, 256));
+
+        assertThat(alone.assignments()).isEmpty();
+        assertThat(alone.shortfalls().toString()).contains("Upgrade a worker");
+        assertThat(mixed.assignments()).containsOnlyKeys("a", "b", "c");
+        assertThat(
+                        mixed.assignments().values().stream()
+                                .flatMap(List::stream)
+                                .map(AssignedShard::span))
+                .containsOnly(new Span(0, 7), new Span(7, 11), new Span(11, LAYERS));
+    }
+
     private static boolean isServedWithout(Placement placement, String absent) {
         SortedSet<Span> spans = new TreeSet<>();
         placement

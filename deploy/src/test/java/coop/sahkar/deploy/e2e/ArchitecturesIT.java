@@ -41,7 +41,8 @@ import tools.jackson.databind.node.ObjectNode;
 /**
  * Publishes a model of each architecture to three worker processes, and checks the feature table in
  * {@code docs/models.md}. The campaign tests all architectures; other runs test one with
- * sliding-window attention and experts, or those in {@code -Dsahkar.test.architectures}.
+ * sliding-window attention and experts, and one with several residual streams and irregular split
+ * points, or those in {@code -Dsahkar.test.architectures}.
  */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @SystemStage
@@ -70,7 +71,7 @@ class ArchitecturesIT {
     private int kills;
 
     static Stream<Architecture> architectures() {
-        String usual = Boolean.getBoolean("sahkar.campaign") ? "all" : "gpt-oss";
+        String usual = Boolean.getBoolean("sahkar.campaign") ? "all" : "gpt-oss,deepseek41";
         List<String> named =
                 List.of(System.getProperty("sahkar.test.architectures", usual).split(","));
         return Arrays.stream(Architecture.values())

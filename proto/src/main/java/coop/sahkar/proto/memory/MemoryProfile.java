@@ -1,5 +1,6 @@
 package coop.sahkar.proto.memory;
 
+import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.v1.MemoryProfileMessage;
 import java.util.List;
 import java.util.Optional;
@@ -18,6 +19,7 @@ import java.util.stream.Stream;
  *     if unknown
  * @param encoder whether it is an encoder model, which has no KV cache and generates no tokens
  * @param projector what reading images adds
+ * @param indexerFloats the floats per row and KV cell that the indexer of sparse attention needs
  */
 public record MemoryProfile(
         LayerBytes kvBytesPerPosition,
@@ -26,7 +28,8 @@ public record MemoryProfile(
         long placeholderBytes,
         int activationsPerRow,
         boolean encoder,
-        ProjectorProfile projector) {
+        ProjectorProfile projector,
+        int indexerFloats) {
     /** No size in a profile is larger, so that sums and products cannot overflow. */
     private static final long MAX_BYTES = 1L << 32;
 
@@ -45,7 +48,8 @@ public record MemoryProfile(
                 placeholderBytes,
                 activationsPerRow,
                 encoder,
-                ProjectorProfile.NONE);
+                ProjectorProfile.NONE,
+                0);
     }
 
     /** The profile of a decoder. */
@@ -83,6 +87,8 @@ public record MemoryProfile(
                         && kv.size() == layers
                         && states.size() == layers
                         && wire.getActivationsPerRow() >= 0
+                        && wire.getIndexerFloats() >= 0
+                        && wire.getIndexerFloats() <= Limits.MAX_ATTENTION_HEADS
                         && Stream.of(kv, states, List.of(wire.getPlaceholderBytes()))
                                 .flatMap(List::stream)
                                 .allMatch(bytes -> bytes >= 0 && bytes <= MAX_BYTES);
@@ -95,7 +101,8 @@ public record MemoryProfile(
                                 wire.getPlaceholderBytes(),
                                 wire.getActivationsPerRow(),
                                 wire.getEncoder(),
-                                ProjectorProfile.fromWire(wire.getProjector(), layers)))
+                                ProjectorProfile.fromWire(wire.getProjector(), layers),
+                                wire.getIndexerFloats()))
                 : Optional.empty();
     }
 
@@ -107,7 +114,8 @@ public record MemoryProfile(
                         .setQuantizableKv(quantizableKv)
                         .setPlaceholderBytes(placeholderBytes)
                         .setActivationsPerRow(activationsPerRow)
-                        .setEncoder(encoder);
+                        .setEncoder(encoder)
+                        .setIndexerFloats(indexerFloats);
         if (projector.isPresent()) {
             wire.setProjector(projector.toWire());
         }
@@ -122,7 +130,8 @@ public record MemoryProfile(
                 placeholderBytes,
                 activationsPerRow,
                 encoder,
-                newProjector);
+                newProjector,
+                indexerFloats);
     }
 
     /** True if some layers keep a recurrent state instead of a KV cache. */

@@ -43,6 +43,9 @@ public record ModelFootprint(
     /** The tensor that makes an encoder a reranker. */
     public static final String CLASSIFIER = "cls.output.weight";
 
+    /** Embeddings of tokens or n-grams that later layers add; only a head has them. */
+    public static final String PER_LAYER_EMBEDDING = "per_layer_token_embd.weight";
+
     private static final String EMBEDDING = "token_embd.weight";
     private static final String OUTPUT = "output.weight";
     private static final Pattern BLOCK = Pattern.compile("blk\\.([0-9]{1,4})\\..+");
@@ -93,14 +96,15 @@ public record ModelFootprint(
             // Layers beyond the last are for multi-token prediction and are never loaded.
             if (block >= 0 && block < blocks.size()) {
                 blocks.set(block, blocks.get(block) + tensor.getValue());
-            } else if (block < 0 && !List.of(EMBEDDING, OUTPUT).contains(tensor.getKey())) {
+            } else if (block < 0
+                    && !List.of(EMBEDDING, PER_LAYER_EMBEDDING, OUTPUT).contains(tensor.getKey())) {
                 shared += tensor.getValue();
             }
         }
         long embedding = tensors.getOrDefault(EMBEDDING, 0L);
         return new ModelFootprint(
                 new LayerBytes(blocks),
-                embedding,
+                embedding + tensors.getOrDefault(PER_LAYER_EMBEDDING, 0L),
                 tensors.getOrDefault(OUTPUT, embedding),
                 !tensors.containsKey(OUTPUT),
                 shared,
@@ -212,7 +216,10 @@ public record ModelFootprint(
                         0,
                         profile.activationsPerRow()
                                 - ShardBuffers.WIDTHS_PER_ROW * buffers.width());
-        return new ShardBuffers(buffers.width(), buffers.vocabulary(), MASK_FLOATS)
+        return new ShardBuffers(
+                                buffers.width(),
+                                buffers.vocabulary(),
+                                MASK_FLOATS + profile.indexerFloats())
                         .bytes(span.isTail(blockCount()), kvCells, rows)
                 + Math.min(rows, kvCells) * extraActivations * Float.BYTES;
     }

@@ -1,8 +1,8 @@
 package coop.sahkar.worker.agent;
 
-import coop.sahkar.worker.llama.LlamaProjector;
 import com.google.protobuf.ByteString;
 import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.proto.time.Time;
@@ -50,6 +50,7 @@ import coop.sahkar.worker.boundarylog.LogStorage;
 import coop.sahkar.worker.headservice.HeadService;
 import coop.sahkar.worker.llama.LlamaEncoder;
 import coop.sahkar.worker.llama.LlamaLibrary;
+import coop.sahkar.worker.llama.LlamaProjector;
 import coop.sahkar.worker.peers.PingService;
 import coop.sahkar.worker.relay.PortMapping;
 import coop.sahkar.worker.relay.ReachService;
@@ -244,6 +245,7 @@ public final class WorkerNode implements AutoCloseable {
                         .setName(options.machineName())
                         .setTailKey(ring.directory().tailKey().publicKey())
                         .setEncoders(LlamaEncoder.isSupportedBy(library))
+                        .setV09Models(library.isAtLeast(LlamaRelease.V0_9))
                         .setImageRows(library.hasFlashAttention())
                         .setImageEncoder(LlamaProjector.unavailableReason(library).isEmpty())
                         .build(),

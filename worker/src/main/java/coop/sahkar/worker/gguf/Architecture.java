@@ -2,6 +2,7 @@ package coop.sahkar.worker.gguf;
 
 import static coop.sahkar.proto.LlamaRelease.B4916;
 import static coop.sahkar.proto.LlamaRelease.V0_5;
+import static coop.sahkar.proto.LlamaRelease.V0_9;
 
 import coop.sahkar.proto.LlamaRelease;
 import java.util.Arrays;
@@ -76,6 +77,22 @@ public enum Architecture {
     /** Each layer is only one of: state space, attention or feed-forward. */
     NEMOTRON_H("nemotron_h", 2, V0_5, Output.MAY_BE_TIED, LayerKind.SINGLE),
     NEMOTRON_H_MOE("nemotron_h_moe", 2, V0_5, Output.MAY_BE_TIED, LayerKind.SINGLE),
+    QWEN2VL("qwen2vl", 1, V0_9, Output.MAY_BE_TIED, LayerKind.LLAMA, Entry.EMBEDDED),
+    MISTRAL4("mistral4", 1, V0_9, Output.MAY_BE_TIED, LayerKind.LLAMA),
+    DEEPSEEK32("deepseek32", 1, V0_9, Output.MAY_BE_TIED, LayerKind.LLAMA),
+    MINIMAX_M3("minimax-m3", 1, V0_9, Output.OWN, LayerKind.LLAMA),
+    GLM_DSA("glm-dsa", 1, V0_9, Output.MAY_BE_TIED, LayerKind.LLAMA),
+    STEP35("step35", 1, V0_9, Output.OWN, LayerKind.LLAMA),
+    MIMO2("mimo2", 1, V0_9, Output.OWN, LayerKind.LLAMA),
+    GLM5_NEXT("glm5-next", 1, V0_9, Output.OWN, LayerKind.HYPER_CONNECTED, Entry.STREAMS),
+    QWEN4EXP("qwen4exp", 1, V0_9, Output.MAY_BE_TIED, LayerKind.HYPER_CONNECTED, Entry.STREAMS),
+    DEEPSEEK4("deepseek4", 1, V0_9, Output.OWN, LayerKind.HYPER_CONNECTED, Entry.STREAMS),
+    DEEPSEEK41("deepseek41", 1, V0_9, Output.OWN, LayerKind.HYPER_CONNECTED, Entry.STREAMS),
+    /**
+     * Never split: every layer attends to hidden states that earlier layers have saved, and a
+     * shard's graph has no tensor for those of other shards.
+     */
+    KIMI_K3("kimi-k3", 1, V0_9, Output.OWN, LayerKind.ANY),
     /**
      * Any of {@link UnsplittableArchitectures} and {@link EncoderArchitectures}; random-weight
      * models use the most unusual one, gemma3n.
@@ -83,6 +100,12 @@ public enum Architecture {
     WHOLE("gemma3n", 1, V0_5, Output.MAY_BE_TIED, LayerKind.ANY);
 
     static final String DEFAULT_EXIT_TENSOR = "l_out";
+
+    /** Some graphs give their last layer's output this name, without a layer number. */
+    public static final String MTP_INPUT_TENSOR = "h_nextn";
+
+    /** The most sessions in a shard whose sequences each have a KV cache of their own. */
+    public static final int MAX_SEPARATE_CACHES = 4;
 
     /** Whether llama.cpp falls back to the token embedding if the output matrix is missing. */
     enum Output {
@@ -133,7 +156,32 @@ public enum Architecture {
 
     /** True if its models can be split across workers. */
     public boolean isSplittable() {
-        return this != WHOLE;
+        return this != WHOLE && this != KIMI_K3;
+    }
+
+    /** True if its {@link SplitPoints} follow from a model's metadata, and not from its grain. */
+    boolean hasIrregularSplitPoints() {
+        return hasHyperConnections()
+                || this == GLM_DSA
+                || this == MINIMAX_M3
+                || this == STEP35
+                || this == MIMO2;
+    }
+
+    /**
+     * True if its sequences cannot share a unified KV cache. llama.cpp never unifies DeepSeek V4's,
+     * and in a unified one it silently replaces MiniMax M3's sparse attention with dense attention.
+     */
+    public boolean needsSeparateCaches() {
+        return isDeepseekV4() || this == MINIMAX_M3;
+    }
+
+    boolean hasHyperConnections() {
+        return layerKind == LayerKind.HYPER_CONNECTED;
+    }
+
+    boolean isDeepseekV4() {
+        return this == DEEPSEEK4 || this == DEEPSEEK41;
     }
 
     /** Returns the oldest supported llama.cpp release that loads it. */
@@ -156,6 +204,9 @@ public enum Architecture {
 
     /** Returns llama.cpp's name for a layer's output tensor, without the layer number. */
     String exitTensor() {
+        if (this == DEEPSEEK4 || this == QWEN4EXP || this == STEP35 || this == MIMO2) {
+            return MTP_INPUT_TENSOR;
+        }
         return layerKind == LayerKind.SINGLE ? "nemotron_h_block_out" : DEFAULT_EXIT_TENSOR;
     }
 
@@ -183,7 +234,9 @@ public enum Architecture {
         SCALED("inp_scaled"),
         SUM("inpL"),
         NAMED_INPUT("model.input_embed"),
-        NAMED_TOKENS("model.embed_tokens");
+        NAMED_TOKENS("model.embed_tokens"),
+        /** The embedding, repeated for each residual stream. */
+        STREAMS("hc_init");
 
         private final String tensor;
 
@@ -200,12 +253,18 @@ public enum Architecture {
         HYBRID,
         /** Like {@link #HYBRID}, with feed-forward parts in separate layers. */
         SINGLE,
+        /** Layers read and write several residual streams. */
+        HYPER_CONNECTED,
         /** The layers' tensors are not checked. */
         ANY;
 
         List<List<String>> tensors() {
             return switch (this) {
                 case ANY -> List.of();
+                case HYPER_CONNECTED ->
+                        List.of(
+                                List.of("hc_attn_fn.weight", "hc_attn_norm.weight"),
+                                List.of("ffn_down.weight", "ffn_down_exps.weight"));
                 case LLAMA ->
                         List.of(
                                 List.of("attn_norm.weight"),

@@ -55,7 +55,11 @@ public final class ManifestBuilder {
      * @throws GgufException if the pool cannot serve the model
      */
     public ModelManifest build(List<String> digests) throws GgufException {
-        ModelShape shape = ModelShape.of(model.metadata(), model.displayName());
+        ModelShape shape =
+                ModelShape.of(
+                        model.metadata(),
+                        model.tensors().stream().map(GgufTensor::name).toList(),
+                        model.displayName());
         List<TensorEntry> tensors = new ArrayList<>();
         for (int i = 0; i < digests.size(); i++) {
             GgufTensor tensor = model.tensors().get(i);

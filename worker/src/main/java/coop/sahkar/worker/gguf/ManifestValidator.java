@@ -79,7 +79,8 @@ public final class ManifestValidator {
         rejectIf(
                 !manifest.projector().map(Projector::isValid).orElse(true),
                 "its projector has an invalid size, checksum or path");
-        ModelShape shape = ModelShape.of(manifest.metadata(), displayName);
+        List<String> names = manifest.tensors().stream().map(TensorEntry::name).toList();
+        ModelShape shape = ModelShape.of(manifest.metadata(), names, displayName);
         checkModelTensors(shape);
         checkDerived(shape);
         if (EncoderArchitectures.contains(shape.id())) {
@@ -205,7 +206,7 @@ public final class ManifestValidator {
             }
         }
         checkRequiredTensors(shape, blocks, others);
-        if (shape.granularity() != shape.blockCount()) {
+        if (shape.splitPoints().units() > 1) {
             checkOutputScales();
         }
     }
@@ -231,7 +232,8 @@ public final class ManifestValidator {
         rejectIf(
                 architecture.isSplittable()
                         && !others.contains(TensorNames.OUTPUT_NORM)
-                        && !others.contains(TensorNames.OUTPUT_NORM_LFM2),
+                        && !others.contains(TensorNames.OUTPUT_NORM_LFM2)
+                        && !others.contains(TensorNames.OUTPUT_NORM_STREAMS),
                 "the tensor %s is missing".formatted(TensorNames.OUTPUT_NORM));
         rejectIf(
                 architecture.outputRequired() && !others.contains(TensorNames.OUTPUT),

@@ -9,6 +9,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Predicate;
+import java.util.stream.IntStream;
 
 /**
  * Builds {@link Metadata}. Keys keep their first insertion order; putting a key again replaces its
@@ -55,6 +56,15 @@ public final class MetadataBuilder {
 
     public MetadataBuilder array(String key, ValueType element, List<MetadataValue> items) {
         return put(key, new MetadataValue.ArrayValue(element, items));
+    }
+
+    public MetadataBuilder u32s(String key, IntStream values) {
+        return array(
+                key,
+                ValueType.U32,
+                values.<MetadataValue>mapToObj(
+                                value -> new MetadataValue.IntValue(ValueType.U32, value))
+                        .toList());
     }
 
     public Metadata build() {

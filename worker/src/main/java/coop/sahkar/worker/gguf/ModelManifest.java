@@ -21,7 +21,8 @@ import java.util.Optional;
  * @param vocabulary vocabulary size in tokens
  * @param contextLength training context length in tokens
  * @param quantization display label, such as {@code Q4_K_M}
- * @param granularity spans start at a multiple of this many layers and contain at least this many
+ * @param granularity spans start at a multiple of this many layers and contain at least this many;
+ *     the layer count if the {@link #splitPoints} are irregular
  * @param ggufVersion version of the published file, 2 or 3
  * @param metadata the file's key-value pairs except those that {@link #isTokenizerKey} matches,
  *     plus the keys added at publication
@@ -152,6 +153,10 @@ public record ModelManifest(
 
     /** The layer boundaries at which the model may be split. */
     public Cuts splitPoints() {
-        return new Cuts(blockCount, granularity);
+        return Architecture.ofId(architecture)
+                .filter(Architecture::hasIrregularSplitPoints)
+                .map(irregular ->
+                        SplitPoints.of(new Hyperparameters(irregular, metadata), blockCount))
+                .orElseGet(() -> new Cuts(blockCount, granularity));
     }
 }

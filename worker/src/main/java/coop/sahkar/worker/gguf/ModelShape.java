@@ -1,7 +1,10 @@
 package coop.sahkar.worker.gguf;
 
+import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.memory.ModelFootprint;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
@@ -18,12 +21,14 @@ import java.util.stream.IntStream;
  * @param mtpBlocks number of trailing MTP layers, which are not used
  * @param granularity spans start at a multiple of this many layers and contain at least this many;
  *     equals the layer count if llama.cpp would mistake a shard for another model
+ * @param splitPoints where it may be split; finer than the granularity if they are irregular
  * @param width floats per hidden state
  * @param contextLength training context length in tokens
  * @param kvBytesPerPosition for each layer, bytes per position in an F16 KV cache
  * @param stateBytes for each layer, the size of its recurrent state; 0 if it has none
  * @param quantizableKv whether all attention heads consist of whole Q8_0 blocks
  * @param activationsPerRow the floats that are live at once while a row passes through a layer
+ * @param scoreFloats the floats per row and KV cell that an indexer needs
  */
 record ModelShape(
         Architecture architecture,
@@ -31,12 +36,14 @@ record ModelShape(
         int blockCount,
         int mtpBlocks,
         int granularity,
+        Cuts splitPoints,
         int width,
         int contextLength,
         List<Long> kvBytesPerPosition,
         List<Long> stateBytes,
         boolean quantizableKv,
-        int activationsPerRow) {
+        int activationsPerRow,
+        int scoreFloats) {
     private static final int F16_BYTES = 2;
     private static final int MAX_HEADS = 65_536;
     private static final int MAX_HIDDEN_LENGTH = 1 << 20;
@@ -57,15 +64,19 @@ record ModelShape(
     /**
      * Parses and validates the metadata.
      *
+     * @param tensors the names of the model's tensors
      * @param displayName the name of the file or model, for error messages
      */
-    static ModelShape of(Metadata metadata, String displayName) throws GgufException {
-        return new Parser(metadata, displayName).parse();
+    static ModelShape of(Metadata metadata, Collection<String> tensors, String displayName)
+            throws GgufException {
+        return new Parser(metadata, displayName).parse(tensors);
     }
 
     /** True if this model may contain the given tensor, which belongs to no layer. */
     boolean allowsGlobalTensor(String tensor) {
-        return granularity == blockCount
+        return splitPoints.units() == 1
+                || (tensor.equals(ModelFootprint.PER_LAYER_EMBEDDING)
+                        && architecture.hasHyperConnections())
                 || TensorNames.isKnownGlobal(tensor)
                 || (tensor.equals(TensorNames.POSITION_EMBEDDING)
                         && architecture == Architecture.GPT2);
@@ -88,7 +99,7 @@ record ModelShape(
             this.displayName = displayName;
         }
 
-        ModelShape parse() throws GgufException {
+        ModelShape parse(Collection<String> tensors) throws GgufException {
             String id = architectureId();
             Architecture architecture =
                     Architecture.ofId(id)
@@ -96,6 +107,11 @@ record ModelShape(
             prefix = id + ".";
             int totalBlocks = requireInt("block_count", Limits.MAX_BLOCKS);
             int mtpBlocks = mtpBlocks(totalBlocks);
+            String mtpInput = TensorNames.inBlock(totalBlocks - mtpBlocks, "nextn.eh_proj.weight");
+            if (architecture.isDeepseekV4() && !tensors.contains(mtpInput)) {
+                // Early files declare an MTP layer that they neither contain nor count.
+                mtpBlocks = 0;
+            }
             int blocks = totalBlocks - mtpBlocks;
             int width = requireInt("embedding_length", Limits.MAX_WIDTH);
             int context = requireInt("context_length", Integer.MAX_VALUE);
@@ -109,22 +125,51 @@ record ModelShape(
             } else {
                 checkPoolingType();
             }
-            stateBytes = new RecurrentState(metadata, prefix).bytesPerBlock();
-            List<Long> kvBytes = kvBytes(totalBlocks, width).subList(0, blocks);
+            return shape(
+                    new Hyperparameters(architecture, metadata),
+                    id,
+                    blocks,
+                    mtpBlocks,
+                    width,
+                    context);
+        }
+
+        private ModelShape shape(
+                Hyperparameters keys, String id, int blocks, int mtpBlocks, int width, int context)
+                throws GgufException {
+            Architecture architecture = keys.architecture();
+            int totalBlocks = blocks + mtpBlocks;
+            long rowWidth = (long) keys.vectorsPerRow() * width;
+            if (rowWidth < width || rowWidth > Limits.MAX_WIDTH) {
+                throw invalid("its number of residual streams is out of range");
+            }
+            RecurrentState recurrent = new RecurrentState(metadata, prefix);
+            SparseAttention sparse = new SparseAttention(keys);
+            stateBytes = recurrent.bytesPerBlock();
+            List<Long> denseKv = kvBytes(totalBlocks, width);
+            List<Long> states = recurrent.bytesByBlock(totalBlocks);
+            boolean irregular = architecture.hasIrregularSplitPoints();
+            int granularity = irregular ? blocks : granularity(architecture, totalBlocks, blocks);
             return new ModelShape(
                     architecture,
                     id,
                     blocks,
                     mtpBlocks,
-                    granularity(architecture, totalBlocks, blocks),
+                    granularity,
+                    irregular
+                            ? SplitPoints.of(keys, blocks)
+                            : new Cuts(blocks, Math.min(granularity, blocks)),
                     width,
                     context,
-                    kvBytes,
-                    new RecurrentState(metadata, prefix)
-                            .bytesByBlock(totalBlocks)
-                            .subList(0, blocks),
-                    quantizableKv,
-                    activationsPerRow(totalBlocks, width));
+                    IntStream.range(0, blocks)
+                            .mapToObj(block -> sparse.bytesPerPosition(block, denseKv.get(block)))
+                            .toList(),
+                    IntStream.range(0, blocks)
+                            .mapToObj(block -> states.get(block) + sparse.stateBytes(block))
+                            .toList(),
+                    quantizableKv && !sparse.isUsed(),
+                    activationsPerRow(totalBlocks, width, rowWidth),
+                    sparse.scoreFloats());
         }
 
         private int mtpBlocks(int totalBlocks) throws GgufException {
@@ -161,7 +206,7 @@ record ModelShape(
             return switch (architecture) {
                 case OLMO2 ->
                         hasKey("attention.sliding_window") ? OLMO2_FULL_ATTENTION_INTERVAL : 1;
-                case DEEPSEEK2 -> DeepseekVariants.grain(blocks);
+                case DEEPSEEK2, MISTRAL4 -> DeepseekVariants.grain(blocks);
                 default ->
                         stateBytes > 0
                                 ? new RecurrentState(metadata, prefix)
@@ -248,7 +293,7 @@ record ModelShape(
          * The largest of what attention, a feed-forward network and the active experts hold at
          * once.
          */
-        private int activationsPerRow(int blocks, int width) {
+        private int activationsPerRow(int blocks, int width, long rowWidth) {
             long attention =
                     4
                             * largest("attention.head_count", blocks)
@@ -260,7 +305,7 @@ record ModelShape(
                             : largest("feed_forward_length", blocks);
             long experts = largest("expert_used_count", blocks) * (3 * expertLength + 2L * width);
             return Math.clamp(
-                    6L * width + Math.max(attention, Math.max(dense, experts)),
+                    6 * rowWidth + Math.max(attention, Math.max(dense, experts)),
                     0,
                     Integer.MAX_VALUE);
         }

@@ -7,6 +7,7 @@ import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.memory.LayerBytes;
 import coop.sahkar.proto.memory.MemoryProfile;
 import coop.sahkar.proto.memory.ModelFootprint;
+import coop.sahkar.proto.memory.ProjectorProfile;
 import java.util.LinkedHashMap;
 import java.util.Map;
 
@@ -81,7 +82,7 @@ public record ModelSizes(ModelFootprint footprint, Cuts splitPoints) {
             int vocabulary,
             long keyValueBytes)
             throws GgufException {
-        ModelShape shape = ModelShape.of(metadata, name);
+        ModelShape shape = ModelShape.of(metadata, tensors.keySet(), name);
         MemoryProfile profile =
                 EncoderArchitectures.contains(shape.id())
                         ? EncoderArchitectures.memoryProfile(shape)
@@ -90,12 +91,14 @@ public record ModelSizes(ModelFootprint footprint, Cuts splitPoints) {
                                 new LayerBytes(shape.stateBytes()),
                                 shape.quantizableKv(),
                                 ShardPlan.placeholderBytes(shape, tensors.keySet(), vocabulary),
-                                shape.activationsPerRow());
+                                shape.activationsPerRow(),
+                                false,
+                                ProjectorProfile.NONE,
+                                shape.scoreFloats());
         ShardBuffers buffers =
                 ShardBuffers.of(shape.width(), vocabulary, attentionHeads(metadata, shape.id()));
         return new ModelSizes(
-                ModelFootprint.of(tensors, keyValueBytes, buffers, profile),
-                new Cuts(shape.blockCount(), shape.granularity()));
+                ModelFootprint.of(tensors, keyValueBytes, buffers, profile), shape.splitPoints());
     }
 
     /** Query heads per layer; 0 if the number varies or is not given. */

@@ -1,6 +1,7 @@
 package coop.sahkar.worker.gguf;
 
 import java.util.List;
+import java.util.Optional;
 import java.util.function.IntPredicate;
 import java.util.stream.IntStream;
 
@@ -32,6 +33,12 @@ final class RecurrentState {
         long window = longOrZero("shortconv.l_cache");
         if (window > 0) {
             return (window - 1) * longOrZero("embedding_length") * F32_BYTES;
+        }
+        long kdaLength = longOrZero("kda.head_dim");
+        if (kdaLength > 0) {
+            // Kimi Delta Attention convolves queries, keys and values.
+            long perChannel = 3 * (longOrZero("ssm.conv_kernel") - 1) + kdaLength;
+            return longOrZero("attention.head_count") * kdaLength * perChannel * F32_BYTES;
         }
         long innerSize = longOrZero("ssm.inner_size");
         long stateSize = longOrZero("ssm.state_size");
@@ -72,8 +79,22 @@ final class RecurrentState {
     List<Long> bytesByBlock(int totalBlocks) {
         IntPredicate recurrent = recurrentBlocks(totalBlocks);
         return IntStream.range(0, totalBlocks)
-                .mapToObj(block -> recurrent.test(block) ? Math.max(0, bytesPerBlock()) : 0)
+                .mapToObj(block ->
+                        recurrent.test(block)
+                                ? Math.max(0, bytesPerBlock() + ngramBytes(block))
+                                : 0)
                 .toList();
+    }
+
+    /** The history of the dilated convolution in a layer that adds n-gram embeddings. */
+    private long ngramBytes(int block) {
+        long positions =
+                Math.max(0, longOrZero("ple.conv_kernel") - 1) * longOrZero("ple.ngram_size");
+        long channels = longOrZero("hyper_connection.count") * longOrZero("embedding_length");
+        boolean adds =
+                metadata.integers(prefix + SplitPoints.NGRAM_LAYERS_KEY, 1)
+                        .equals(Optional.of(List.of((long) block)));
+        return adds ? positions * channels * F32_BYTES : 0;
     }
 
     private IntPredicate recurrentBlocks(int totalBlocks) {

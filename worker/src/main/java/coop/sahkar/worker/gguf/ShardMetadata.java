@@ -1,9 +1,11 @@
 package coop.sahkar.worker.gguf;
 
+import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Span;
 import java.util.List;
 import java.util.OptionalLong;
 import java.util.Set;
+import java.util.stream.IntStream;
 
 /** Derives a shard's metadata from the full model's. */
 final class ShardMetadata {
@@ -20,6 +22,9 @@ final class ShardMetadata {
 
     /** Names a layer's output tensor in llama.cpp's graph, if it differs from the default. */
     static final String EXIT_KEY = "sahkar.exit";
+
+    /** The vectors of the model's width in a row between two stages, if there are several. */
+    static final String ROW_VECTORS_KEY = "sahkar.row_vectors";
 
     /** Number of trailing multi-token prediction layers; a shard has none. */
     static final String MTP_LAYERS_KEY = "nextn_predict_layers";
@@ -42,7 +47,11 @@ final class ShardMetadata {
                     "expert_feed_forward_length",
                     "expert_used_count",
                     "attention.sliding_window_pattern",
-                    "attention.recurrent_layers");
+                    "attention.recurrent_layers",
+                    "swiglu_clamp_exp",
+                    "swiglu_clamp_shexp",
+                    SparseAttention.INDEXER_TYPES_KEY,
+                    SparseAttention.COMPRESS_RATIOS_KEY);
 
     /** Multiplier for token embeddings; must not apply to an upstream stage's hidden states. */
     private static final String EMBEDDING_SCALE_KEY = "embedding_scale";
@@ -51,12 +60,14 @@ final class ShardMetadata {
     private final Metadata source;
     private final Span span;
     private final String prefix;
+    private final Architecture architecture;
 
     private ShardMetadata(ModelManifest manifest, Span span, Metadata source) {
         this.manifest = manifest;
         this.source = source;
         this.span = span;
         this.prefix = manifest.architecture() + ".";
+        this.architecture = Architecture.ofId(manifest.architecture()).orElseThrow();
     }
 
     /**
@@ -72,13 +83,7 @@ final class ShardMetadata {
     private Metadata build() {
         boolean needsTokenizer = manifest.needsTokenizer(span);
         MetadataBuilder builder = new MetadataBuilder();
-        builder.copy(
-                source,
-                key ->
-                        (needsTokenizer || !ModelManifest.isTokenizerKey(key))
-                                && !ModelManifest.isPublisherKey(key)
-                                && !key.equals(prefix + MTP_LAYERS_KEY)
-                                && !key.startsWith("split."));
+        builder.copy(source, this::keeps);
         builder.u32(prefix + "block_count", span.length());
         if (!needsTokenizer) {
             builder.text("tokenizer.ggml.model", "no_vocab");
@@ -99,7 +104,7 @@ final class ShardMetadata {
         source.integer(prefix + DENSE_LAYERS_KEY)
                 .ifPresent(count ->
                         builder.u32(prefix + DENSE_LAYERS_KEY, Math.max(0, count - span.first())));
-        if (manifest.architecture().equals(Architecture.DEEPSEEK2.id())) {
+        if (architecture == Architecture.DEEPSEEK2 || architecture == Architecture.MISTRAL4) {
             putDeepseekKeys(builder);
         }
         if (GemmaScale.is27B(manifest.architecture(), manifest.blockCount())
@@ -112,7 +117,9 @@ final class ShardMetadata {
             builder.u32(prefix + ROPE_ORIGINAL_CONTEXT_KEY, 1);
         }
         PER_BLOCK_KEYS.forEach(key -> slice(builder, prefix + key));
-        Architecture architecture = Architecture.ofId(manifest.architecture()).orElseThrow();
+        if (architecture.hasIrregularSplitPoints()) {
+            putLayerDependencies(builder);
+        }
         if (!span.isHead() && !architecture.entryTensor().isEmpty()) {
             builder.text(ENTRY_KEY, architecture.entryTensor());
         }
@@ -124,6 +131,51 @@ final class ShardMetadata {
         builder.u32(END_KEY, span.end());
         builder.u32(BLOCKS_KEY, manifest.blockCount());
         return builder.build();
+    }
+
+    private boolean keeps(String key) {
+        return (manifest.needsTokenizer(span) || !ModelManifest.isTokenizerKey(key))
+                && (span.isHead() || !key.equals(prefix + SplitPoints.NGRAM_LAYERS_KEY))
+                && !ModelManifest.isPublisherKey(key)
+                && !key.equals(prefix + MTP_LAYERS_KEY)
+                && !key.startsWith("split.");
+    }
+
+    /** Renumbers the keys that say which layers read token ids or the results of other layers. */
+    private void putLayerDependencies(MetadataBuilder builder) {
+        Hyperparameters keys = new Hyperparameters(architecture, source);
+        if (!span.isHead() && keys.has(SplitPoints.HASH_LAYERS_KEY)) {
+            builder.u32(prefix + SplitPoints.HASH_LAYERS_KEY, 0);
+        }
+        if (architecture == Architecture.GLM_DSA) {
+            SparseAttention sparse = new SparseAttention(keys);
+            builder.u32s(
+                    prefix + SparseAttention.INDEXER_TYPES_KEY,
+                    IntStream.range(span.first(), span.end())
+                            .map(layer -> sparse.ownsIndexer(layer) ? 1 : 0));
+        }
+        if (architecture == Architecture.DEEPSEEK41) {
+            for (String key :
+                    List.of(SparseAttention.KV_SOURCES_KEY, SparseAttention.INDEXER_SOURCES_KEY)) {
+                builder.u32s(
+                        prefix + key,
+                        keys.list(key).stream()
+                                .mapToInt(this::renumbered)
+                                .filter(layer -> layer >= 0));
+            }
+            int candidates = renumbered(keys.get(SparseAttention.CANDIDATE_SOURCE_KEY, -1));
+            builder.put(
+                    prefix + SparseAttention.CANDIDATE_SOURCE_KEY,
+                    new MetadataValue.IntValue(ValueType.I32, candidates));
+        }
+        if (keys.vectorsPerRow() > 1 && span.length() < manifest.blockCount()) {
+            builder.u32(ROW_VECTORS_KEY, keys.vectorsPerRow());
+        }
+    }
+
+    /** A layer's index in the shard; -1 if another shard has it. */
+    private int renumbered(long layer) {
+        return layer >= span.first() && layer < span.end() ? (int) layer - span.first() : -1;
     }
 
     /** Sets keys that llama.cpp would otherwise infer from the layer count. */
@@ -141,8 +193,9 @@ final class ShardMetadata {
     private void slice(MetadataBuilder builder, String key) {
         ValueType element = source.elementType(key).orElse(ValueType.ARRAY);
         boolean scalarElements = element != ValueType.ARRAY && element != ValueType.STRING;
-        if (!scalarElements
-                || source.arrayLength(key) != source.integer(prefix + "block_count").orElse(0)) {
+        // An array may or may not have entries for the MTP layers.
+        long length = source.arrayLength(key);
+        if (!scalarElements || length < manifest.blockCount() || length > Limits.MAX_BLOCKS) {
             return;
         }
         MetadataValue.ArrayValue all = source.array(key).orElseThrow();

@@ -1,6 +1,7 @@
 package coop.sahkar.worker.gguf;
 
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.ModelFootprint;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.OptionalInt;
@@ -50,11 +51,11 @@ public final class ShardPlan {
             throws GgufException {
         if (!manifest.splitPoints().allow(span)) {
             throw new GgufException(
-                    "%s has %d layers and can only be split at multiples of %d, with no smaller span; %s is not valid"
+                    "%s has %d layers, and a shard can only start at the layers %s; %s is not valid"
                             .formatted(
                                     manifest.shortId(),
                                     manifest.blockCount(),
-                                    manifest.granularity(),
+                                    manifest.splitPoints().starts(),
                                     span));
         }
         if (manifest.needsTokenizer(span)) {
@@ -159,6 +160,7 @@ public final class ShardPlan {
             boolean unsplit = span.length() == manifest.blockCount();
             return TensorNames.SHARED.contains(name)
                     || (tail && TensorNames.OUTPUT_SCALES.contains(name))
+                    || (span.isHead() && name.equals(ModelFootprint.PER_LAYER_EMBEDDING))
                     || (unsplit
                             && !Set.of(TensorNames.EMBEDDING, TensorNames.OUTPUT).contains(name));
         }

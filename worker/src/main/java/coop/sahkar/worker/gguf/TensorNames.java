@@ -15,6 +15,9 @@ public final class TensorNames {
     /** lfm2's name for the output norm. */
     static final String OUTPUT_NORM_LFM2 = "token_embd_norm.weight";
 
+    /** qwen4exp's output norm, over all residual streams. */
+    static final String OUTPUT_NORM_STREAMS = "output_hc_norm.weight";
+
     /** Learned position embeddings, added to the token embeddings. */
     static final String POSITION_EMBEDDING = "position_embd.weight";
 
@@ -24,6 +27,12 @@ public final class TensorNames {
                     OUTPUT_NORM,
                     OUTPUT_NORM_LFM2,
                     "output_norm.bias",
+                    OUTPUT_NORM_STREAMS,
+                    "output_hc_down.weight",
+                    "output_hc_up.weight",
+                    "output_hc_fn.weight",
+                    "output_hc_base.weight",
+                    "output_hc_scale.weight",
                     POSITION_EMBEDDING,
                     "rope_freqs.weight",
                     "rope_factors_long.weight",

@@ -5,7 +5,7 @@ import java.util.Map;
 import java.util.Set;
 
 /** Error messages for architectures that have no {@link Architecture} constant. */
-final class UnsupportedArchitectures {
+public final class UnsupportedArchitectures {
     private static final Map<String, String> REASONS = new LinkedHashMap<>();
 
     private static final String SUGGESTION =
@@ -28,7 +28,8 @@ final class UnsupportedArchitectures {
                         "jamba",
                         "falcon-h1",
                         "plamo2",
-                        "kimi-linear"));
+                        "kimi-linear",
+                        "minimax-01"));
         register(
                 "it is an encoder that is untested in a pool",
                 "one of the architectures bert, nomic-bert or gemma-embedding",
@@ -39,7 +40,8 @@ final class UnsupportedArchitectures {
                         "nomic-bert-moe",
                         "jina-bert-v2",
                         "jina-bert-v3",
-                        "llama-embed"));
+                        "llama-embed",
+                        "gemma-embedding2"));
         register("it is an encoder-decoder model", SUGGESTION, Set.of("t5", "t5encoder"));
         register(
                 "it is a diffusion model that generates all tokens at once",
@@ -57,6 +59,50 @@ final class UnsupportedArchitectures {
                 "it generates images or video, and pools generate text",
                 SUGGESTION,
                 Set.of("flux", "sd1", "sd3", "sdxl", "qwen_image", "wan", "ltxv"));
+        register(
+                "it generates speech, and pools generate text",
+                SUGGESTION,
+                Set.of("pockettts", "qwen3tts", "wavtokenizer-dec"));
+        register(
+                "it scores tokens instead of generating them",
+                SUGGESTION,
+                Set.of("clef", "vllm-decision2"));
+        register("llama.cpp names it, but cannot run it", SUGGESTION, Set.of("gptj"));
+        register(
+                "llama.cpp runs them, but they are untested in a pool",
+                SUGGESTION,
+                Set.of(
+                        "bailingmoe3",
+                        "beam",
+                        "chameleon",
+                        "clover_moe",
+                        "cogvlm",
+                        "cohere2moe",
+                        "deepseek2-ocr",
+                        "dots3note",
+                        "flint",
+                        "graniteswitch",
+                        "hrm_text",
+                        "hunyuan_vl",
+                        "hy_v3",
+                        "hy_v4",
+                        "k2-horizon",
+                        "kolibri1",
+                        "lfm3",
+                        "limite",
+                        "maion-coder",
+                        "maple",
+                        "mellum",
+                        "metis16",
+                        "mistral-large4",
+                        "mpt",
+                        "muse-glimmer",
+                        "muse-spark",
+                        "paddleocr",
+                        "sensenova_u1",
+                        "spark2_5",
+                        "starcoder",
+                        "talkie"));
     }
 
     private UnsupportedArchitectures() {}
@@ -66,7 +112,7 @@ final class UnsupportedArchitectures {
     }
 
     /** Explains why {@code architecture} is not supported, and what to use instead. */
-    static String explain(String architecture) {
+    public static String explain(String architecture) {
         String reason =
                 REASONS.getOrDefault(
                         architecture, "they are untested in a pool; use " + SUGGESTION);

@@ -116,7 +116,8 @@ final class AbiVersioned extends LlamaAbi {
 
     /**
      * Uses a unified KV cache, as b4916 does, because only then can sequences share a prefix.
-     * Layers with a {@link SlidingWindow} also get a full-size cache.
+     * Layers with a {@link SlidingWindow} also get a full-size cache. Neither holds for a model
+     * that needs separate caches.
      */
     @Override
     void setContextParams(Struct params, ContextConfig config) {
@@ -132,8 +133,11 @@ final class AbiVersioned extends LlamaAbi {
                 .set("n_outputs_max", outputs)
                 .set("n_outputs_max_per_seq", outputs)
                 .set("op_offload", config.gpu())
-                .set("swa_full", true)
-                .set("kv_unified", true);
+                .set("swa_full", !config.separateCaches())
+                .set("kv_unified", !config.separateCaches());
+        if (config.separateCaches()) {
+            params.set("n_ctx", Math.multiplyExact(config.options().kvCells(), config.sequences()));
+        }
     }
 
     /**

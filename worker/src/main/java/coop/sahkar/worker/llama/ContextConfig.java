@@ -9,10 +9,22 @@ import java.lang.foreign.MemorySegment;
  * @param hiddenStates whether the output is hidden states instead of logits
  * @param evalCallback the {@code cb_eval} function, or NULL
  * @param gpu whether KV and other tensors may live on a GPU
+ * @param separateCaches whether each sequence has a KV cache of the full size to itself
  */
 record ContextConfig(
         StageOptions options,
         int sequences,
         boolean hiddenStates,
         MemorySegment evalCallback,
-        boolean gpu) {}
+        boolean gpu,
+        boolean separateCaches) {
+    /** The parameters of a context with a unified KV cache. */
+    ContextConfig(
+            StageOptions options,
+            int sequences,
+            boolean hiddenStates,
+            MemorySegment evalCallback,
+            boolean gpu) {
+        this(options, sequences, hiddenStates, evalCallback, gpu, false);
+    }
+}

@@ -3,6 +3,7 @@ package coop.sahkar.worker.llama;
 import static java.lang.foreign.ValueLayout.JAVA_BOOLEAN;
 import static java.lang.foreign.ValueLayout.JAVA_LONG;
 
+import coop.sahkar.worker.gguf.Architecture;
 import java.lang.foreign.Arena;
 import java.lang.foreign.FunctionDescriptor;
 import java.lang.foreign.Linker;
@@ -22,12 +23,18 @@ import org.jspecify.annotations.Nullable;
  */
 final class HiddenStateTap {
 
+    /** In place of a last layer: the graph is computed to its end. */
+    private static final int TAIL = -1;
+
     private final ContextBindings calls;
     private final long nameOffset;
     private final TensorName target;
     private final MemorySegment hidden;
     private final boolean stopsGraph;
     private final HiddenStateInjector injector;
+    private final @Nullable StreamRows streamRows;
+    private final TensorName streamWeights;
+    private boolean streamsRead;
     private long expectedBytes;
     private boolean armed;
     private boolean captured;
@@ -36,34 +43,42 @@ final class HiddenStateTap {
     /**
      * Creates the tap for a non-tail shard.
      *
-     * @param tensor the name of its last layer's output
+     * @param tensor the name of a layer's output, without the layer's number
+     * @param layer its last layer
+     * @param streamRows null if a row is just that output
      * @param injector injects incoming hidden states
      * @param bytes maximum size of one batch's hidden states
      */
     static HiddenStateTap ofBlock(
             ContextBindings calls,
             String tensor,
+            int layer,
+            @Nullable StreamRows streamRows,
             HiddenStateInjector injector,
             long bytes,
             Arena arena) {
-        return new HiddenStateTap(calls, tensor, true, injector, bytes, arena);
+        String name = tensor.equals(Architecture.MTP_INPUT_TENSOR) ? tensor : tensor + "-" + layer;
+        return new HiddenStateTap(calls, name, layer, streamRows, injector, bytes, arena);
     }
 
     /** Creates the tap for the tail; it captures only rows whose logits are requested. */
     static HiddenStateTap ofNorm(
             ContextBindings calls, HiddenStateInjector injector, long bytes, Arena arena) {
-        return new HiddenStateTap(calls, "result_norm", false, injector, bytes, arena);
+        return new HiddenStateTap(calls, "result_norm", TAIL, null, injector, bytes, arena);
     }
 
     private HiddenStateTap(
             ContextBindings calls,
             String tensor,
-            boolean stopsGraph,
+            int lastLayer,
+            @Nullable StreamRows streamRows,
             HiddenStateInjector injector,
             long bytes,
             Arena arena) {
         this.calls = calls;
-        this.stopsGraph = stopsGraph;
+        this.stopsGraph = lastLayer != TAIL;
+        this.streamRows = streamRows;
+        streamWeights = new TensorName(StreamRows.WEIGHTS_TENSOR + "-" + lastLayer);
         this.injector = injector;
         target = new TensorName(tensor);
         nameOffset = calls.tensorNameOffset();
@@ -101,6 +116,7 @@ final class HiddenStateTap {
         expectedBytes = bytes;
         armed = bytes > 0;
         captured = false;
+        streamsRead = false;
         failure = null;
     }
 
@@ -132,13 +148,13 @@ final class HiddenStateTap {
                 }
                 return true;
             }
-            if (!armed || !target.matchesAt(tensor + nameOffset)) {
+            if (!armed || !(streamsRead ? streamWeights : target).matchesAt(tensor + nameOffset)) {
                 return !isQuery;
             }
             if (!isQuery) {
                 capture(tensor);
             }
-            return isQuery || !stopsGraph;
+            return isQuery || !stopsGraph || !captured;
         } catch (Throwable t) {
             failure = t;
             return false;
@@ -146,13 +162,26 @@ final class HiddenStateTap {
     }
 
     private void capture(long tensor) {
+        if (streamRows == null) {
+            read(calls, tensor, hidden());
+        } else if (streamsRead) {
+            streamRows.readWeights(tensor, hidden());
+        } else {
+            streamRows.readStreams(tensor, hidden());
+            streamsRead = true;
+            return;
+        }
+        captured = true;
+    }
+
+    /** Copies a tensor, which must have exactly the target's size. */
+    static void read(ContextBindings calls, long tensor, MemorySegment target) {
         long bytes = calls.tensorBytes(tensor);
-        if (bytes != expectedBytes) {
+        if (bytes != target.byteSize()) {
             throw new IllegalStateException(
                     "the hidden states have %d bytes instead of %d"
-                            .formatted(bytes, expectedBytes));
+                            .formatted(bytes, target.byteSize()));
         }
-        calls.readTensor(tensor, hidden, bytes);
-        captured = true;
+        calls.readTensor(tensor, target, bytes);
     }
 }

@@ -272,6 +272,11 @@ abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
         return true;
     }
 
+    /** Copies a whole sequence. For some hybrid models, llama.cpp aborts if a copy has an end. */
+    final void copyAll(MemorySegment context, int from, int to) {
+        copy(context, from, to, 0, -1);
+    }
+
     /** The header of a sequence's state, before the cell count. */
     abstract int[] stateHeader();
 

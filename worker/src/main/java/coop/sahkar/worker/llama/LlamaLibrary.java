@@ -2,6 +2,7 @@ package coop.sahkar.worker.llama;
 
 import static java.lang.foreign.ValueLayout.ADDRESS;
 
+import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.worker.stage.StageException;
 import java.io.IOException;
 import java.lang.foreign.Arena;
@@ -294,6 +295,19 @@ public final class LlamaLibrary {
     /** The release, as {@code b4916} or {@code v0.5.0}. */
     public String release() {
         return abi.release();
+    }
+
+    Symbols symbols() {
+        return symbols;
+    }
+
+    /** True if this is the given release or a newer one. */
+    public boolean isAtLeast(LlamaRelease oldest) {
+        return oldest == LlamaRelease.B4916
+                || (abi instanceof AbiVersioned
+                        && LlamaVersion.parse(release())
+                                        .compareTo(LlamaVersion.parse(oldest.title() + ".0"))
+                                >= 0);
     }
 
     /** True unless this is b4916, which stores attention scores and has no 8-bit KV cache. */

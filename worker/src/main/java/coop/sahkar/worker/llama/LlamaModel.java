@@ -2,7 +2,9 @@ package coop.sahkar.worker.llama;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.Span;
+import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.stage.StageException;
 import java.io.IOException;
 import java.io.InputStream;
@@ -103,6 +105,16 @@ public final class LlamaModel implements AutoCloseable {
     }
 
     private void checkSupported() throws StageException {
+        LlamaRelease oldest =
+                Architecture.ofId(architectureId())
+                        .map(Architecture::oldestRelease)
+                        .orElse(LlamaRelease.B4916);
+        if (oldest == LlamaRelease.V0_9 && !library.isAtLeast(oldest)) {
+            close();
+            throw new StageException(
+                    "%s needs llama.cpp %s or newer, but this is %s; use the llama.cpp that comes with Sahkar"
+                            .formatted(file, oldest.title(), library.release()));
+        }
         boolean recurrent = library.abi().isRecurrent(handle);
         if (recurrent || library.models().hasEncoder(handle)) {
             close();
@@ -124,6 +136,36 @@ public final class LlamaModel implements AutoCloseable {
     /** Floats per row of input embeddings; a multiple of the width with DeepStack. */
     int inputWidth() {
         return library.models().inputWidth(handle);
+    }
+
+    /** Floats per row that this shard exchanges with other stages. */
+    int rowWidth() {
+        return width() * count("sahkar.row_vectors");
+    }
+
+    /** The residual streams between two layers. */
+    int residualStreams() {
+        return count(architectureId() + ".hyper_connection.count");
+    }
+
+    private int count(String key) {
+        return metadata(key).map(Integer::parseInt).orElse(1);
+    }
+
+    private String architectureId() {
+        return metadata("general.architecture").orElse("");
+    }
+
+    /** See {@link Architecture#needsSeparateCaches}. */
+    boolean needsSeparateCaches() {
+        return Architecture.ofId(architectureId())
+                .filter(Architecture::needsSeparateCaches)
+                .isPresent();
+    }
+
+    /** True if an indexer's keys are cached beside the KV. */
+    boolean hasIndexer() {
+        return metadata(architectureId() + ".attention.indexer.key_length").isPresent();
     }
 
     /** The number of layers in this file. */

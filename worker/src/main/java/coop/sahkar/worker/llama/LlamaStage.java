@@ -1,6 +1,7 @@
 package coop.sahkar.worker.llama;
 
 import coop.sahkar.proto.Span;
+import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.ImageSpan;
 import coop.sahkar.worker.stage.ImageSpans;
@@ -46,6 +47,7 @@ public final class LlamaStage implements Stage {
     private final MemorySegment context;
     private final StageShape shape;
     private final String kvFormat;
+    private final boolean separateCaches;
     private final Batch batch;
     private final RowValidator rowValidator;
     private final HiddenStateInjector injector;
@@ -69,24 +71,20 @@ public final class LlamaStage implements Stage {
         library = model.library();
         boolean tail = span.isTail(blockCount);
         int vocabulary = span.isHead() || tail ? model.vocabulary().size() : 0;
-        long hiddenBytes = (long) options.maxRows() * model.width() * Float.BYTES;
-        injector = HiddenStateInjector.of(model, span.isHead());
-        tap =
-                tail
-                        ? HiddenStateTap.ofNorm(library.contexts(), injector, hiddenBytes, arena)
-                        : HiddenStateTap.ofBlock(
+        separateCaches = model.needsSeparateCaches();
+        StreamRows streamRows =
+                model.rowWidth() > model.residualStreams() * model.width()
+                        ? new StreamRows(
                                 library.contexts(),
-                                model.metadata(EXIT_KEY).orElse(DEFAULT_EXIT_TENSOR)
-                                        + "-"
-                                        + (span.length() - 1),
-                                injector,
-                                hiddenBytes,
-                                arena);
-        context = openContext(model, options, !tail).reinterpret(arena, null);
-        checkpoints =
-                model.isHybrid()
-                        ? new RecurrentCheckpoints(library.abi(), context, options.maxSequences())
+                                model.width(),
+                                model.residualStreams(),
+                                options.maxRows(),
+                                arena)
                         : null;
+        injector = HiddenStateInjector.of(model, span.isHead(), streamRows);
+        tap = newTap(tail, (long) options.maxRows() * model.rowWidth() * Float.BYTES, streamRows);
+        context = openContext(model, options, !tail).reinterpret(arena, null);
+        checkpoints = model.isHybrid() ? newCheckpoints(options.maxSequences()) : null;
         window =
                 new SlidingWindow(
                         library.abi(), context, model.slidingWindow(), options.maxSequences());
@@ -95,9 +93,10 @@ public final class LlamaStage implements Stage {
                 new StageShape(
                         span,
                         blockCount,
-                        model.width(),
+                        model.rowWidth(),
                         vocabulary,
-                        library.contexts().cells(context),
+                        library.contexts().cells(context)
+                                / (separateCaches ? options.maxSequences() : 1),
                         options.maxSequences(),
                         options.maxRows());
         kvFormat =
@@ -114,8 +113,34 @@ public final class LlamaStage implements Stage {
         Arrays.fill(images, ImageSpans.NONE);
     }
 
-    static LlamaStage open(LlamaModel model, Span span, int blockCount, StageOptions options)
+    private HiddenStateTap newTap(boolean tail, long bytes, @Nullable StreamRows streamRows) {
+        if (tail) {
+            return HiddenStateTap.ofNorm(library.contexts(), injector, bytes, arena);
+        }
+        String tensor = model.metadata(EXIT_KEY).orElse(DEFAULT_EXIT_TENSOR);
+        return HiddenStateTap.ofBlock(
+                library.contexts(), tensor, model.blocks() - 1, streamRows, injector, bytes, arena);
+    }
+
+    private RecurrentCheckpoints newCheckpoints(int sequences) {
+        RecurrentStateBindings states = library.contexts().recurrentStates();
+        StateSnapshots snapshots =
+                separateCaches && states != null ? new StateSnapshots(states, context) : null;
+        return new RecurrentCheckpoints(library.abi(), context, sequences, snapshots);
+    }
+
+    static LlamaStage open(LlamaModel model, Span span, int blockCount, StageOptions requested)
             throws StageException {
+        StageOptions options =
+                model.needsSeparateCaches()
+                        ? new StageOptions(
+                                requested.threads(),
+                                requested.kvCells(),
+                                Math.min(
+                                        requested.maxSequences(), Architecture.MAX_SEPARATE_CACHES),
+                                requested.maxRows(),
+                                requested.kvType())
+                        : requested;
         if (model.blocks() != span.length() || span.end() > blockCount) {
             throw new StageException(
                     "%s has %d layers, which does not match layers %s of %d"
@@ -137,7 +162,7 @@ public final class LlamaStage implements Stage {
     private static int contextSequences(LlamaModel model, StageOptions options) {
         int userSequences = options.maxSequences();
         int scratch = model.slidingWindow() == SlidingWindow.NONE ? 0 : 1;
-        return model.isHybrid()
+        return model.isHybrid() && !model.needsSeparateCaches()
                 ? RecurrentCheckpoints.totalSequences(userSequences)
                 : userSequences + scratch;
     }
@@ -153,7 +178,8 @@ public final class LlamaStage implements Stage {
                             // separately.
                             hiddenStates && !model.isHybrid(),
                             tap.callback(arena),
-                            model.usesGpu()));
+                            model.usesGpu(),
+                            separateCaches));
         } catch (StageException e) {
             arena.close();
             throw e;
@@ -174,6 +200,13 @@ public final class LlamaStage implements Stage {
     public void compute(BatchInput rows) throws StageException {
         requireOwner();
         rowValidator.validate(rows, lengths);
+        if (separateCaches
+                && IntStream.range(0, rows.count())
+                        .anyMatch(row ->
+                                rows.sequence[row] != rows.sequence[0]
+                                        || rows.sharedWith[row] != 0)) {
+            throw new StageException("a batch has several sequences; this model takes one");
+        }
         ImageSpan image = rows.image();
         if (image == null) {
             compute(rows, rows.hidden);
@@ -203,7 +236,10 @@ public final class LlamaStage implements Stage {
             checkpoints.save(rows, lengths);
         }
         MemorySegment nativeBatch = batch.fill(rows, embeddings, sequence -> images[sequence]);
-        long hiddenBytes = (long) rowsToCapture(rows) * shape.width() * Float.BYTES;
+        long hiddenBytes =
+                (long) rowsToCapture(rows)
+                        * (shape.isTail() ? model.width() : shape.width())
+                        * Float.BYTES;
         injector.expect(rows, shape.width());
         int code = decode(nativeBatch, hiddenBytes);
         for (int i = 0; i < MAX_COMPACTIONS && mayFitAfterCompaction(code, rows.count()); i++) {
@@ -229,6 +265,12 @@ public final class LlamaStage implements Stage {
     @Override
     public boolean recurrent() {
         return checkpoints != null;
+    }
+
+    /** {@inheritDoc} llama.cpp would compute sequences with separate caches in several passes. */
+    @Override
+    public boolean mixesSequences() {
+        return !separateCaches;
     }
 
     /** The number of rows whose hidden states must be captured. */
@@ -314,7 +356,7 @@ public final class LlamaStage implements Stage {
         if (!shape.isTail() || !batch.hasLogits(row) || !tap.captured()) {
             throw new IllegalStateException("no embedding was requested for row " + row);
         }
-        long bytes = (long) shape.width() * Float.BYTES;
+        long bytes = (long) model.width() * Float.BYTES;
         return tap.hidden().asSlice(batch.logitsBefore(row) * bytes, bytes);
     }
 
@@ -436,8 +478,18 @@ public final class LlamaStage implements Stage {
         if (!isSeparable(from, end)) {
             return false;
         }
+        if (separateCaches) {
+            return end == 0 || (copyThroughHost(from, to) && truncate(to, end) == end);
+        }
         branch(from, to, 0, end);
         return true;
+    }
+
+    /** Between separate caches, llama.cpp would defer a copy until the next batch. */
+    private boolean copyThroughHost(int from, int to) {
+        try (LlamaOffloadedKv copy = save(from, Long.MAX_VALUE)) {
+            return copy != null && restore(copy, to);
+        }
     }
 
     @Override
@@ -451,15 +503,24 @@ public final class LlamaStage implements Stage {
         }
         if (end > shared) {
             images[to] = images[from].within(end);
-            library.abi()
-                    .copy(context, from, to, images[to].ropeEnd(shared), images[to].ropeEnd(end));
+            if (checkpoints == null) {
+                library.abi()
+                        .copy(
+                                context,
+                                from,
+                                to,
+                                images[to].ropeEnd(shared),
+                                images[to].ropeEnd(end));
+            } else {
+                library.abi().copyAll(context, from, to);
+            }
             grow(to, end - shared);
         }
     }
 
     @Override
     public boolean supportsDraftTrees() {
-        return !library.abi().needsContiguousCells();
+        return !library.abi().needsContiguousCells() && !separateCaches;
     }
 
     /** {@inheritDoc} A hybrid model loses its {@link RecurrentCheckpoints}. */
@@ -467,6 +528,14 @@ public final class LlamaStage implements Stage {
     public @Nullable OffloadedKv offload(int sequence, long maxBytes) {
         requireOwner();
         requireSequence(sequence);
+        LlamaOffloadedKv offloaded = save(sequence, maxBytes);
+        if (offloaded != null) {
+            truncate(sequence, 0);
+        }
+        return offloaded;
+    }
+
+    private @Nullable LlamaOffloadedKv save(int sequence, long maxBytes) {
         if (lengths[sequence] == 0 || !canSerialize()) {
             return null;
         }
@@ -480,7 +549,6 @@ public final class LlamaStage implements Stage {
             offloaded.close();
             return null;
         }
-        truncate(sequence, 0);
         return offloaded;
     }
 
@@ -510,7 +578,12 @@ public final class LlamaStage implements Stage {
     public @Nullable OffloadedKv importKv(int positions, List<ByteBuffer> pieces) {
         requireOwner();
         long bytes = pieces.stream().mapToLong(ByteBuffer::remaining).sum();
-        if (checkpoints != null || positions < 1 || positions > shape.kvCells() || bytes == 0) {
+        // The positions in an indexer's cache are not validated, so its sessions are replayed.
+        if (checkpoints != null
+                || model.hasIndexer()
+                || positions < 1
+                || positions > shape.kvCells()
+                || bytes == 0) {
             return null;
         }
         LlamaOffloadedKv adopted = new LlamaOffloadedKv(this, positions, ImageSpans.NONE, bytes);
@@ -568,6 +641,9 @@ public final class LlamaStage implements Stage {
             return;
         }
         requireOwner();
+        if (checkpoints != null) {
+            checkpoints.close();
+        }
         library.contexts().free(context);
         arena.close();
         model.onContextClosed();

@@ -2,13 +2,15 @@ package coop.sahkar.worker.llama;
 
 import coop.sahkar.worker.stage.BatchInput;
 import java.lang.foreign.MemorySegment;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Provides limited rollback for the sequences of a hybrid model. llama.cpp cannot truncate a
  * recurrent state, but it copies a state shared by two sequences on write. So each sequence gets
  * two checkpoint sequences: one at the start of its last decode step, for route repair, and one at
  * the start of its last prompt chunk. The latter is near the end of the prompt, where the next chat
- * turn resumes if the template drops reasoning.
+ * turn resumes if the template drops reasoning. With {@link StateSnapshots}, the checkpoints are
+ * copies in host memory instead.
  */
 final class RecurrentCheckpoints {
     private static final int ROW = 1;
@@ -17,11 +19,17 @@ final class RecurrentCheckpoints {
     private final LlamaAbi abi;
     private final MemorySegment context;
     private final int sequences;
+    private final @Nullable StateSnapshots snapshots;
 
     /** Positions held by each checkpoint, indexed by llama.cpp sequence id. */
     private final int[] checkpointLengths;
 
-    RecurrentCheckpoints(LlamaAbi abi, MemorySegment context, int sequences) {
+    RecurrentCheckpoints(
+            LlamaAbi abi,
+            MemorySegment context,
+            int sequences,
+            @Nullable StateSnapshots snapshots) {
+        this.snapshots = snapshots;
         this.abi = abi;
         this.context = context;
         this.sequences = sequences;
@@ -46,8 +54,11 @@ final class RecurrentCheckpoints {
             }
             if (length > 0) {
                 int checkpoint = checkpointId(sequence, chunk ? CHUNK : ROW);
-                abi.copy(context, sequence, checkpoint, 0, length);
-                checkpointLengths[checkpoint] = length;
+                if (snapshots == null) {
+                    abi.copyAll(context, sequence, checkpoint);
+                }
+                checkpointLengths[checkpoint] =
+                        snapshots == null || snapshots.save(checkpoint, sequence) ? length : 0;
             }
         }
     }
@@ -59,14 +70,29 @@ final class RecurrentCheckpoints {
      * @return the number of positions it then holds
      */
     int rollBack(int sequence, int position) {
-        abi.truncate(context, sequence, 0);
         discardAfter(sequence, position);
         int length = rollbackLength(sequence, position);
+        int kind = checkpointLengths[checkpointId(sequence, ROW)] == length ? ROW : CHUNK;
+        if (snapshots != null) {
+            boolean restored =
+                    length > 0 && snapshots.restore(checkpointId(sequence, kind), sequence);
+            int kept = restored ? length : 0;
+            abi.truncate(context, sequence, kept);
+            discardAfter(sequence, kept);
+            return kept;
+        }
+        abi.truncate(context, sequence, 0);
         if (length > 0) {
-            int kind = checkpointLengths[checkpointId(sequence, ROW)] == length ? ROW : CHUNK;
-            abi.copy(context, checkpointId(sequence, kind), sequence, 0, length);
+            abi.copyAll(context, checkpointId(sequence, kind), sequence);
         }
         return length;
+    }
+
+    /** Frees the checkpoints that are not part of the context. */
+    void close() {
+        if (snapshots != null) {
+            snapshots.close();
+        }
     }
 
     /** Returns the number of positions that {@link #rollBack} would keep. */
@@ -90,7 +116,9 @@ final class RecurrentCheckpoints {
     }
 
     private void discard(int sequence, int kind) {
-        abi.truncate(context, checkpointId(sequence, kind), 0);
+        if (snapshots == null) {
+            abi.truncate(context, checkpointId(sequence, kind), 0);
+        }
         checkpointLengths[checkpointId(sequence, kind)] = 0;
     }
 

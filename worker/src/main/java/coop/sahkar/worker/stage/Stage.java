@@ -23,6 +23,11 @@ public interface Stage extends AutoCloseable {
         return false;
     }
 
+    /** False if all rows of a batch must belong to one sequence. */
+    default boolean mixesSequences() {
+        return true;
+    }
+
     /**
      * Computes all rows as one batch and appends them to the KV cache. The rows of a sequence must
      * continue it without a gap.

@@ -19,7 +19,7 @@ class ArchitectureTableTest {
     private static final Path PAGE = Path.of("..", "docs", "models.md");
 
     private static final Pattern ROW =
-            Pattern.compile("\\| (.+) \\| (\\d+) layers? \\| (any|v0.5 or newer) \\|.*");
+            Pattern.compile("\\| (.+) \\| (\\d+) layers? \\| (any|v0.[59] or newer) \\|.*");
 
     private static final Pattern MODELS = Pattern.compile("[^`]+ \\(`([^`]+)`\\)");
 
@@ -40,7 +40,7 @@ class ArchitectureTableTest {
         }
         Map<String, String> tested = new TreeMap<>();
         Arrays.stream(Architecture.values())
-                .filter(Architecture::isSplittable)
+                .filter(one -> one.isSplittable() && !one.hasIrregularSplitPoints())
                 .forEach(one ->
                         tested.put(
                                 one.id(),
@@ -49,8 +49,19 @@ class ArchitectureTableTest {
                                                 one.grain(),
                                                 one.oldestRelease() == LlamaRelease.B4916
                                                         ? "any"
-                                                        : "v0.5 or newer")));
+                                                        : one.oldestRelease().title()
+                                                                + " or newer")));
         assertThat(documented).isEqualTo(tested);
+    }
+
+    @Test
+    void listsEachArchitectureWithIrregularSplitPoints() throws Exception {
+        assertThat(architecturesOfModelsIn("Architectures with irregular split points"))
+                .containsExactlyInAnyOrderElementsOf(
+                        Arrays.stream(Architecture.values())
+                                .filter(Architecture::hasIrregularSplitPoints)
+                                .map(Architecture::id)
+                                .toList());
     }
 
     @Test

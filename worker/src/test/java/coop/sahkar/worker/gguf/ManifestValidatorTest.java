@@ -257,7 +257,7 @@ class ManifestValidatorTest {
     void unsupportedArchitecturesAreRejectedWithAnAlternative(String architecture) {
         Metadata metadata =
                 new MetadataBuilder().text("general.architecture", architecture).build();
-        assertThatThrownBy(() -> ModelShape.of(metadata, "it.gguf"))
+        assertThatThrownBy(() -> ModelShape.of(metadata, List.of(), "it.gguf"))
                 .isInstanceOf(GgufException.class)
                 .hasMessageContaining(
                         "it.gguf cannot be served: models with the architecture %s are not supported: "
@@ -292,7 +292,8 @@ class ManifestValidatorTest {
                         .u32(architecture + ".attention.head_count", 4)
                         .u32(architecture + ".attention.sliding_window", window)
                         .build();
-        assertThat(ModelShape.of(metadata, "it.gguf").granularity()).isEqualTo(granularity);
+        assertThat(ModelShape.of(metadata, List.of(), "it.gguf").granularity())
+                .isEqualTo(granularity);
     }
 
     /** llama.cpp expects different tensors in models with 26 or 27 layers. */
@@ -321,9 +322,9 @@ class ManifestValidatorTest {
                         .u32("qwen2.pooling_type", pooling)
                         .build();
         if (pooling == 0 || pooling == 3) {
-            assertThat(ModelShape.of(metadata, "it.gguf").blockCount()).isEqualTo(2);
+            assertThat(ModelShape.of(metadata, List.of(), "it.gguf").blockCount()).isEqualTo(2);
         } else {
-            assertThatThrownBy(() -> ModelShape.of(metadata, "it.gguf"))
+            assertThatThrownBy(() -> ModelShape.of(metadata, List.of(), "it.gguf"))
                     .hasMessageContaining("qwen2.pooling_type is " + pooling);
         }
     }

@@ -143,7 +143,7 @@ class ShardTest {
                     List.of(new Span(0, 5), new Span(12, 14), new Span(6, 12), new Span(6, 20))) {
                 assertThatThrownBy(() -> ShardPlan.of(manifest, wrong, file.metadata()))
                         .isInstanceOf(GgufException.class)
-                        .hasMessageContaining("multiples of 6");
+                        .hasMessageContaining("the layers [0, 6]");
             }
         }
     }

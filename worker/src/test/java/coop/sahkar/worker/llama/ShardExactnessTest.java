@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.within;
 
+import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.Span;
 import coop.sahkar.testing.StricterInCampaign;
@@ -62,10 +63,12 @@ class ShardExactnessTest {
      * The number of models at the end of the list that have special split rules; these are always
      * tested.
      */
-    private static final int SPECIAL_CASES = 3;
+    private static final int SPECIAL_CASES = 4;
 
     /** The layer count of most of these models. */
     private static final int MAX_STAGES = 6;
+
+    private static final int SMALL_GEMMA4_BLOCKS = 35;
 
     @TempDir private Path folder;
 
@@ -112,7 +115,7 @@ class ShardExactnessTest {
     @Test
     void theDefaultCasesCoverEveryArchitectureOfEachRelease() {
         List<RandomModel> models = sample(allModels(), DEFAULT_ONE_OF);
-        assertThat(supported(LlamaRelease.V0_5, models))
+        assertThat(supported(LlamaRelease.V0_9, models))
                 .containsExactlyElementsOf(models)
                 .extracting(RandomModel::architecture)
                 .containsOnly(Architecture.values());
@@ -129,7 +132,7 @@ class ShardExactnessTest {
                         "starcoder2");
         assertThat(release(TestModels.legacy())).isEqualTo(LlamaRelease.B4916);
         assertThat(TestModels.currentLibraries())
-                .allMatch(library -> release(library) == LlamaRelease.V0_5);
+                .allMatch(library -> release(library).atLeast(LlamaRelease.V0_5));
     }
 
     private static List<RandomModel> allModels() {
@@ -151,8 +154,12 @@ class ShardExactnessTest {
         }
         // Not a multiple of the granularity, so the last span is longer.
         models.add(RandomModel.small(Architecture.GEMMA3, TensorType.Q8_0, seed).withBlocks(14));
+        // Its last layer with attention reuses an earlier layer's indexer.
+        models.add(RandomModel.small(Architecture.GLM5_NEXT, TensorType.Q8_0, seed).withBlocks(16));
         // Its layers share the KV cache of earlier layers, so it is not split.
-        models.add(RandomModel.small(Architecture.GEMMA4, TensorType.Q8_0, seed).withBlocks(35));
+        models.add(
+                RandomModel.small(Architecture.GEMMA4, TensorType.Q8_0, seed)
+                        .withBlocks(SMALL_GEMMA4_BLOCKS));
         // With more than 20 layers, the last ones have no KV cache of their own.
         models.add(RandomModel.small(Architecture.WHOLE, TensorType.Q8_0, seed).withBlocks(22));
         return models;
@@ -174,6 +181,12 @@ class ShardExactnessTest {
             }
             assertThat(whole).hasSize(2 * SEQUENCES * (PREFILL + DECODE) + DECODE);
             int maxSpans = Math.min(maxSpans(manifest), MAX_STAGES);
+            assertThat(
+                            maxSpans > 1
+                                    || !random.architecture().isSplittable()
+                                    || random.blocks() == SMALL_GEMMA4_BLOCKS)
+                    .as("is split")
+                    .isTrue();
             for (int stages :
                     new TreeSet<>(
                             List.of(1, Math.min(2, maxSpans), Math.min(3, maxSpans), maxSpans))) {
@@ -340,9 +353,7 @@ class ShardExactnessTest {
     }
 
     private static LlamaRelease release(LlamaLibrary library) {
-        return library.release().equals(LlamaRelease.B4916.title())
-                ? LlamaRelease.B4916
-                : LlamaRelease.V0_5;
+        return Arrays.stream(LlamaRelease.values()).filter(library::isAtLeast).toList().getLast();
     }
 
     private static void assertSameBits(List<float[]> chain, List<float[]> whole, int stages) {
@@ -355,20 +366,17 @@ class ShardExactnessTest {
     }
 
     private static List<Span> spans(ModelManifest manifest, int stages) {
-        int granularity = manifest.granularity();
+        Cuts cuts = manifest.splitPoints();
         int maxSpans = maxSpans(manifest);
         List<Span> spans = new ArrayList<>();
         for (int stage = 0; stage < stages; stage++) {
-            int first = stage * maxSpans / stages * granularity;
-            boolean last = stage == stages - 1;
-            int end = last ? manifest.blockCount() : (stage + 1) * maxSpans / stages * granularity;
-            spans.add(new Span(first, end));
+            spans.add(cuts.span(stage * maxSpans / stages, (stage + 1) * maxSpans / stages));
         }
         return spans;
     }
 
     private static int maxSpans(ModelManifest manifest) {
-        return manifest.blockCount() / manifest.granularity();
+        return manifest.splitPoints().units();
     }
 
     private List<Path> writeShards(GgufFile file, ModelManifest manifest, int stages)
@@ -398,7 +406,7 @@ class ShardExactnessTest {
                 stages.add(
                         models.get(i)
                                 .openStage(spans.get(i), manifest.blockCount(), WORKER_OPTIONS));
-                rows.add(new BatchInput(arena, CHUNK, manifest.width()));
+                rows.add(new BatchInput(arena, CHUNK, stages.get(i).shape().width()));
             }
             return new Chain(models, stages, rows);
         }
@@ -411,9 +419,13 @@ class ShardExactnessTest {
             List<float[]> logits = new ArrayList<>();
             int[] next = new int[SEQUENCES];
             int totalRows = SEQUENCES * PREFILL;
+            boolean mixed = stages.getFirst().mixesSequences();
             for (int at = 0; at < totalRows; ) {
                 clear();
-                int end = at < PREFILL && stages.getFirst().recurrent() ? PREFILL : totalRows;
+                int end =
+                        at < PREFILL && (stages.getFirst().recurrent() || !mixed)
+                                ? PREFILL
+                                : totalRows;
                 for (int row = 0; row < CHUNK && at < end; row++, at++) {
                     add(at < PREFILL ? 0 : 1, next, vocabulary);
                 }
@@ -422,6 +434,10 @@ class ShardExactnessTest {
             for (int i = 0; i < DECODE; i++) {
                 clear();
                 add(0, next, vocabulary);
+                if (!mixed) {
+                    step(logits);
+                    clear();
+                }
                 add(1, next, vocabulary);
                 step(logits);
             }

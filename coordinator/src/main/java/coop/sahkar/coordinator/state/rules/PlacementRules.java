@@ -41,7 +41,7 @@ final class PlacementRules {
         if (model == null) {
             return stale("model %s is not published".formatted(shard.modelId()));
         }
-        Cuts cuts = model.manifest().cuts();
+        Cuts cuts = model.manifest().cuts(state.cluster().level());
         if (!cuts.allow(shard.span()) || shard.kvCells() < 1) {
             return invalid(
                     "%s of %s with %s KV cells is no shard of a model of %s blocks cut by %s"

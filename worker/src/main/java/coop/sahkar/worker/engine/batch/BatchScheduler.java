@@ -36,6 +36,7 @@ public final class BatchScheduler {
     private final BatchInput rows;
     private final Set<StageSession> ready = new LinkedHashSet<>();
     private final boolean recurrent;
+    private final boolean mixesSequences;
     private final BatchWidthTuner widthTuner = new BatchWidthTuner();
     private final PrefillPacer pacer = new PrefillPacer();
     private boolean lastWasPrefill;
@@ -48,6 +49,7 @@ public final class BatchScheduler {
     public BatchScheduler(Stage stage, BatchPolicy policy, BatchInput rows) {
         this.shape = stage.shape();
         this.recurrent = stage.recurrent();
+        this.mixesSequences = stage.mixesSequences();
         this.policy = policy;
         this.rows = rows;
     }
@@ -105,7 +107,7 @@ public final class BatchScheduler {
                 ready.stream().filter(session -> !isPrefilling(session)).findFirst().orElse(null);
         int stages = maxRouteLength(all);
         boolean prefillsNow = prefillPending && (nextDecode == null || !lastWasPrefill);
-        if (!recurrent) {
+        if (!recurrent && mixesSequences) {
             // A few decode rows would add a whole attention tile to a chunk in a long context.
             if (!(prefillsNow && (longContext || prompts.getFirst().isAtImage()))) {
                 pickDecodes(slices, all, stages, prefillsNow, nowNanos);
@@ -185,7 +187,7 @@ public final class BatchScheduler {
                         decodeShare(decoding, stages),
                         policy.decodeRows(shape.maxRows(), prefillPending));
         Iterator<StageSession> queue = ready.iterator();
-        while (queue.hasNext() && rows.count() < maxRows) {
+        while (queue.hasNext() && rows.count() < maxRows && (mixesSequences || slices.isEmpty())) {
             StageSession session = queue.next();
             int waitingRows = session.waitingRows();
             if (session.isDecoding() && rows.count() + waitingRows <= shape.maxRows()) {

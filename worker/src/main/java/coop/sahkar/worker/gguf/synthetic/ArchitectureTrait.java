@@ -74,6 +74,20 @@ enum ArchitectureTrait {
     GATED_SHARED_EXPERT,
     /** Layers pass on four hidden states, of which one goes through attention. */
     ALTUP,
+    /** Per-layer arrays give the sliding-window layers, which have more heads. */
+    WINDOW_PATTERN,
+    /** Attention reads only the positions that an indexer selects. */
+    INDEXER,
+    /** Attention reads a sliding window and compressed rows, as in DeepSeek V4. */
+    COMPRESSED_ATTENTION,
+    /** Layers read and write four residual streams. */
+    HYPER_CONNECTIONS,
+    /** Most layers replace attention with Kimi Delta Attention. */
+    KDA,
+    /** Layers attend to the hidden states that earlier layers have saved. */
+    ATTENTION_RESIDUALS,
+    /** Multi-axis RoPE. */
+    MROPE,
     /** Logits are scaled by a required metadata value. */
     LOGIT_SCALE,
     /** Embeddings and residual contributions are scaled. */
@@ -86,6 +100,7 @@ enum ArchitectureTrait {
         return switch (architecture) {
             case LLAMA, MISTRAL3, SMOLLM3, ERNIE4_5 -> EnumSet.noneOf(ArchitectureTrait.class);
             case QWEN2 -> EnumSet.of(PROJECTION_BIAS);
+            case QWEN2VL -> EnumSet.of(PROJECTION_BIAS, MROPE);
             case QWEN3, HUNYUAN_DENSE -> EnumSet.of(HEAD_NORMS);
             case QWEN3VL -> EnumSet.of(HEAD_NORMS, VISION);
             case PHI3 -> EnumSet.of(FUSED_QKV, FUSED_GATE, UNGATED, SLIDING_WINDOW, LONG_ROPE);
@@ -165,11 +180,20 @@ enum ArchitectureTrait {
                 traits.addAll(EnumSet.of(EXPERT_LENGTH, SHARED_EXPERT, ROUTER_BIAS));
                 yield traits;
             }
+            case MIMO2 ->
+                    EnumSet.of(
+                            EXPERT_LENGTH,
+                            LEADING_DENSE,
+                            ROUTER_BIAS,
+                            ATTENTION_SINKS,
+                            SLIDING_WINDOW,
+                            WINDOW_PATTERN,
+                            MTP);
             case MINIMAX_M2 -> EnumSet.of(FULL_QK_NORMS, ROUTER_BIAS);
             case LLAMA4 -> EnumSet.of(EXPERT_LENGTH, SHARED_EXPERT);
             case GRANITEMOE -> EnumSet.of(LOGIT_SCALE, SCALED);
             case ERNIE4_5_MOE -> EnumSet.of(EXPERT_LENGTH, SHARED_EXPERT, LEADING_DENSE);
-            case DEEPSEEK2 ->
+            case DEEPSEEK2, MISTRAL4 ->
                     EnumSet.of(EXPERT_LENGTH, SHARED_EXPERT, LEADING_DENSE, LATENT_ATTENTION);
             case BAILINGMOE2 -> {
                 Set<ArchitectureTrait> traits =
@@ -184,6 +208,58 @@ enum ArchitectureTrait {
                 traits.addAll(EnumSet.of(POST_ATTENTION_NORM, MTP));
                 yield traits;
             }
+            default -> {
+                Set<ArchitectureTrait> traits = ofLargeMoe(architecture);
+                traits.addAll(EnumSet.of(EXPERT_LENGTH, SHARED_EXPERT));
+                yield traits;
+            }
+        };
+    }
+
+    /**
+     * Returns the traits of an architecture with a shared expert and sparse or hybrid attention.
+     */
+    private static Set<ArchitectureTrait> ofLargeMoe(Architecture architecture) {
+        return switch (architecture) {
+            case DEEPSEEK32, GLM_DSA ->
+                    EnumSet.of(LEADING_DENSE, ROUTER_BIAS, LATENT_ATTENTION, INDEXER, MTP);
+            case MINIMAX_M3 -> EnumSet.of(LEADING_DENSE, ROUTER_BIAS, HEAD_NORMS, INDEXER);
+            case STEP35 ->
+                    EnumSet.of(
+                            LEADING_DENSE,
+                            ROUTER_BIAS,
+                            HEAD_NORMS,
+                            SLIDING_WINDOW,
+                            WINDOW_PATTERN,
+                            MTP);
+            case GLM5_NEXT ->
+                    EnumSet.of(
+                            LEADING_DENSE,
+                            ROUTER_BIAS,
+                            LATENT_ATTENTION,
+                            INDEXER,
+                            KDA,
+                            HYPER_CONNECTIONS,
+                            MTP);
+            case QWEN4EXP ->
+                    EnumSet.of(
+                            DELTA_NET,
+                            HEAD_NORMS,
+                            GATED_SHARED_EXPERT,
+                            INDEXER,
+                            HYPER_CONNECTIONS,
+                            NO_ATTENTION_NORM,
+                            NO_FEED_FORWARD_NORM);
+            case DEEPSEEK4, DEEPSEEK41 ->
+                    EnumSet.of(
+                            ROUTER_BIAS,
+                            SLIDING_WINDOW,
+                            COMPRESSED_ATTENTION,
+                            INDEXER,
+                            HYPER_CONNECTIONS);
+            case KIMI_K3 ->
+                    EnumSet.of(
+                            LEADING_DENSE, ROUTER_BIAS, LATENT_ATTENTION, KDA, ATTENTION_RESIDUALS);
             default ->
                     throw new IllegalArgumentException(
                             "the traits of " + architecture + " are not defined");

@@ -9,6 +9,7 @@ import coop.sahkar.worker.gguf.ValueType;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
+import java.util.stream.IntStream;
 
 /** Generates the metadata and tensor list of a random model for each architecture. */
 final class RandomArchitecture {
@@ -24,7 +25,7 @@ final class RandomArchitecture {
     private static final int MOE_STEP = 2;
 
     /** Number of dense layers before the first layer with experts. */
-    private static final int LEADING_DENSE_BLOCKS = 2;
+    static final int LEADING_DENSE_BLOCKS = 2;
 
     /** deepseek2: llama.cpp recognizes the Lite variant by its layer count. */
     private static final int DEEPSEEK_LITE_BLOCKS = 27;
@@ -52,10 +53,15 @@ final class RandomArchitecture {
     /** llama.cpp's id for sigmoid expert gating. */
     private static final int SIGMOID_GATING = 2;
 
+    /** step35 and mimo2: one in this many layers has no sliding window. */
+    private static final int WINDOW_PATTERN_LENGTH = 3;
+
     private final RandomModel model;
     private final Architecture architecture;
     private final Set<ArchitectureTrait> traits;
     private final RandomRecurrentBlocks recurrentBlocks;
+    private final RandomSparseAttention sparseAttention;
+    private final RandomResidualStreams streams;
     private final List<RandomTensor> tensors = new ArrayList<>();
 
     private RandomArchitecture(RandomModel model) {
@@ -63,6 +69,8 @@ final class RandomArchitecture {
         this.architecture = model.architecture();
         this.traits = ArchitectureTrait.of(architecture);
         this.recurrentBlocks = new RandomRecurrentBlocks(this, model, traits);
+        this.sparseAttention = new RandomSparseAttention(this, model);
+        this.streams = new RandomResidualStreams(this, model);
     }
 
     static Metadata metadata(RandomModel model) {
@@ -129,6 +137,10 @@ final class RandomArchitecture {
             keys.u32(prefix + "expert_gating_func", SIGMOID_GATING);
         }
         putSpecialKeys(keys, prefix);
+        putAttentionKeys(keys, prefix);
+        recurrentBlocks.putKeys(keys, prefix);
+        sparseAttention.putKeys(keys, prefix);
+        streams.putKeys(keys, prefix);
         RandomVocabulary.put(keys, model.vocabulary());
         return keys.build();
     }
@@ -143,7 +155,9 @@ final class RandomArchitecture {
         if (has(ArchitectureTrait.MTP)) {
             keys.u32(prefix + "nextn_predict_layers", 1);
         }
-        if (has(ArchitectureTrait.VISION) || has(ArchitectureTrait.DELTA_NET)) {
+        if (has(ArchitectureTrait.VISION)
+                || has(ArchitectureTrait.MROPE)
+                || has(ArchitectureTrait.DELTA_NET)) {
             List<MetadataValue> pairs = new ArrayList<>();
             for (int share : new int[] {6, 5, 5, 0}) {
                 long count = (long) share * model.headLength() / 32;
@@ -154,7 +168,32 @@ final class RandomArchitecture {
         if (has(ArchitectureTrait.VISION)) {
             keys.u32(prefix + "n_deepstack_layers", 3);
         }
-        recurrentBlocks.putKeys(keys, prefix);
+    }
+
+    private void putAttentionKeys(MetadataBuilder keys, String prefix) {
+        if (has(ArchitectureTrait.WINDOW_PATTERN)) {
+            keys.array(
+                            prefix + "attention.sliding_window_pattern",
+                            ValueType.BOOL,
+                            blocks().<MetadataValue>mapToObj(block ->
+                                            new MetadataValue.BoolValue(headFactor(block) > 1))
+                                    .toList())
+                    .u32s(
+                            prefix + "attention.head_count",
+                            blocks().map(block -> headFactor(block) * model.heads()))
+                    .u32s(
+                            prefix + "attention.head_count_kv",
+                            blocks().map(block -> headFactor(block) * model.kvHeads()));
+        }
+        if (architecture == Architecture.STEP35 || has(ArchitectureTrait.COMPRESSED_ATTENTION)) {
+            // The limits are low and differ by layer, so that a wrong one changes the logits.
+            List<MetadataValue> limits =
+                    blocks().<MetadataValue>mapToObj(block ->
+                                    new MetadataValue.FloatValue(ValueType.F32, 1 + SCALE * block))
+                            .toList();
+            keys.array(prefix + "swiglu_clamp_exp", ValueType.F32, limits)
+                    .array(prefix + "swiglu_clamp_shexp", ValueType.F32, limits);
+        }
         if (has(ArchitectureTrait.LONG_ROPE)) {
             keys.u32(prefix + "rope.scaling.original_context_length", MIN_WINDOW);
         }
@@ -162,7 +201,8 @@ final class RandomArchitecture {
             keys.u32(prefix + "attention.head_count_kv", 1)
                     .u32(prefix + "attention.q_lora_rank", latentWidth())
                     .u32(prefix + "attention.kv_lora_rank", latentWidth())
-                    .u32(prefix + "attention.key_length", latentWidth() + model.headLength())
+                    .u32(prefix + "attention.key_length", latentWidth() + ropeLength())
+                    .u32(prefix + "rope.dimension_count", ropeLength())
                     .u32(prefix + "attention.value_length", latentWidth())
                     .u32(prefix + "attention.key_length_mla", 2L * model.headLength())
                     .u32(prefix + "attention.value_length_mla", model.headLength());
@@ -199,15 +239,8 @@ final class RandomArchitecture {
                 model.vocabulary());
         for (int block = 0; block < totalBlocks(); block++) {
             String prefix = "blk." + block + ".";
-            if (has(ArchitectureTrait.LATENT_ATTENTION)) {
-                latentAttention(prefix);
-            } else if (recurrentBlocks.isFeedForwardOnly(block)) {
-                norm(prefix + "attn_norm", model.width());
-            } else if (recurrentBlocks.isRecurrent(block)) {
-                recurrentBlocks.addTensors(prefix);
-            } else {
-                attention(prefix, headLength(block));
-            }
+            addAttention(prefix, block);
+            streams.addTensors(prefix, block);
             boolean dense =
                     (architecture == Architecture.LLAMA4 && block % MOE_STEP == 0)
                             || (has(ArchitectureTrait.LEADING_DENSE)
@@ -217,7 +250,7 @@ final class RandomArchitecture {
                 continue;
             }
             if (model.experts() > 0 && !dense) {
-                experts(prefix);
+                experts(prefix, block);
             } else {
                 feedForward(prefix);
             }
@@ -236,15 +269,33 @@ final class RandomArchitecture {
             }
         }
         addGlobalTensors();
-        norm(
-                has(ArchitectureTrait.SHORT_CONVOLUTION) ? "token_embd_norm" : "output_norm",
-                model.width());
+        streams.addGlobalTensors();
+        if (architecture != Architecture.QWEN4EXP) {
+            norm(
+                    has(ArchitectureTrait.SHORT_CONVOLUTION) ? "token_embd_norm" : "output_norm",
+                    model.width());
+        }
         if (!model.tied()) {
             matrix(
                     "output.weight",
                     OUTPUT_DEVIATION * rowDeviation,
                     model.width(),
                     model.vocabulary());
+        }
+    }
+
+    private void addAttention(String prefix, int block) {
+        if (recurrentBlocks.isFeedForwardOnly(block)) {
+            norm(prefix + "attn_norm", model.width());
+        } else if (recurrentBlocks.isRecurrent(block)) {
+            recurrentBlocks.addTensors(prefix);
+        } else {
+            if (has(ArchitectureTrait.LATENT_ATTENTION)) {
+                latentAttention(prefix);
+            } else if (!has(ArchitectureTrait.COMPRESSED_ATTENTION)) {
+                attention(prefix, headLength(block), headFactor(block));
+            }
+            sparseAttention.addTensors(prefix, block);
         }
     }
 
@@ -304,6 +355,21 @@ final class RandomArchitecture {
         return model.blocks() + (has(ArchitectureTrait.MTP) ? 1 : 0);
     }
 
+    /** The indexes of all layers, MTP layers included. */
+    IntStream blocks() {
+        return IntStream.range(0, totalBlocks());
+    }
+
+    /** A layer has this many times the model's heads. */
+    private int headFactor(int block) {
+        return has(ArchitectureTrait.WINDOW_PATTERN) && block % WINDOW_PATTERN_LENGTH != 0 ? 2 : 1;
+    }
+
+    /** The part of an MLA key that RoPE rotates. */
+    private int ropeLength() {
+        return architecture == Architecture.GLM5_NEXT ? 0 : model.headLength();
+    }
+
     private int headLength(int block) {
         int interval = isSmallGemma4() ? SMALL_FULL_ATTENTION_INTERVAL : FULL_ATTENTION_INTERVAL;
         boolean fullAttention =
@@ -323,7 +389,7 @@ final class RandomArchitecture {
     }
 
     /** Width of the MLA latent from which keys and values, or queries, are projected. */
-    private int latentWidth() {
+    int latentWidth() {
         return 2 * model.headLength();
     }
 
@@ -338,16 +404,17 @@ final class RandomArchitecture {
             norm(prefix + "attn_q_a_norm", latentWidth());
             matrix(prefix + "attn_q_b.weight", latentWidth(), 2 * heads * length);
         }
-        matrix(prefix + "attn_kv_a_mqa.weight", model.width(), latentWidth() + length);
+        matrix(prefix + "attn_kv_a_mqa.weight", model.width(), latentWidth() + ropeLength());
         norm(prefix + "attn_kv_a_norm", latentWidth());
-        matrix(prefix + "attn_k_b.weight", length, latentWidth(), heads);
+        matrix(prefix + "attn_k_b.weight", 2 * length - ropeLength(), latentWidth(), heads);
         matrix(prefix + "attn_v_b.weight", latentWidth(), length, heads);
         matrix(prefix + "attn_output.weight", heads * length, model.width());
     }
 
-    private void attention(String prefix, int headLength) {
-        int queries = model.heads() * headLength;
-        int keys = model.kvHeads() * headLength;
+    private void attention(String prefix, int headLength, int headFactor) {
+        int heads = headFactor * model.heads();
+        int queries = heads * headLength;
+        int keys = headFactor * model.kvHeads() * headLength;
         if (!has(ArchitectureTrait.NO_ATTENTION_NORM)) {
             norm(prefix + "attn_norm", model.width());
         }
@@ -365,7 +432,7 @@ final class RandomArchitecture {
             bias(prefix + "attn_output.bias", model.width());
         }
         if (has(ArchitectureTrait.ATTENTION_SINKS)) {
-            f32Tensor(prefix + "attn_sinks.weight", 0, 1, List.of((long) model.heads()));
+            f32Tensor(prefix + "attn_sinks.weight", 0, 1, List.of((long) heads));
         }
         if (has(ArchitectureTrait.POST_NORMS)) {
             norm(prefix + "post_attention_norm", model.width());
@@ -407,7 +474,7 @@ final class RandomArchitecture {
         }
     }
 
-    private void experts(String prefix) {
+    private void experts(String prefix, int block) {
         long inner = expertFeedForward();
         long width = model.width();
         long count = model.experts();
@@ -419,7 +486,16 @@ final class RandomArchitecture {
         }
         matrix(prefix + "ffn_up_exps.weight", width, inner, count);
         matrix(prefix + "ffn_down_exps.weight", inner, width, count);
-        if (has(ArchitectureTrait.ROUTER_BIAS)) {
+        if (block < streams.hashLayers()) {
+            List<Long> shape = List.of((long) model.expertsUsed(), (long) model.vocabulary());
+            tensors.add(
+                    new RandomTensor(
+                            prefix + "ffn_gate_tid2eid.weight",
+                            TensorType.I32,
+                            shape,
+                            (count - 1) / 2f,
+                            0));
+        } else if (has(ArchitectureTrait.ROUTER_BIAS)) {
             f32Tensor(prefix + "exp_probs_b.bias", 0, BIAS_DEVIATION, List.of(count));
         }
         if (has(ArchitectureTrait.EXPERT_BIAS)) {
@@ -448,7 +524,7 @@ final class RandomArchitecture {
         }
     }
 
-    private boolean has(ArchitectureTrait trait) {
+    boolean has(ArchitectureTrait trait) {
         return traits.contains(trait);
     }
 
@@ -458,7 +534,9 @@ final class RandomArchitecture {
 
     private int sharedFeedForward() {
         boolean sameAsExpert =
-                architecture == Architecture.LLAMA4 || has(ArchitectureTrait.LEADING_DENSE);
+                architecture == Architecture.LLAMA4
+                        || has(ArchitectureTrait.LEADING_DENSE)
+                        || has(ArchitectureTrait.COMPRESSED_ATTENTION);
         return sameAsExpert ? expertFeedForward() : model.feedForward();
     }
 
@@ -486,7 +564,7 @@ final class RandomArchitecture {
         matrix(name, fanInDeviation(rowLength), rowLength, otherDimensions);
     }
 
-    private void matrix(String name, float deviation, long rowLength, long... otherDimensions) {
+    void matrix(String name, float deviation, long rowLength, long... otherDimensions) {
         List<Long> shape = new ArrayList<>(List.of(rowLength));
         for (long length : otherDimensions) {
             shape.add(length);

@@ -41,6 +41,7 @@ final class RandomBlocks {
     private void writeBlock(ByteBuffer out, SplitMix64 rng) {
         switch (type) {
             case F32 -> out.putFloat(nextWeight(rng));
+            case I32 -> out.putInt(Math.floorMod(rng.nextLong(), Math.round(2 * mean + 1)));
             case F16 -> out.putShort(Float.floatToFloat16(nextWeight(rng)));
             case BF16 -> out.putShort((short) (Float.floatToRawIntBits(nextWeight(rng)) >>> 16));
             case Q8_0 -> writeQuants(out.putShort(scale(rng, DEVIATION_8_BITS)), rng, 32);
@@ -65,7 +66,6 @@ final class RandomBlocks {
                     IQ4_XS,
                     I8,
                     I16,
-                    I32,
                     I64,
                     F64,
                     IQ1_M,

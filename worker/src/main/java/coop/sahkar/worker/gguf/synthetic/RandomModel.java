@@ -130,7 +130,10 @@ public record RandomModel(
     public static RandomModel small(Architecture architecture, TensorType type, long seed) {
         Set<ArchitectureTrait> traits = ArchitectureTrait.of(architecture);
         boolean moe = traits.contains(ArchitectureTrait.EXPERTS_ONLY);
-        int blocks = Math.max(6, 2 * architecture.grain());
+        int blocks =
+                Math.max(
+                        traits.contains(ArchitectureTrait.COMPRESSED_ATTENTION) ? 8 : 6,
+                        2 * architecture.grain());
         boolean grouped = architecture != Architecture.OLMO2;
         return new RandomModel(
                 architecture,

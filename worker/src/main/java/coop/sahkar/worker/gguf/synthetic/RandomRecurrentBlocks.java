@@ -2,12 +2,8 @@ package coop.sahkar.worker.gguf.synthetic;
 
 import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.gguf.MetadataBuilder;
-import coop.sahkar.worker.gguf.MetadataValue;
-import coop.sahkar.worker.gguf.ValueType;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
-import java.util.function.IntUnaryOperator;
 
 /** Generates the recurrent layers of a random hybrid model, which have no attention. */
 final class RandomRecurrentBlocks {
@@ -44,12 +40,14 @@ final class RandomRecurrentBlocks {
     /** True if models with these traits have recurrent layers. */
     static boolean isHybrid(Set<ArchitectureTrait> traits) {
         return traits.contains(ArchitectureTrait.DELTA_NET)
+                || traits.contains(ArchitectureTrait.KDA)
                 || traits.contains(ArchitectureTrait.SHORT_CONVOLUTION)
                 || traits.contains(ArchitectureTrait.MAMBA);
     }
 
     boolean isRecurrent(int block) {
         return isHybrid(traits)
+                && block < model.blocks()
                 && block % ATTENTION_INTERVAL != ATTENTION_INTERVAL - 1
                 && !isFeedForwardOnly(block);
     }
@@ -65,6 +63,9 @@ final class RandomRecurrentBlocks {
         }
         if (traits.contains(ArchitectureTrait.SHORT_CONVOLUTION)) {
             metadata.u32(prefix + "shortconv.l_cache", SHORT_KERNEL);
+        } else if (traits.contains(ArchitectureTrait.KDA)) {
+            metadata.u32(prefix + "ssm.conv_kernel", KERNEL)
+                    .u32(prefix + "kda.head_dim", stateSize);
         } else {
             metadata.u32(prefix + "ssm.conv_kernel", KERNEL)
                     .u32(prefix + "ssm.inner_size", heads * stateSize)
@@ -76,36 +77,35 @@ final class RandomRecurrentBlocks {
             metadata.u32(prefix + "full_attention_interval", ATTENTION_INTERVAL);
             return;
         }
-        putPerBlock(
-                metadata,
+        int kvHeads = traits.contains(ArchitectureTrait.LATENT_ATTENTION) ? 1 : model.kvHeads();
+        metadata.u32s(
                 prefix + "attention.head_count_kv",
-                block ->
-                        block % ATTENTION_INTERVAL == ATTENTION_INTERVAL - 1 ? model.kvHeads() : 0);
+                architecture
+                        .blocks()
+                        .map(block ->
+                                isRecurrent(block) || isFeedForwardOnly(block) ? 0 : kvHeads));
         if (traits.contains(ArchitectureTrait.SINGLE_SUBLAYER)) {
-            putPerBlock(
-                    metadata,
+            metadata.u32s(
                     prefix + "feed_forward_length",
-                    block -> isFeedForwardOnly(block) ? model.feedForward() : 0);
+                    architecture
+                            .blocks()
+                            .map(block -> isFeedForwardOnly(block) ? model.feedForward() : 0));
         }
-    }
-
-    private void putPerBlock(MetadataBuilder metadata, String key, IntUnaryOperator value) {
-        List<MetadataValue> values = new ArrayList<>();
-        for (int block = 0; block < model.blocks(); block++) {
-            values.add(new MetadataValue.IntValue(ValueType.U32, value.applyAsInt(block)));
-        }
-        metadata.array(key, ValueType.U32, values);
     }
 
     /** Adds the tensors that replace attention in a recurrent layer. */
     void addTensors(String prefix) {
-        architecture.norm(prefix + "attn_norm", width);
+        if (!traits.contains(ArchitectureTrait.NO_ATTENTION_NORM)) {
+            architecture.norm(prefix + "attn_norm", width);
+        }
         if (traits.contains(ArchitectureTrait.SHORT_CONVOLUTION)) {
             convolution(prefix + "shortconv.conv.weight", SHORT_KERNEL, width);
             architecture.matrix(prefix + "shortconv.in_proj.weight", width, 3 * width);
             architecture.matrix(prefix + "shortconv.out_proj.weight", width, width);
         } else if (traits.contains(ArchitectureTrait.MAMBA)) {
             mamba(prefix);
+        } else if (traits.contains(ArchitectureTrait.KDA)) {
+            kda(prefix);
         } else {
             deltaNet(prefix);
         }
@@ -127,6 +127,31 @@ final class RandomRecurrentBlocks {
         }
         architecture.norm(prefix + "ssm_norm", stateSize);
         architecture.matrix(prefix + "ssm_out.weight", values, width);
+    }
+
+    private void kda(String prefix) {
+        long channels = model.heads() * stateSize;
+        for (String part : List.of("q", "k", "v")) {
+            architecture.matrix(prefix + "attn_" + part + ".weight", width, channels);
+            architecture.f32Tensor(
+                    prefix + "ssm_conv1d_" + part + ".weight",
+                    0,
+                    DEVIATION,
+                    List.of((long) KERNEL, 1L, channels));
+        }
+        boolean fullRankGate = model.architecture() == Architecture.KIMI_K3;
+        for (String gate : fullRankGate ? List.of("ssm_f") : List.of("ssm_f", "ssm_g")) {
+            architecture.matrix(prefix + gate + "_a.weight", width, stateSize);
+            architecture.matrix(prefix + gate + "_b.weight", stateSize, channels);
+        }
+        if (fullRankGate) {
+            architecture.matrix(prefix + "ssm_g.weight", width, channels);
+        }
+        architecture.matrix(prefix + "ssm_beta.weight", width, model.heads());
+        architecture.f32Tensor(prefix + "ssm_a", -1, DEVIATION / 2, List.of((long) model.heads()));
+        architecture.bias(prefix + "ssm_dt.bias", channels);
+        architecture.norm(prefix + "ssm_norm", stateSize);
+        architecture.matrix(prefix + "attn_output.weight", channels, width);
     }
 
     private void mamba(String prefix) {

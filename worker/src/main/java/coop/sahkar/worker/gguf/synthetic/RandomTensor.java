@@ -5,7 +5,8 @@ import coop.sahkar.worker.gguf.TensorType;
 import java.util.List;
 
 /**
- * A tensor to be filled with normally distributed numbers.
+ * A tensor to be filled with normally distributed numbers, or with uniform integers from 0 to twice
+ * the mean.
  *
  * @param deviation the standard deviation
  */

@@ -1,6 +1,7 @@
 package coop.sahkar.worker.store.piece;
 
 import com.google.protobuf.ByteString;
+import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.memory.MemoryProfile;
 import coop.sahkar.proto.v1.Blob;
@@ -54,6 +55,10 @@ public final class ManifestCodec {
                         .setAttentionHeads(ModelSizes.attentionHeads(manifest))
                         .setKvBytesPerPositionPerBlock(memory.kvBytesPerPosition().max())
                         .setMemory(memory.toWire());
+        if (!manifest.splitPoints()
+                .equals(new Cuts(manifest.blockCount(), manifest.granularity()))) {
+            wire.addAllSplitPoints(manifest.splitPoints().starts());
+        }
         for (TensorEntry tensor : manifest.tensors()) {
             wire.addTensors(
                     TensorEntryMessage.newBuilder()
