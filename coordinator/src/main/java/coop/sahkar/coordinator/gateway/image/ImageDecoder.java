@@ -101,9 +101,12 @@ final class ImageDecoder {
             ImageContainer.checkSize(
                     reader.getWidth(0), reader.getHeight(0), container.maxPixels());
             return task.run(reader, container);
-        } catch (IOException | RuntimeException | OutOfMemoryError _) {
+        } catch (IOException | RuntimeException _) {
             // Decoders trust some lengths and indexes in a file.
             throw UnreadableImageException.damaged();
+        } catch (OutOfMemoryError _) {
+            throw new UnreadableImageException(
+                    "needs more memory than the coordinator has; save it again, or scale it down.");
         } finally {
             reader.dispose();
         }

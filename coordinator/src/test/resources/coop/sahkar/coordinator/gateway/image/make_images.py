@@ -24,7 +24,9 @@ transparent = Image.new("RGBA", (64, 32), (0, 0, 0, 0))
 transparent.paste("red", (0, 0, 32, 16))
 transparent.paste("lime", (32, 0, 64, 16))
 transparent.paste("blue", (0, 16, 32, 32))
-opaque = Image.alpha_composite(Image.new("RGBA", (64, 32), "white"), transparent).convert("RGB")
+opaque = Image.alpha_composite(
+    Image.new("RGBA", (64, 32), "white"), transparent
+).convert("RGB")
 black = Image.new("RGB", (64, 32))
 
 for orientation, transposition in STORED_AS.items():
@@ -38,7 +40,9 @@ opaque.convert("CMYK").save(FOLDER / "cmyk.jpg")
 opaque.save(FOLDER / "progressive.jpg", progressive=True)
 opaque.save(FOLDER / "lossy.webp")
 opaque.save(FOLDER / "lossless.webp", lossless=True)
-opaque.resize((1920, 960), Image.Resampling.NEAREST).save(FOLDER / "flat.webp", lossless=True)
+opaque.resize((1920, 960), Image.Resampling.NEAREST).save(
+    FOLDER / "flat.webp", lossless=True
+)
 transparent.save(FOLDER / "transparent-lossy.webp")
 transparent.save(FOLDER / "transparent-lossless.webp", lossless=True)
 transparent.save(FOLDER / "transparent.gif")
