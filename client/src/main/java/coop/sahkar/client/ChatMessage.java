@@ -7,7 +7,8 @@ import java.util.List;
  *
  * @param role the author's role
  * @param content the message text
- * @param images attached images, as {@code https:} or {@code data:} URLs
+ * @param images attached images, as {@code https:} or {@code data:} URLs; a pool takes only the
+ *     latter, which {@link Images} creates
  * @param toolCalls the tool calls that an assistant message requests
  * @param toolCallId for a {@link Role#TOOL} message, the id of the call whose result it carries;
  *     otherwise empty
@@ -75,5 +76,12 @@ public record ChatMessage(
     /** Creates a message that carries the result of a tool call. */
     public static ChatMessage tool(String toolCallId, String result) {
         return new ChatMessage(Role.TOOL, result, List.of(), List.of(), toolCallId);
+    }
+
+    /**
+     * Creates a message that carries the result of a tool call, with images such as screenshots.
+     */
+    public static ChatMessage tool(String toolCallId, String result, List<String> images) {
+        return new ChatMessage(Role.TOOL, result, images, List.of(), toolCallId);
     }
 }

@@ -5,6 +5,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 import static org.awaitility.Awaitility.await;
 
+import coop.sahkar.client.provider.Feature;
+import coop.sahkar.client.http.FakeService;
 import coop.sahkar.client.http.OpenAiProvider;
 import coop.sahkar.client.pool.PoolProvider;
 import coop.sahkar.client.provider.Offer;
@@ -51,6 +53,45 @@ class InferenceClientTest {
             assertThat(completion.tokensPerSecond()).isEqualTo(1.0);
             assertThat(completion.answering().modelId()).isEqualTo("tiny@00");
             assertThat(completion.answering().route()).hasSize(1);
+        }
+    }
+
+    /** The fake pool, like an older coordinator, would ignore the images. */
+    @ParameterizedTest
+    @CsvSource({
+        "'data:image/png;base64,AAAA', too old",
+        "https://images.invalid/a.png, does not fetch"
+    })
+    void imagesThatThePoolCannotTakeGoToAFallbackOrFail(String url, String reason)
+            throws IOException {
+        InferenceRequest request =
+                InferenceRequest.chat("tiny", List.of(ChatMessage.user("What?", List.of(url))));
+        try (FakePool pool = FakePool.streaming("blind");
+                FakeService service = new FakeService(FakeService.streaming("seen"));
+                InferenceClient alone = connect(pool.address());
+                InferenceClient withFallback =
+                        InferenceClient.builder()
+                                .providers(
+                                        PoolProvider.at(
+                                                PoolProvider.NAME,
+                                                List.of(CoordinatorAddress.parse(pool.address())),
+                                                TestDefaults.HANG),
+                                        OpenAiProvider.at(service.url())
+                                                .offers(
+                                                        Offer.of("tiny")
+                                                                .features(
+                                                                        Feature.CHAT,
+                                                                        Feature.VISION))
+                                                .build())
+                                .policy(Policy.FALLBACK)
+                                .build()) {
+            assertThatThrownBy(() -> alone.complete(request))
+                    .isInstanceOf(InferenceException.InvalidRequest.class)
+                    .hasMessageContaining(reason);
+            assertThatThrownBy(() -> alone.countTokens(request))
+                    .isInstanceOf(InferenceException.class);
+            assertThat(withFallback.complete(request).text()).isEqualTo("seen");
+            assertThat(pool.requests).isEmpty();
         }
     }
 

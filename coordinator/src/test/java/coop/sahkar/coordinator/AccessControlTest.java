@@ -80,7 +80,9 @@ class AccessControlTest extends TlsCoordinatorTest {
         "PublicRecord/GetCheckpoint",
         "PublicRecord/GetEntries",
         "RestrictedGeneration/CountTokens",
-        "RestrictedGeneration/Generate"
+        "RestrictedGeneration/CountTokensWithImages",
+        "RestrictedGeneration/Generate",
+        "RestrictedGeneration/GenerateWithImages"
     };
 
     private static final MethodDescriptor.Marshaller<byte[]> BYTES =

@@ -167,7 +167,7 @@ record AnthropicDialect(String key, int defaultMaxTokens) implements Dialect {
                 "tool_use_id",
                 sanitizeId(message.toolCallId()),
                 "content",
-                message.content());
+                message.images().isEmpty() ? message.content() : parts(message));
     }
 
     private static Object image(String url) {

@@ -112,7 +112,7 @@ record OpenAiDialect(
             List<ChatMessage> messages, String delivered, Map<String, @Nullable Object> body) {
         List<Object> encoded = new ArrayList<>();
         String model = String.valueOf(body.get("model"));
-        messages.forEach(message -> encoded.add(message(message, model)));
+        withToolImagesMoved(messages).forEach(message -> encoded.add(message(message, model)));
         if (!delivered.isEmpty()) {
             Map<String, Object> prefill = new LinkedHashMap<>();
             prefill.put("role", "assistant");
@@ -127,6 +127,28 @@ record OpenAiDialect(
             encoded.add(prefill);
         }
         return encoded;
+    }
+
+    /** This API allows no images in tool results, so they follow the results as a user message. */
+    private static List<ChatMessage> withToolImagesMoved(List<ChatMessage> messages) {
+        List<ChatMessage> moved = new ArrayList<>();
+        List<String> images = new ArrayList<>();
+        for (int i = 0; i < messages.size(); i++) {
+            ChatMessage message = messages.get(i);
+            if (message.role() != ChatMessage.Role.TOOL) {
+                moved.add(message);
+                continue;
+            }
+            moved.add(ChatMessage.tool(message.toolCallId(), message.content()));
+            images.addAll(message.images());
+            boolean lastResult =
+                    i + 1 == messages.size() || messages.get(i + 1).role() != ChatMessage.Role.TOOL;
+            if (lastResult && !images.isEmpty()) {
+                moved.add(ChatMessage.user("The images from the tool results:", images));
+                images.clear();
+            }
+        }
+        return moved;
     }
 
     private Map<String, @Nullable Object> message(ChatMessage message, String model) {

@@ -48,11 +48,13 @@ final class CoordinatorCall implements ClientResponseObserver<GenerateRequest, G
             @Nullable Deadline deadline,
             Time time) {
         CoordinatorCall call = new CoordinatorCall(coordinator, time);
-        // An older coordinator would ignore served_by; it lacks the restricted service.
+        // An older coordinator would ignore served_by or images; it lacks the methods for them.
         var method =
-                request.getServedByCount() == 0
-                        ? GenerationGrpc.getGenerateMethod()
-                        : RestrictedGenerationGrpc.getGenerateMethod();
+                PoolImages.areIn(request)
+                        ? RestrictedGenerationGrpc.getGenerateWithImagesMethod()
+                        : request.getServedByCount() == 0
+                                ? GenerationGrpc.getGenerateMethod()
+                                : RestrictedGenerationGrpc.getGenerateMethod();
         ClientCalls.asyncServerStreamingCall(
                 coordinator.channel().newCall(method, CallOptions.DEFAULT.withDeadline(deadline)),
                 request,

@@ -75,6 +75,7 @@ final class PoolMessages {
                             .setRole(source.role().wireName())
                             .setContent(source.content())
                             .setCallId(source.toolCallId());
+            source.images().forEach(url -> message.addImages(PoolImages.fromUrl(url)));
             for (ToolCall call : source.toolCalls()) {
                 message.addCallsBuilder()
                         .setId(call.id())

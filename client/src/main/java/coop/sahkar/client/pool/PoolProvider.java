@@ -1,5 +1,8 @@
 package coop.sahkar.client.pool;
 
+import coop.sahkar.client.provider.AnswerEvent;
+import coop.sahkar.client.provider.Failure;
+import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.client.InferenceException;
 import coop.sahkar.client.InferenceRequest;
@@ -63,6 +66,7 @@ public final class PoolProvider implements Provider {
                     Feature.CHAT,
                     Feature.PROMPT,
                     Feature.TOOLS,
+                    Feature.VISION,
                     Feature.JSON_OBJECT,
                     Feature.JSON_SCHEMA);
 
@@ -168,7 +172,22 @@ public final class PoolProvider implements Provider {
 
     @Override
     public Answer ask(Call call) {
-        return new PoolResponse(call, ring, time);
+        try {
+            return new PoolResponse(call, ring, time);
+        } catch (InferenceException refused) {
+            return new Refused(PoolImages.refusal(String.valueOf(refused.getMessage())));
+        }
+    }
+
+    /** The response to a request that could not be sent. */
+    private record Refused(Failure failure) implements Answer {
+        @Override
+        public AnswerEvent take(Duration timeout) {
+            return new AnswerEvent.Failed(failure);
+        }
+
+        @Override
+        public void cancel() {}
     }
 
     /**
@@ -190,10 +209,13 @@ public final class PoolProvider implements Provider {
 
     @Override
     public OptionalInt countTokens(InferenceRequest request, String model) {
+        GenerateRequest message = PoolMessages.input(request, model, "").build();
         var method =
-                request.options().servedBy().isEmpty()
-                        ? GenerationGrpc.getCountTokensMethod()
-                        : RestrictedGenerationGrpc.getCountTokensMethod();
+                PoolImages.areIn(message)
+                        ? RestrictedGenerationGrpc.getCountTokensWithImagesMethod()
+                        : request.options().servedBy().isEmpty()
+                                ? GenerationGrpc.getCountTokensMethod()
+                                : RestrictedGenerationGrpc.getCountTokensMethod();
         CountTokensReply reply =
                 callAnyCoordinator(channel ->
                         ClientCalls.blockingUnaryCall(
@@ -202,7 +224,7 @@ public final class PoolProvider implements Provider {
                                 CallOptions.DEFAULT.withDeadlineAfter(
                                         time.stretch(RPC_TIMEOUT.toMillis()),
                                         TimeUnit.MILLISECONDS),
-                                PoolMessages.input(request, model, "").build()));
+                                message));
         if (reply.hasProblem()) {
             throw InferenceException.of(
                     PoolMessages.failure(coop.sahkar.proto.Wire.fromWire(reply.getProblem())));

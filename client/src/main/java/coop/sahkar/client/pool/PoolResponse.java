@@ -1,5 +1,6 @@
 package coop.sahkar.client.pool;
 
+import coop.sahkar.client.provider.FailureKind;
 import coop.sahkar.client.TextPiece;
 import coop.sahkar.client.pool.CoordinatorCall.Signal;
 import coop.sahkar.client.provider.Answer;
@@ -143,11 +144,19 @@ final class PoolResponse implements Answer {
         if (problem.kind() == Problem.Kind.NOT_LEADER && tryResume()) {
             return new AnswerEvent.Alive();
         }
-        return new AnswerEvent.Failed(PoolMessages.failure(problem));
+        Failure failure = PoolMessages.failure(problem);
+        boolean imagesRefused =
+                failure.kind() == FailureKind.BAD_REQUEST && PoolImages.areIn(request);
+        return new AnswerEvent.Failed(imagesRefused ? failure.ownLimit() : failure);
     }
 
     private AnswerEvent onCallEnd(Status status) {
         String address = current.coordinator().address().toString();
+        if (PoolImages.areUnsupported(request, status)) {
+            return tryNextCoordinator()
+                    ? new AnswerEvent.Alive()
+                    : new AnswerEvent.Failed(PoolImages.unsupported(address));
+        }
         if (status.getCode() == Status.Code.UNAVAILABLE && !receivedEvent && !cancelled) {
             unreachable.add(address);
             return tryNextCoordinator()

@@ -4,6 +4,8 @@ import static coop.sahkar.testing.TestDefaults.TIME;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import java.nio.charset.StandardCharsets;
+import coop.sahkar.client.Images;
 import coop.sahkar.client.AnswerFormat;
 import coop.sahkar.client.AnswerPublisher;
 import coop.sahkar.client.ChatMessage;
@@ -76,6 +78,44 @@ class HttpProvidersTest {
                             "\"stop\":[\"END\"]",
                             "\"strict\":true",
                             "\"schema\":{\"type\":\"object\"}");
+        }
+    }
+
+    @Test
+    void imagesInToolResultsGoWhereEachApiAllowsThem() throws IOException {
+        String url = Images.dataUrl("GIF89a".getBytes(StandardCharsets.US_ASCII));
+        InferenceRequest request =
+                InferenceRequest.chat(
+                        "m",
+                        List.of(
+                                ChatMessage.assistant(
+                                        "",
+                                        List.of(
+                                                new ToolCall("1", "f", "{}"),
+                                                new ToolCall("2", "f", "{}"))),
+                                ChatMessage.tool("1", "first", List.of(url)),
+                                ChatMessage.tool("2", "second")));
+        try (FakeService service = new FakeService(FakeService.failingWith(400, "{}"));
+                InferenceClient openAi =
+                        client(
+                                OpenAiProvider.at(service.url())
+                                        .time(TIME)
+                                        .features(Feature.CHAT, Feature.TOOLS, Feature.VISION)
+                                        .build());
+                InferenceClient anthropic =
+                        client(AnthropicProvider.at(service.url()).time(TIME).build())) {
+            for (InferenceClient client : List.of(openAi, anthropic)) {
+                assertThatThrownBy(() -> client.complete(request))
+                        .isInstanceOf(InferenceException.InvalidRequest.class);
+            }
+            assertThat(service.requests.get(0).body())
+                    .containsSubsequence(
+                            "\"content\":\"first\"",
+                            "second",
+                            "\"role\":\"user\"",
+                            "data:image/gif;base64,R0lGODlh");
+            assertThat(service.requests.get(1).body())
+                    .containsSubsequence("R0lGODlh", "first", "second");
         }
     }
 

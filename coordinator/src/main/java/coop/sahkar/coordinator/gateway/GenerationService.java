@@ -131,6 +131,18 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
                     GenerateRequest request, StreamObserver<CountTokensReply> observer) {
                 GenerationService.this.countTokens(request, observer);
             }
+
+            @Override
+            public void generateWithImages(
+                    GenerateRequest request, StreamObserver<GenerationEvent> observer) {
+                generate(request, observer);
+            }
+
+            @Override
+            public void countTokensWithImages(
+                    GenerateRequest request, StreamObserver<CountTokensReply> observer) {
+                countTokens(request, observer);
+            }
         };
     }
 

@@ -1,0 +1,58 @@
+package coop.sahkar.client.pool;
+
+import coop.sahkar.proto.Problem;
+import com.google.protobuf.ByteString;
+import coop.sahkar.client.InferenceException;
+import coop.sahkar.client.provider.Failure;
+import coop.sahkar.proto.v1.ChatImage;
+import coop.sahkar.proto.v1.GenerateRequest;
+import io.grpc.Status;
+import java.util.Base64;
+
+/** Images in requests to a pool. Where the pool cannot take them, another provider may. */
+final class PoolImages {
+    private static final String BASE64_MARKER = ";base64,";
+
+    private PoolImages() {}
+
+    /**
+     * Converts a data URL to an image that stands before its message's text.
+     *
+     * @throws InferenceException for any other URL
+     */
+    static ChatImage fromUrl(String url) {
+        int marker = url.startsWith("data:") ? url.indexOf(BASE64_MARKER) : -1;
+        if (marker < 0) {
+            throw InferenceException.of(
+                    refusal(
+                            "A pool does not fetch images; send a data URL, which Images.dataUrl creates."));
+        }
+        try {
+            byte[] file =
+                    Base64.getMimeDecoder().decode(url.substring(marker + BASE64_MARKER.length()));
+            return ChatImage.newBuilder().setFile(ByteString.copyFrom(file)).build();
+        } catch (IllegalArgumentException e) {
+            throw InferenceException.of(refusal("An image's data URL is not valid base64."));
+        }
+    }
+
+    static boolean areIn(GenerateRequest request) {
+        return request.getChat().getMessagesList().stream()
+                .anyMatch(message -> message.getImagesCount() > 0);
+    }
+
+    /** True if a coordinator rejected a call because it is too old to read images. */
+    static boolean areUnsupported(GenerateRequest request, Status status) {
+        return status.getCode() == Status.Code.UNIMPLEMENTED && areIn(request);
+    }
+
+    static Failure unsupported(String coordinator) {
+        return refusal(
+                "The coordinator at %s is too old to accept images; ask its operator to upgrade it."
+                        .formatted(coordinator));
+    }
+
+    static Failure refusal(String message) {
+        return PoolMessages.failure(Problem.inField("messages", message)).ownLimit();
+    }
+}
