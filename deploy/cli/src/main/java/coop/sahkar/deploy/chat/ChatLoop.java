@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.chat;
 
+import java.io.File;
 import coop.sahkar.client.InferenceException;
 import coop.sahkar.client.ModelInfo;
 import coop.sahkar.coordinator.state.ModelNames;
@@ -31,6 +32,7 @@ public final class ChatLoop {
             """
             /system TEXT   start a new conversation with this system prompt (none if omitted)
             /model [NAME]  list the models, or switch to another
+            /image FILE    attach an image to your next message
             /stats         show timings of the last response
             /quit          exit (or Ctrl-D)
             End a line with \\ to continue on the next. Ctrl-C stops a response; press it twice at the prompt to exit.\
@@ -131,6 +133,7 @@ public final class ChatLoop {
                         "A new conversation"
                                 + (argument.isEmpty() ? "." : " with system prompt: " + argument));
             }
+            case "/image" -> attachImage(terminal, argument);
             case "/model" -> selectModel(terminal, argument);
             case "/stats" ->
                     println(
@@ -141,6 +144,30 @@ public final class ChatLoop {
                                     .orElse("No response has completed yet."));
             default -> println(terminal, "There is no " + name + ".\n" + HELP);
         }
+    }
+
+    private void attachImage(Terminal terminal, String argument) {
+        if (argument.isEmpty()) {
+            println(terminal, "Name a file, as in /image photo.jpg");
+            return;
+        }
+        try {
+            conversation.attach(parsePath(argument));
+            println(terminal, "The image goes with your next message.");
+        } catch (IllegalArgumentException unsuitable) {
+            println(terminal, String.valueOf(unsuitable.getMessage()));
+        }
+    }
+
+    /** Accepts {@code ~}, and the quotes or backslashes that a terminal adds to a dropped file. */
+    static Path parsePath(String argument) {
+        String path = argument.replaceFirst("^(['\"])(.*)\\1$", "$2");
+        if (File.separatorChar == '/' && path.equals(argument)) {
+            path = path.replaceAll("\\\\(.)", "$1");
+        }
+        return path.startsWith("~/")
+                ? Path.of(System.getProperty("user.home"), path.substring(2))
+                : Path.of(path);
     }
 
     private void selectModel(Terminal terminal, String name) {

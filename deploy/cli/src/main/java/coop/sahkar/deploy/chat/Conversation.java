@@ -1,5 +1,8 @@
 package coop.sahkar.deploy.chat;
 
+import java.nio.file.Path;
+import java.io.IOException;
+import coop.sahkar.client.Images;
 import coop.sahkar.client.ChatMessage;
 import coop.sahkar.client.Completion;
 import coop.sahkar.client.GenerationOptions;
@@ -21,6 +24,7 @@ public final class Conversation {
     private final InferenceClient client;
     private final GenerationOptions options;
     private final List<ChatMessage> history = new ArrayList<>();
+    private final List<String> attachments = new ArrayList<>();
     private String model;
     private String system;
     private @Nullable Completion lastCompletion;
@@ -40,18 +44,36 @@ public final class Conversation {
     }
 
     /**
+     * Attaches an image to the next message, whether or not that succeeds.
+     *
+     * @throws IllegalArgumentException with a message for the user, if the file cannot be sent
+     */
+    public void attach(Path file) {
+        try {
+            attachments.add(Images.dataUrl(file));
+        } catch (IOException _) {
+            throw new IllegalArgumentException("Cannot read %s; check its path.".formatted(file));
+        } catch (IllegalArgumentException unsuitable) {
+            throw new IllegalArgumentException(
+                    "Cannot send %s: %s.".formatted(file, unsuitable.getMessage()));
+        }
+    }
+
+    /**
      * Sends a user message and streams the reply to {@code onText}. A failed turn is not added to
      * the history; a cancelled turn is added with its partial reply.
      *
      * @throws InferenceException if the generation does not complete
      */
-    public Completion ask(String question, Consumer<String> onText) {
+    public Completion ask(String text, Consumer<String> onText) {
+        ChatMessage question = ChatMessage.user(text, attachments);
+        attachments.clear();
         List<ChatMessage> messages = new ArrayList<>();
         if (!system.isBlank()) {
             messages.add(ChatMessage.system(system));
         }
         messages.addAll(history);
-        messages.add(ChatMessage.user(question));
+        messages.add(question);
         InferenceRequest request = InferenceRequest.chat(model, messages).with(options);
         try (TokenStream stream = client.stream(request)) {
             activeStream = stream;
@@ -80,8 +102,8 @@ public final class Conversation {
         }
     }
 
-    private void appendTurn(String question, String reply) {
-        history.add(ChatMessage.user(question));
+    private void appendTurn(ChatMessage question, String reply) {
+        history.add(question);
         history.add(ChatMessage.assistant(reply));
     }
 

@@ -1,5 +1,7 @@
 package coop.sahkar.deploy.cli.prompt;
 
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import java.nio.file.Path;
 import coop.sahkar.client.Completion;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.deploy.chat.ChatLoop;
@@ -36,6 +38,7 @@ import picocli.CommandLine.Parameters;
             "  sahkar chat",
             "  sahkar chat \"What is a worker?\"",
             "  echo \"What is a worker?\" | sahkar chat > answer.txt",
+            "  sahkar chat --image photo.jpg \"What is in this picture?\"",
             "  sahkar chat --model hf.co/USER/REPO:Q4_K_M",
             "  sahkar chat --fallback groq --allow-training \"What is a worker?\"",
             "  sahkar chat --model sahkar-tiny-q8_0 --temperature 0.8 --seed 7 \"Tell me a story.\"",
@@ -57,6 +60,12 @@ public final class ChatCommand extends Subcommand {
             description = "The system prompt.")
     private String system = "";
 
+    @Option(
+            names = "--image",
+            paramLabel = "FILE",
+            description = "Attach a PNG, JPEG, WebP or GIF file to the first message; repeatable.")
+    private List<Path> images = List.of();
+
     @Option(names = "--stats", description = "Print token counts and timings on stderr.")
     private boolean stats;
 
@@ -70,6 +79,11 @@ public final class ChatCommand extends Subcommand {
         try (InferenceClient client = target.client()) {
             Conversation conversation =
                     new Conversation(client, target.model(), system, sampling.options());
+            try {
+                images.forEach(conversation::attach);
+            } catch (IllegalArgumentException unsuitable) {
+                throw new CommandFailure(ExitCode.USAGE, String.valueOf(unsuitable.getMessage()));
+            }
             if (prompt.isEmpty() && StandardStreams.isStdinTerminal()) {
                 MemberNotices.fetch(pool, key.value()).forEach(this::note);
                 return runInteractive(conversation);
