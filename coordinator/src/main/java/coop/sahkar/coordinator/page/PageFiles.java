@@ -50,6 +50,7 @@ public final class PageFiles {
         "chats.js",
         "completion.js",
         "composer.js",
+        "images.js",
         "controls.js",
         "database.js",
         "formulas.js",

@@ -15,7 +15,8 @@ import { ServedBySetting } from "./served-by.js";
 import { ChatList } from "./sidebar.js";
 
 /** @typedef {import("./chats.js").Chat} Chat */
-/** @typedef {{ id: string, name: string, state: string, encoder?: boolean, sampling?: Record<string, number> }} Model */
+/** @typedef {{ id: string, name: string, state: string, encoder?: boolean, vision?: boolean,
+ *     sampling?: Record<string, number> }} Model */
 
 const POLL_MILLIS = 15_000;
 const RETRY_MILLIS = 3_000;
@@ -342,12 +343,12 @@ export function ChatPage({ about, hidden }) {
     }
     scrollToBottom();
   };
-  const sendMessage = (/** @type {string} */ text) =>
-    submit([...chat.messages, { role: "user", text }]);
+  const sendMessage = (/** @type {string} */ text, /** @type {string[]} */ images = []) =>
+    submit([...chat.messages, { role: "user", text, ...(images.length > 0 && { images }) }]);
   const actions = useRef(/** @type {any} */ ({}));
   Object.assign(actions.current, {
     edit: (/** @type {number} */ index, /** @type {string} */ text) =>
-      submit([...chat.messages.slice(0, index), { role: "user", text }]),
+      submit([...chat.messages.slice(0, index), { ...chat.messages[index], text }]),
     regenerate: (/** @type {number} */ index) => submit(chat.messages.slice(0, index)),
     continueResponse: () => sendMessage(t("continue")),
   });
@@ -430,6 +431,8 @@ export function ChatPage({ about, hidden }) {
         h(Composer, {
           busy: activeRequest !== undefined,
           ready: model !== "",
+          vision: readyModels.some((candidate) => candidate.id === model && candidate.vision),
+          hidden,
           onSend: sendMessage,
           onStop: () => activeRequest?.controller.abort(),
         }),

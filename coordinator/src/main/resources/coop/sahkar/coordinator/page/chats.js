@@ -12,6 +12,7 @@ import { awaitRequest, openDatabase } from "./database.js";
  * @typedef {object} Message
  * @property {"user" | "assistant"} role
  * @property {string} text
+ * @property {string[]} [images] the images of a user message, as data URLs
  * @property {string} [thought] the model's reasoning
  * @property {Stage[]} [route] the stages that generate the response
  * @property {{ machine: string, heir: string, first: number }[]} [lost] machines that were replaced
@@ -221,6 +222,11 @@ function stringOrEmpty(value) {
   return typeof value === "string" ? value : "";
 }
 
+/** @param {string} url */
+function isDataUrl(url) {
+  return url.startsWith("data:image/");
+}
+
 /** @param {unknown} value a chat's modification time @returns {number} */
 function pastTimeOrNow(value) {
   const now = Date.now();
@@ -242,6 +248,9 @@ function parseChat(value) {
         role: message?.role === "user" ? "user" : "assistant",
         text: stringOrEmpty(message?.text),
         thought: stringOrEmpty(message?.thought),
+        ...(Array.isArray(message?.images) && {
+          images: message.images.map(stringOrEmpty).filter(isDataUrl),
+        }),
       }),
     ),
   };

@@ -21,7 +21,14 @@ const RENDER_INTERVAL_MILLIS = 40;
 export function toApiMessages(messages) {
   return messages
     .filter(({ role, text }, index) => (role === "user" ? messages[index + 1]?.text !== "" : text))
-    .map(({ role, text }) => ({ role, content: text }));
+    .map((message) => ({ role: message.role, content: toApiContent(message) }));
+}
+
+/** @param {Message} message */
+function toApiContent({ text, images = [] }) {
+  return images.length === 0
+    ? text
+    : [...images.map((url) => ({ type: "image_url", image_url: { url } })), { type: "text", text }];
 }
 
 /**

@@ -1,6 +1,7 @@
 // The message input box.
 
 import { t } from "./i18n.js";
+import { AttachButton, ImageList, useAttachments } from "./images.js";
 import { h, useEffect, useLayoutEffect, useRef, useState } from "./lib.js";
 
 const INPUT_ID = "message-input";
@@ -52,9 +53,12 @@ export function isSendKey(event) {
 }
 
 /**
- * @param {{ busy: boolean, ready: boolean, onSend: (text: string) => void, onStop: () => void }} props
+ * @param {{ busy: boolean, ready: boolean, vision: boolean, hidden: boolean,
+ *     onSend: (text: string, images: string[]) => void, onStop: () => void }} props
  */
-export function Composer({ busy, ready, onSend, onStop }) {
+export function Composer({ busy, ready, vision, hidden, onSend, onStop }) {
+  const attachments = useAttachments(vision, hidden);
+  const { images } = attachments;
   const [text, setTextState] = useState(loadDraft);
   const setText = (/** @type {string} */ newText) => {
     setTextState(newText);
@@ -80,10 +84,11 @@ export function Composer({ busy, ready, onSend, onStop }) {
     }
   }, [busy]);
   const submit = () => {
-    if (!text.trim()) {
+    if (!text.trim() && images.length === 0) {
       field.current?.focus();
-    } else if (!busy && ready) {
-      onSend(text.trim());
+    } else if (!busy && ready && attachments.ready) {
+      onSend(text.trim(), images);
+      attachments.replace([]);
       setText("");
     }
   };
@@ -100,6 +105,17 @@ export function Composer({ busy, ready, onSend, onStop }) {
         submit();
       },
     },
+    attachments.error && h("p", { class: "error", role: "alert" }, attachments.error),
+    images.length > 0 &&
+      h(ImageList, {
+        images,
+        onRemove: (index) => {
+          attachments.replace(images.filter((_, other) => other !== index));
+          focusComposer();
+        },
+      }),
+    vision && h(AttachButton, { camera: false, onFiles: attachments.add }),
+    vision && isTouchScreen() && h(AttachButton, { camera: true, onFiles: attachments.add }),
     h("textarea", {
       ref: field,
       id: INPUT_ID,
@@ -123,6 +139,6 @@ export function Composer({ busy, ready, onSend, onStop }) {
           t("stop"),
         )
       : // Stays enabled without text; otherwise pressing "Stop" would lose keyboard focus.
-        h("button", { class: "primary", disabled: !ready }, t("send")),
+        h("button", { class: "primary", disabled: !ready || !attachments.ready }, t("send")),
   );
 }

@@ -2,6 +2,7 @@
 
 import { isSendKey } from "./composer.js";
 import { copyToClipboard, formatNumber, t } from "./i18n.js";
+import { ImageList } from "./images.js";
 import { focusOnMount, h, useLayoutEffect, useMemo, useRef, useState } from "./lib.js";
 import { escapeBidiControls } from "./markdown.js";
 import { renderApiError } from "./requests.js";
@@ -84,11 +85,13 @@ function UserMessage({ message, index, idle, actions }) {
   return h(
     "div",
     { class: "user-message" },
-    h(
-      "div",
-      { class: long && !expanded ? "message-text collapsed" : "message-text", dir: "auto" },
-      escapeBidiControls(message.text),
-    ),
+    message.images && h(ImageList, { images: message.images }),
+    message.text &&
+      h(
+        "div",
+        { class: long && !expanded ? "message-text collapsed" : "message-text", dir: "auto" },
+        escapeBidiControls(message.text),
+      ),
     (idle || long) &&
       h(
         "div",

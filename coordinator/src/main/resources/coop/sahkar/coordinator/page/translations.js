@@ -144,6 +144,22 @@ export const TEXTS = {
   system: ["Instructions to the model", "मॉडल के लिए निर्देश"],
   systemHint: ["For example: Answer in short sentences.", "जैसे: छोटे वाक्यों में उत्तर दो।"],
   disableReasoning: ["Answer without thinking first", "बिना सोचे सीधे उत्तर"],
+  attachImage: ["Attach an image", "तस्वीर जोड़ें"],
+  takePhoto: ["Take a photo", "फ़ोटो खींचें"],
+  image: ["Image {position}", "तस्वीर {position}"],
+  removeImage: ["Remove image {position}", "तस्वीर {position} हटाएँ"],
+  imageUnreadable: [
+    "This browser cannot read that file. Choose a PNG, JPEG, WebP or GIF image.",
+    "यह ब्राउज़र उस फ़ाइल को नहीं पढ़ सकता। PNG, JPEG, WebP या GIF तस्वीर चुनें।",
+  ],
+  tooManyImages: [
+    "A message can have at most {limit} images.",
+    "एक संदेश में अधिकतम {limit} तस्वीरें हो सकती हैं।",
+  ],
+  modelReadsNoImages: [
+    "This model does not read images. Choose another model, or send only text.",
+    "यह मॉडल तस्वीरें नहीं पढ़ता। दूसरा मॉडल चुनें, या केवल लिखा हुआ संदेश भेजें।",
+  ],
   messageLabel: ["Your message", "आपका संदेश"],
   send: ["Send", "भेजें"],
   stop: ["Stop", "रोकें"],

@@ -60,6 +60,7 @@ class BrowserPagesIT extends InBrowser {
             assertThat(field.inputValue()).as("while an input method composes").isEqualTo("नमस्ते");
             asha.ask(QUESTION);
             assertThat(asha.awaitReply().locator(".markdown").textContent()).isNotBlank();
+            assertThat(page.locator(".attach").count()).as("for a model of text only").isZero();
             asha.screenshot("chat");
             asha.assertNoProblems();
 
