@@ -10,6 +10,7 @@ import coop.sahkar.worker.gguf.GgufFile;
 import coop.sahkar.worker.gguf.ManifestBuilder;
 import coop.sahkar.worker.gguf.ModelManifest;
 import coop.sahkar.worker.gguf.ProgressListener;
+import coop.sahkar.worker.gguf.Projector;
 import coop.sahkar.worker.gguf.ShardAssembler;
 import coop.sahkar.worker.gguf.ShardPlan;
 import coop.sahkar.worker.gguf.TensorSource;
@@ -68,6 +69,7 @@ class ImageShardsTest {
                                 Arguments.of(library, Architecture.MISTRAL3, 0, true),
                                 Arguments.of(library, Architecture.GEMMA3, 0, false),
                                 Arguments.of(library, Architecture.GEMMA4, 0, false),
+                                Arguments.of(library, Architecture.QWEN3VL, COLUMNS, true),
                                 Arguments.of(library, Architecture.QWEN35, COLUMNS, true)));
     }
 
@@ -159,7 +161,9 @@ class ImageShardsTest {
                 .write(path, ProgressListener.NONE);
         try (GgufFile file = GgufFile.open(path)) {
             ModelManifest manifest =
-                    ManifestBuilder.build(file, "random", 1, ProgressListener.NONE);
+                    ManifestBuilder.withProjector(
+                            ManifestBuilder.build(file, "random", 1, ProgressListener.NONE),
+                            new Projector(1, "0".repeat(64), "", 0, !tile.causal()));
             int step = Math.max(4, manifest.granularity());
             for (int first = 0; first < manifest.blockCount(); first += step) {
                 Span span = new Span(first, first + step);
