@@ -4,7 +4,6 @@ import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.worker.stage.StageMessage.Draft;
 import coop.sahkar.worker.stage.StageMessage.DraftFrame;
-import java.util.Arrays;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.TimeUnit;
@@ -92,12 +91,7 @@ public final class DraftPipeline {
 
     /** Starts a line after the last of these tokens, which is being fed. */
     public void startLine(int[] tokens, int length, long nowNanos) {
-        if (tree == null) {
-            tree =
-                    Objects.requireNonNullElseGet(
-                            drafter.model().tree(),
-                            () -> new DraftTree(Arrays.copyOf(tokens, length), () -> {}, () -> {}));
-        }
+        tree = drafter.tree(tokens, length);
         active = true;
         base = length;
         tree.commit(tokens, length);

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.draft;
 
+import coop.sahkar.worker.stage.MtpDrafts;
 import coop.sahkar.worker.stage.StageMessage.Draft;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -272,6 +273,18 @@ public final class DraftTree {
         }
         if (length > 0 || probability <= 1) {
             onDemand.run();
+        }
+    }
+
+    /** Adds the line that the tail predicts after the root, as a draft model's favourites. */
+    synchronized void addPrediction(MtpDrafts drafts) {
+        Node node = root;
+        for (int i = 0; i < drafts.tokens().size(); i++) {
+            node.children.forEach(child -> child.modelProbability = 0);
+            node.expanded = true;
+            node = node.childFor(drafts.tokens().get(i));
+            node.modelProbability =
+                    Math.clamp(drafts.percents().get(i), 1, PERCENT) / (double) PERCENT;
         }
     }
 

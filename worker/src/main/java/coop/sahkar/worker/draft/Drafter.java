@@ -1,13 +1,16 @@
 package coop.sahkar.worker.draft;
 
 import coop.sahkar.proto.Limits;
+import coop.sahkar.worker.stage.MtpDrafts;
+import java.util.Arrays;
+import java.util.Objects;
 import java.util.function.IntPredicate;
 import org.jspecify.annotations.Nullable;
 
 /**
  * Chooses the draft tokens to send after a generation's last token, so that one round trip can
  * yield several tokens. Drafts come from prompt lookup (repeated n-grams) and from a draft model,
- * if there is one.
+ * if there is one, or else from the tail's multi-token prediction block.
  *
  * <p>A rejected draft token costs one row of compute in every stage. The drafter therefore sends
  * the number that maximizes expected tokens per unit of time, given the acceptance rate ({@link
@@ -43,6 +46,7 @@ public final class Drafter {
     private final DraftPipeline pipeline = new DraftPipeline(this);
     private final boolean disabled;
     private DraftSource model = DraftSource.NONE;
+    private @Nullable DraftTree tree;
     private long waitDeadlineNanos;
     private boolean waiting;
 
@@ -93,6 +97,50 @@ public final class Drafter {
 
     DraftSource model() {
         return model;
+    }
+
+    /** Returns the draft model's tree, or else one that starts after these tokens. */
+    DraftTree tree(int[] tokens, int length) {
+        if (tree == null) {
+            tree =
+                    Objects.requireNonNullElseGet(
+                            model.tree(),
+                            () -> new DraftTree(Arrays.copyOf(tokens, length), () -> {}, () -> {}));
+        }
+        return tree;
+    }
+
+    /**
+     * True if the tail's predictions would be used. A draft model, which can fill a long ring,
+     * takes precedence.
+     */
+    public boolean wantsMtp() {
+        return !disabled && (model.equals(DraftSource.NONE) || model instanceof MtpSource);
+    }
+
+    /** Adds the drafts that the tail sent with the last of these tokens. */
+    public void onMtpDrafts(int[] tokens, int length, MtpDrafts drafts) {
+        if (wantsMtp() && !drafts.tokens().isEmpty()) {
+            DraftTree continuations = tree(tokens, length);
+            continuations.commit(tokens, length);
+            continuations.addPrediction(drafts);
+            model = model.equals(DraftSource.NONE) ? new MtpSource(continuations) : model;
+        }
+    }
+
+    /** Offers what the tail has predicted; waiting brings no more. */
+    private static final class MtpSource extends TreeDraftSource {
+        MtpSource(DraftTree tree) {
+            super(tree);
+        }
+
+        @Override
+        public long nanosPerDraft() {
+            return 0;
+        }
+
+        @Override
+        public void close() {}
     }
 
     /**

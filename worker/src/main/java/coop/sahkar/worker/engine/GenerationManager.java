@@ -175,7 +175,8 @@ final class GenerationManager {
                         hasCheckpoints && vocabulary != null
                                 ? CheckpointPlan.of(start.prompt(), vocabulary::isEndOfGeneration)
                                 : List.of(),
-                        start.images().spans());
+                        start.images().spans(),
+                        start.drafter().wantsMtp() && !start.sampling().embedding());
         return Open.atHead(start.ticket(), start.sampling(), retention, null, profile, tokens);
     }
 

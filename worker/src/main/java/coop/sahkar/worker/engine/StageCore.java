@@ -145,7 +145,7 @@ public final class StageCore {
         this.admission = new Admission(table, shape, limits);
         this.replay = new ReplayHandler(outbox, meter, limits, policy);
         this.generations = new GenerationManager(loaded, policy, limits);
-        this.outputs = new BatchOutputReader(stage);
+        this.outputs = new BatchOutputReader(stage, nanoClock, table::size);
         this.kvSender = new KvTransferSender(table, scheduler, outbox, stage, limits);
         this.kvReceiver = new KvTransferReceiver(table, stage, outbox, replay, meter, limits);
         this.migration = new MigrationRequester(table, outbox, generations);

@@ -535,6 +535,10 @@ public final class HeadGeneration {
             fed = known;
             fedWithoutDrafts = known;
         }
+        if (sampled.mtp().tokens().stream()
+                .allMatch(draft -> draft >= 0 && draft < vocabulary.size())) {
+            drafter.onMtpDrafts(tokens, known, sampled.mtp());
+        }
         if (!sampled.embedding().isEmpty()) {
             sink.onEmbedding(sampled.embedding());
         }

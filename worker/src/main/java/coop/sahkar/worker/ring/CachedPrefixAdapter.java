@@ -44,6 +44,7 @@ final class CachedPrefixAdapter {
         wire.setTokens(profile.tokens())
                 .setCacheMillis(profile.cacheMillis())
                 .setBackground(profile.background())
+                .setWantsMtpDrafts(profile.wantsMtp())
                 .addAllCheckpoints(profile.checkpoints());
         for (ImageSpan span : profile.images().spans()) {
             wire.addImagesBuilder()
@@ -64,7 +65,8 @@ final class CachedPrefixAdapter {
                         .limit(GenerationProfile.MAX_CHECKPOINTS)
                         .sorted()
                         .toList(),
-                readImages(wire));
+                readImages(wire),
+                wire.getWantsMtpDrafts());
     }
 
     private static ImageSpans readImages(OpenSession wire) throws LinkViolation {

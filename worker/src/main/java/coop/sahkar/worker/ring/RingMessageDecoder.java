@@ -32,6 +32,7 @@ import coop.sahkar.proto.v1.Token;
 import coop.sahkar.proto.v1.Tokens;
 import coop.sahkar.worker.ring.SessionRouter.Action;
 import coop.sahkar.worker.stage.Links;
+import coop.sahkar.worker.stage.MtpDrafts;
 import coop.sahkar.worker.stage.StageInbox;
 import coop.sahkar.worker.stage.StageMessage;
 import coop.sahkar.worker.stage.TailSecrets.Encrypted;
@@ -381,9 +382,20 @@ public final class RingMessageDecoder {
                             logprobs(token, session, sender),
                             embedding(token, sender),
                             Math.max(0, token.getComputedMicros()),
-                            token.getDraft()));
+                            token.getDraft(),
+                            mtpDrafts(token, sender)));
         }
         return batch.isEmpty() ? null : new StageMessage.Tokens(batch);
+    }
+
+    private static MtpDrafts mtpDrafts(Token token, String sender) throws LinkViolation {
+        try {
+            return token.getMtpDraftsCount() == 0
+                    ? MtpDrafts.NONE
+                    : new MtpDrafts(token.getMtpDraftsList(), token.getMtpPercentsList());
+        } catch (IllegalArgumentException e) {
+            throw new LinkViolation("Worker %s sent %s.".formatted(sender, e.getMessage()));
+        }
     }
 
     private static List<TokenLogprob> logprobs(Token token, RingSession session, String sender)

@@ -273,6 +273,8 @@ public final class RingMessageEncoder {
                             .setToken(token.token())
                             .setComputedMicros(token.computedMicros())
                             .setDraft(token.draft())
+                            .addAllMtpDrafts(token.mtp().tokens())
+                            .addAllMtpPercents(token.mtp().percents())
                             .addAllEmbedding(token.embedding())
                             .addAllChances(
                                     token.logprobs().stream()

@@ -11,16 +11,18 @@ import java.util.List;
  * @param background whether its rows wait for those of interactive sessions
  * @param checkpoints the lengths at which a hybrid model saves its recurrent state, ascending
  * @param images the prompt's image rows
+ * @param wantsMtp whether the head can use the drafts of the tail's multi-token prediction block
  */
 public record GenerationProfile(
         int tokens,
         int cacheMillis,
         boolean background,
         List<Integer> checkpoints,
-        ImageSpans images) {
+        ImageSpans images,
+        boolean wantsMtp) {
     /** What an older head sends. */
     public static final GenerationProfile NONE =
-            new GenerationProfile(0, 0, false, List.of(), ImageSpans.NONE);
+            new GenerationProfile(0, 0, false, List.of(), ImageSpans.NONE, false);
 
     /** The most checkpoints that a head names, and that a session keeps. */
     public static final int MAX_CHECKPOINTS = 8;
@@ -31,7 +33,7 @@ public record GenerationProfile(
 
     /** Returns a copy for a later point in the same generation. */
     public GenerationProfile withTokens(int count) {
-        return new GenerationProfile(count, cacheMillis, background, checkpoints, images);
+        return new GenerationProfile(count, cacheMillis, background, checkpoints, images, wantsMtp);
     }
 
     /**

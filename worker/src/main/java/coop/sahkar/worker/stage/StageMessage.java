@@ -306,6 +306,7 @@ public sealed interface StageMessage {
      * @param computedMicros the compute time of the previous position, summed over all stages; 0 if
      *     unknown
      * @param draft the id of the draft after which it was sampled, or {@link Draft#NONE}
+     * @param mtp the tokens that the tail expects after it
      */
     record Token(
             SessionId session,
@@ -315,10 +316,46 @@ public sealed interface StageMessage {
             List<TokenLogprob> logprobs,
             List<Float> embedding,
             int computedMicros,
-            int draft) {
+            int draft,
+            MtpDrafts mtp) {
         public Token {
             logprobs = List.copyOf(logprobs);
             embedding = List.copyOf(embedding);
+        }
+
+        /** Creates a token without drafts of the tail. */
+        public Token(
+                SessionId session,
+                int epoch,
+                int position,
+                int token,
+                List<TokenLogprob> logprobs,
+                List<Float> embedding,
+                int computedMicros,
+                int draft) {
+            this(
+                    session,
+                    epoch,
+                    position,
+                    token,
+                    logprobs,
+                    embedding,
+                    computedMicros,
+                    draft,
+                    MtpDrafts.NONE);
+        }
+
+        public Token withMtp(MtpDrafts drafts) {
+            return new Token(
+                    session,
+                    epoch,
+                    position,
+                    token,
+                    logprobs,
+                    embedding,
+                    computedMicros,
+                    draft,
+                    drafts);
         }
 
         /** Creates a token that follows a row of a {@link Frame}. */

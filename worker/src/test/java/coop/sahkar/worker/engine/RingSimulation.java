@@ -219,6 +219,11 @@ public final class RingSimulation {
         worker(id).stage.beforeCompute = () -> nowNanos += TimeUnit.MICROSECONDS.toNanos(micros);
     }
 
+    /** Lets virtual time pass inside a step. */
+    void elapse(long nanos) {
+        nowNanos += nanos;
+    }
+
     public void start(GenerationStart start) {
         StageCore head = worker(start.ticket().ticket().head().workerId()).core;
         if (distant && (drafting || random.nextBoolean())) {

@@ -6,6 +6,7 @@ import coop.sahkar.proto.Span;
 import coop.sahkar.worker.warmup.ArithmeticStage;
 import java.lang.foreign.ValueLayout;
 import java.util.Objects;
+import java.util.function.IntFunction;
 import org.jspecify.annotations.Nullable;
 
 /** A stage of a six-layer model that can be made to fail and records which thread closed it. */
@@ -16,6 +17,11 @@ public final class FakeStage extends ArithmeticStage {
     private @Nullable String refusal;
     public long bytesPerPosition = Long.BYTES;
     public boolean failsRestore;
+
+    /** Returns the drafts from a position on; null for a stage without multi-token prediction. */
+    public @Nullable IntFunction<MtpDrafts> mtp;
+
+    private int[] positions = {};
 
     /**
      * Where every sequence has image rows. Each row is one float, which the head takes for a token.
@@ -54,8 +60,19 @@ public final class FakeStage extends ArithmeticStage {
             refusal = null;
             throw new StageException(reason);
         }
+        positions = rows.position.clone();
         checkImageRows(rows);
         super.compute(rows);
+    }
+
+    @Override
+    public boolean hasMtp() {
+        return mtp != null && shape().isTail();
+    }
+
+    @Override
+    public MtpDrafts predict(int row, int token, int count) {
+        return Objects.requireNonNull(mtp).apply(positions[row] + 2);
     }
 
     private void checkImageRows(BatchInput rows) {

@@ -70,6 +70,28 @@ class EmulatedBenchTest {
     }
 
     @Test
+    void multiTokenPredictionReachesItsTargetAtThePublishedAcceptance() {
+        EmulatedBench.Mtp mtp = bench(60, 25, GPU).mtp();
+
+        assertThat(mtp.drafted()).isGreaterThan(2.5 * mtp.plain());
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "60, true, 0.01",
+        "0, true, 0.01",
+        "0, false, 0.01",
+        "0, false, 0.4",
+        "0, false, 0.83"
+    })
+    void multiTokenPredictionCostsAtMostFivePercentWhereItDoesNotPay(
+            int delayMillis, boolean gpu, double acceptance) {
+        EmulatedBench.Mtp mtp = bench(delayMillis, 0, gpu ? GPU : CPU).mtp(acceptance);
+
+        assertThat(mtp.drafted()).isGreaterThan(0.95 * mtp.plain());
+    }
+
+    @Test
     void eightBitRowsShortenALongPromptOnASlowUplink() {
         EmulatedBench.FirstToken first = bench(60, 10, GPU).firstToken(2_000);
 

@@ -2,8 +2,10 @@ package coop.sahkar.worker.engine.batch;
 
 import coop.sahkar.proto.ComputeFaults;
 import coop.sahkar.proto.Problem;
+import coop.sahkar.worker.draft.MtpPolicy;
 import coop.sahkar.worker.engine.session.BatchSlice;
 import coop.sahkar.worker.engine.session.StageSession;
+import coop.sahkar.worker.stage.MtpDrafts;
 import coop.sahkar.worker.stage.Stage;
 import coop.sahkar.worker.stage.StageException;
 import coop.sahkar.worker.stage.StageMessage.Draft;
@@ -12,14 +14,29 @@ import coop.sahkar.worker.stage.StageMessage.Token;
 import java.lang.foreign.ValueLayout;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.function.IntSupplier;
+import java.util.function.LongSupplier;
 import java.util.stream.IntStream;
 
 /** Reads the last batch's outputs from the stage: hidden states or, at the tail, sampled tokens. */
 public final class BatchOutputReader {
     private final Stage stage;
 
-    public BatchOutputReader(Stage stage) {
+    private final LongSupplier nanoClock;
+    private final IntSupplier sessions;
+
+    /** The row of the last sample. */
+    private int sampledRow;
+
+    /**
+     * Creates a reader.
+     *
+     * @param sessions counts the stage's running sessions
+     */
+    public BatchOutputReader(Stage stage, LongSupplier nanoClock, IntSupplier sessions) {
         this.stage = stage;
+        this.nanoClock = nanoClock;
+        this.sessions = sessions;
     }
 
     /** Returns a slice's hidden states as a frame for the next stage. */
@@ -48,18 +65,49 @@ public final class BatchOutputReader {
                             Draft.NONE));
             sampled = tokens.getLast().token();
         } while (index < slice.count() && slice.tokens()[index++] == sampled);
-        return tokens;
+        return withMtp(session, tokens);
     }
 
     /** Samples along the part of a session's draft tree that the last batch has computed. */
     public List<Token> sampleDrafts(StageSession session) throws StageException {
-        return session.draftTree()
-                .followSamples((row, position, draft) -> sample(session, row, position, 0, draft));
+        return withMtp(
+                session,
+                session.draftTree()
+                        .followSamples((row, position, draft) ->
+                                sample(session, row, position, 0, draft)));
+    }
+
+    /**
+     * Adds the drafts of the multi-token prediction block to the last of the tokens just sampled,
+     * if that pays.
+     */
+    private List<Token> withMtp(StageSession session, List<Token> tokens) {
+        if (tokens.isEmpty() || !session.profile().wantsMtp() || !stage.hasMtp()) {
+            return tokens;
+        }
+        MtpPolicy policy = session.mtp();
+        long startNanos = nanoClock.getAsLong();
+        for (int i = 0; i < tokens.size(); i++) {
+            Token token = tokens.get(i);
+            policy.onSampled(
+                    token.position(),
+                    token.token(),
+                    i > 0 || token.draft() != Draft.NONE,
+                    startNanos);
+        }
+        if (policy.shouldPredict(sessions.getAsInt())) {
+            Token last = tokens.getLast();
+            MtpDrafts drafts = stage.predict(sampledRow, last.token(), MtpPolicy.DRAFTS);
+            policy.onPredicted(last.position(), drafts, nanoClock.getAsLong() - startNanos);
+            tokens.set(tokens.size() - 1, last.withMtp(drafts));
+        }
+        return tokens;
     }
 
     private Token sample(StageSession session, int row, int position, int computedMicros, int draft)
             throws StageException {
         int token = session.sample(row, position);
+        sampledRow = row;
         return new Token(
                 session.id(),
                 session.epoch(),

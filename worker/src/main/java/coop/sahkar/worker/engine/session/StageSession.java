@@ -5,6 +5,7 @@ import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.worker.boundarylog.BoundaryLog;
+import coop.sahkar.worker.draft.MtpPolicy;
 import coop.sahkar.worker.engine.session.SessionState.AwaitingKv;
 import coop.sahkar.worker.engine.session.SessionState.Cached;
 import coop.sahkar.worker.engine.session.SessionState.Closed;
@@ -84,6 +85,7 @@ public final class StageSession {
 
     private @Nullable HeadGeneration generation;
     private @Nullable PastTurn pastTurn;
+    private MtpPolicy mtp = new MtpPolicy();
     private final TokenHistory tokens;
     private int held;
     private int end;
@@ -276,6 +278,7 @@ public final class StageSession {
         retention = open.cachedPrefix();
         profile = open.profile();
         pastPrompt = false;
+        mtp = new MtpPolicy();
         if (log != null) {
             log.setIdle(false);
         }
@@ -681,6 +684,11 @@ public final class StageSession {
     /** Returns the logprobs of the sampled token and its top alternatives, if requested. */
     public List<TokenLogprob> logprobs(int row, int sampled) {
         return tokens.logprobs(row, sampled, sampling);
+    }
+
+    /** Tail only. */
+    public MtpPolicy mtp() {
+        return mtp;
     }
 
     /** True if the final hidden state is returned with each token. */

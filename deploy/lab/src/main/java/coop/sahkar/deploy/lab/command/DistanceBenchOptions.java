@@ -107,6 +107,7 @@ final class DistanceBenchOptions {
      * The results. The component names are JSON keys.
      *
      * @param firstToken null unless the GPUs are emulated
+     * @param mtp null unless the GPUs are emulated
      */
     record Report(
             boolean emulated,
@@ -114,7 +115,8 @@ final class DistanceBenchOptions {
             LinkConditions link,
             int clients,
             List<DistanceRow> rows,
-            EmulatedBench.@Nullable FirstToken firstToken) {
+            EmulatedBench.@Nullable FirstToken firstToken,
+            EmulatedBench.@Nullable Mtp mtp) {
         String text() {
             String title =
                     String.format(
@@ -138,7 +140,19 @@ final class DistanceBenchOptions {
                                     firstToken.promptTokens(),
                                     firstToken.millis(),
                                     firstToken.millis() / firstToken.f16Millis(),
-                                    firstToken.f16Millis()));
+                                    firstToken.f16Millis()))
+                    + mtpText();
+        }
+
+        private String mtpText() {
+            return mtp == null
+                    ? ""
+                    : String.format(
+                            Locale.ROOT,
+                            "Multi-token prediction, ASSUMING that %.0f %% of drafts are right: %.1f tokens/s, %.2f times a plain ring.%n",
+                            100 * mtp.acceptance(),
+                            mtp.drafted(),
+                            mtp.drafted() / mtp.plain());
         }
     }
 
@@ -202,6 +216,7 @@ final class DistanceBenchOptions {
                             link,
                             1,
                             runWorkers(workload, link, peers, lifetime, steps),
+                            null,
                             null);
         } catch (DemoException | BenchException | InferenceException | StageException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
@@ -235,7 +250,8 @@ final class DistanceBenchOptions {
                 link,
                 clients,
                 bench.run(texts.texts(), clients),
-                bench.firstToken(LONG_PROMPT_TOKENS));
+                bench.firstToken(LONG_PROMPT_TOKENS),
+                bench.mtp());
     }
 
     private List<DistanceRow> runWorkers(

@@ -96,6 +96,16 @@ public final class EmulatedRing {
         }
     }
 
+    /** Lets the tail predict tokens, at the draft model's cost per token. */
+    EmulatedRing withMtp(double acceptance) {
+        Worker tail = workers.getLast();
+        tail.stage.emulateMtp(
+                acceptance,
+                drafts ->
+                        tail.busyUntilNanos = tail.now() + drafts * nanos(setup.costs.draftMillis));
+        return this;
+    }
+
     private static long nanos(double millis) {
         return (long) (millis * TimeUnit.MILLISECONDS.toNanos(1));
     }
@@ -197,11 +207,17 @@ public final class EmulatedRing {
 
     private final class Worker implements Links {
         final SteppedEngine engine;
+        final ReplayStage stage;
+
+        /** The end of a prediction, which takes place inside a step and delays what follows it. */
+        long busyUntilNanos;
+
         private boolean computing;
         private long wakeUpNanos = Long.MAX_VALUE;
         private long uplinkFreeNanos;
 
         Worker(ReplayStage stage) {
+            this.stage = stage;
             engine =
                     new SteppedEngine(
                             new LoadedStage(stage, ReplayStage.VOCABULARY),
@@ -210,11 +226,15 @@ public final class EmulatedRing {
                             LogStorage.inMemory(LogStorage.MEMORY_BYTES),
                             BatchPolicy.DEFAULT.forStage(ModelFootprint.GPU_ROWS),
                             RouteProvider.NONE,
-                            clock::now);
+                            this::now);
+        }
+
+        long now() {
+            return Math.max(clock.now(), busyUntilNanos);
         }
 
         void wakeUp(long inNanos) {
-            long due = clock.now() + inNanos;
+            long due = now() + inNanos;
             if (!computing && due < wakeUpNanos) {
                 wakeUpNanos = due;
                 clock.at(
@@ -261,8 +281,7 @@ public final class EmulatedRing {
                                     .anyMatch(frame -> frame.tokens().length > 1 + frame.drafts());
             decodeBytes += isPrompt ? 0 : bytes;
             uplinkFreeNanos =
-                    Math.max(uplinkFreeNanos, clock.now())
-                            + (long) (bytes * setup.link.nanosPerByte());
+                    Math.max(uplinkFreeNanos, now()) + (long) (bytes * setup.link.nanosPerByte());
             Worker receiver = workers.get(to.span().first());
             clock.at(
                     uplinkFreeNanos + setup.link.delayNanos(),

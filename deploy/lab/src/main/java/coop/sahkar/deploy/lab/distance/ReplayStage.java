@@ -3,6 +3,7 @@ package coop.sahkar.deploy.lab.distance;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.MtpDrafts;
 import coop.sahkar.worker.stage.OffloadedKv;
 import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.Stage;
@@ -12,7 +13,11 @@ import coop.sahkar.worker.stage.Vocabulary;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.nio.ByteBuffer;
+import java.util.Collections;
 import java.util.List;
+import java.util.Random;
+import java.util.function.IntConsumer;
+import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
 /** A stage that computes nothing; as a tail it returns the tokens of a recorded text. */
@@ -48,6 +53,11 @@ final class ReplayStage implements Stage {
     private final List<RecordedText> texts;
     private final MemorySegment zeros;
     private final int[] lengths;
+    private final Random random = new Random(1);
+    private double mtpAcceptance;
+    private IntConsumer onPredict = _ -> {};
+    private int[] sampledText = {};
+    private int sampledPosition;
 
     /**
      * Creates the stage of one layer.
@@ -68,6 +78,36 @@ final class ReplayStage implements Stage {
         this.zeros =
                 Arena.ofAuto().allocate((long) shape.maxRows() * WIDTH * Float.BYTES, Long.BYTES);
         this.lengths = new int[shape.maxSequences()];
+    }
+
+    /**
+     * Gives the stage a multi-token prediction block.
+     *
+     * @param acceptance the probability that a draft is right, if those before it are
+     * @param onPredict receives the number of drafts of each prediction
+     */
+    void emulateMtp(double acceptance, IntConsumer onPredict) {
+        this.mtpAcceptance = acceptance;
+        this.onPredict = onPredict;
+    }
+
+    @Override
+    public boolean hasMtp() {
+        return mtpAcceptance > 0;
+    }
+
+    @Override
+    public MtpDrafts predict(int row, int token, int count) {
+        onPredict.accept(count);
+        List<Integer> drafts =
+                IntStream.range(
+                                sampledPosition + 1,
+                                Math.min(sampledPosition + 1 + count, sampledText.length))
+                        .mapToObj(at ->
+                                sampledText[at] + (random.nextDouble() < mtpAcceptance ? 0 : 1))
+                        .toList();
+        return new MtpDrafts(
+                drafts, Collections.nCopies(drafts.size(), (int) (100 * mtpAcceptance)));
     }
 
     @Override
@@ -134,6 +174,8 @@ final class ReplayStage implements Stage {
         return new TokenSampler() {
             @Override
             public int sample(MemorySegment logits, int position, int[] history) {
+                sampledText = tokens;
+                sampledPosition = position;
                 return tokens[position];
             }
 
