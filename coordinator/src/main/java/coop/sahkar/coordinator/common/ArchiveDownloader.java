@@ -55,7 +55,7 @@ public final class ArchiveDownloader implements AutoCloseable {
         default void onWaiting(String reason) {}
     }
 
-    /** A failure that another attempt would not mend. */
+    /** A failure that is not worth a retry. */
     private static final class Refused extends IOException {
         private static final long serialVersionUID = 1;
 

@@ -52,7 +52,7 @@ public record InvitationLink(String baseUrl, String secret, String pin) {
     }
 
     /**
-     * Parses a link as people paste it: quoted, inside a sentence, wrapped over several lines, or
+     * Parses a pasted link, which may be quoted, inside a sentence, wrapped over several lines, or
      * inside a link checker's address.
      *
      * @throws IllegalArgumentException if it is malformed; the message does not reveal its contents

@@ -41,7 +41,7 @@ final class LlamaMirror implements AutoCloseable {
     /** A failure is repeated to donors for this long, before the download is tried again. */
     static final long RETRY_MILLIS = 60_000;
 
-    /** A request waits this long for its archive, before it is told to ask again. */
+    /** A request waits this long for its archive; then the client must retry. */
     private static final long HOLD_MILLIS = 5_000;
 
     private final Optional<String> upstream;

@@ -130,7 +130,7 @@ public final class WindowsProcess {
         }
     }
 
-    /** Lets the programs of whoever uses the machine go first. */
+    /** Gives the owner's programs priority over the worker. */
     public static void lowerPriority() {
         int _ = kernel("SetPriorityClass", CURRENT_PROCESS, BELOW_NORMAL_PRIORITY_CLASS);
     }

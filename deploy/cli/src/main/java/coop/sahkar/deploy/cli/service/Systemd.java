@@ -23,7 +23,7 @@ import java.util.stream.Stream;
 record Systemd(String command, boolean user, Runner runner) implements ServiceManager {
     private static final String LOW_PRIORITY =
             """
-            # Whoever uses this machine goes first.
+            # The owner's programs have priority.
             Nice=10
             CPUWeight=20
             IOWeight=20
