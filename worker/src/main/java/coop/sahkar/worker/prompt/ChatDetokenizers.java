@@ -49,6 +49,8 @@ public final class ChatDetokenizers {
             detokenizer =
                     new GemmaChannels(
                             detokenizer, vocabulary.markers(), tags.isOpen(prompt, vocabulary));
+        } else if (tags != null && tags.equals(ReasoningTags.KIMI_K3)) {
+            detokenizer = new KimiSections(detokenizer, tags.isOpen(prompt, vocabulary));
         }
         for (ToolCallFormat format : formats) {
             detokenizer = new ToolCallTranslator(detokenizer, format, tools);

@@ -290,6 +290,11 @@ public final class ChatTemplate {
         variables.put(
                 "tools", templateTools.isEmpty() ? null : TemplateValues.tools(templateTools));
         variables.put("documents", null);
+        if (values.get("enable_thinking") instanceof Boolean enabled
+                && reasoningTags.equals(Optional.of(ReasoningTags.MINIMAX_M3))) {
+            // Other templates have a variable of this name with other values.
+            variables.putIfAbsent("thinking_mode", enabled ? "enabled" : "disabled");
+        }
         variables.put("add_generation_prompt", addGenerationPrompt);
         variables.put("bos_token", bosText);
         variables.put("eos_token", eosText);

@@ -16,11 +16,15 @@ import java.util.Optional;
 public record ReasoningTags(String begin, String end, String contentHeader) {
     static final ReasoningTags GEMMA = new ReasoningTags("<|channel>thought", "<channel|>");
 
+    static final ReasoningTags MINIMAX_M3 = new ReasoningTags("<mm:think>", "</mm:think>");
+    static final ReasoningTags KIMI_K3 =
+            new ReasoningTags("<|open|>think<|sep|>", "<|close|>think<|sep|>");
+
     private static final List<ReasoningTags> KNOWN =
             List.of(
                     new ReasoningTags("<think>", "</think>"),
                     new ReasoningTags("<seed:think>", "</seed:think>"),
-                    new ReasoningTags("<mm:think>", "</mm:think>"),
+                    MINIMAX_M3,
                     new ReasoningTags("[THINK]", "[/THINK]"),
                     GEMMA,
                     new ReasoningTags("<|START_THINKING|>", "<|END_THINKING|>"),
@@ -42,6 +46,10 @@ public record ReasoningTags(String begin, String end, String contentHeader) {
 
     /** Detects the tags in a chat template's source. */
     static Optional<ReasoningTags> fromTemplateSource(String template) {
+        // Kimi K3's template assembles its tags.
+        if (template.contains("<|close|>") && template.contains("<|sep|>")) {
+            return Optional.of(KIMI_K3);
+        }
         return HEADERS.stream()
                 .filter(headers -> template.contains(headers.getKey()))
                 .map(headers ->
@@ -95,6 +103,7 @@ public record ReasoningTags(String begin, String end, String contentHeader) {
         if (usesChannels()) {
             return contentHeader;
         }
-        return prompt.stripTrailing().endsWith(begin) ? end + "\n\n" : "";
+        String contentBegin = equals(KIMI_K3) ? KimiSections.CONTENT_BEGIN : "\n\n";
+        return prompt.stripTrailing().endsWith(begin) ? end + contentBegin : "";
     }
 }

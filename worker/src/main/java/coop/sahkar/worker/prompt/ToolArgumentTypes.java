@@ -1,9 +1,11 @@
 package coop.sahkar.worker.prompt;
 
+import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The argument types from a tool's JSON schema, for models that write strings and numbers without
@@ -11,6 +13,7 @@ import java.util.Set;
  */
 final class ToolArgumentTypes {
     private static final String STRING = "string";
+    private static final List<String> ALTERNATIVES = List.of("anyOf", "oneOf");
 
     private final Map<?, ?> schemas;
 
@@ -21,6 +24,34 @@ final class ToolArgumentTypes {
                                 && map.get("properties") instanceof Map<?, ?> properties
                         ? properties
                         : Map.of();
+    }
+
+    private ToolArgumentTypes(Map<?, ?> schemas) {
+        this.schemas = schemas;
+    }
+
+    /** The types within an argument: of its properties, and of its items as if they were one. */
+    ToolArgumentTypes ofMembers(String key) {
+        Map<Object, Object> members = new HashMap<>();
+        collectMembers(schemas.get(key), members);
+        return new ToolArgumentTypes(members);
+    }
+
+    private static void collectMembers(@Nullable Object value, Map<Object, Object> members) {
+        if (!(value instanceof Map<?, ?> schema)) {
+            return;
+        }
+        if (schema.get("properties") instanceof Map<?, ?> properties) {
+            members.putAll(properties);
+        }
+        if (schema.get("items") instanceof Map<?, ?> items) {
+            members.put(XmlArgumentParser.ITEM, items);
+        }
+        for (String keyword : ALTERNATIVES) {
+            if (schema.get(keyword) instanceof List<?> alternatives) {
+                alternatives.forEach(alternative -> collectMembers(alternative, members));
+            }
+        }
     }
 
     /** True if the argument is always a string, whatever it looks like. */
@@ -54,7 +85,7 @@ final class ToolArgumentTypes {
     }
 
     /** The types that an argument may have; empty if the schema does not specify any. */
-    private Set<String> types(String key) {
+    Set<String> types(String key) {
         Set<String> types = new HashSet<>();
         if (schemas.get(key) instanceof Map<?, ?> schema) {
             collectTypes(schema, types);
@@ -69,7 +100,7 @@ final class ToolArgumentTypes {
                     typeList.forEach(type -> collectTypes(Map.of("type", type), types));
             case null, default -> {}
         }
-        for (String keyword : List.of("anyOf", "oneOf")) {
+        for (String keyword : ALTERNATIVES) {
             if (schema.get(keyword) instanceof List<?> schemas) {
                 for (Object alternative : schemas) {
                     if (alternative instanceof Map<?, ?> map) {

@@ -13,7 +13,8 @@ import java.util.stream.Stream;
  * The model-specific formats of tool calls, which {@link ToolCallTranslator} parses.
  *
  * <p>Each part is a regular expression in which a space stands for optional whitespace, {@code
- * NAME} for a tool name, and {@code @} for the tag prefix that some model families use.
+ * NAME} for a tool name, {@code @} for the tag prefix that some model families use, and {@code NS}
+ * for the token that precedes each tag of MiniMax M3.
  */
 @SuppressWarnings("ImmutableEnumChecker") // List.of is immutable
 enum ToolCallFormat {
@@ -45,13 +46,35 @@ enum ToolCallFormat {
     INVOCATIONS(
             Arguments.VALUES,
             "｜DSML｜ <minimax:tool_call> </minimax:tool_call>",
-            "(?:<@(?:function_calls|tool_calls?)> )?",
+            "(?:<@(?:function_calls|tool_calls?|calls)> )?",
             "<@invoke\\sname=\"(NAME)\">",
             "",
-            " (?:</@(?:function_calls|tool_calls?)>)?",
+            " (?:</@(?:function_calls|tool_calls?|calls)>)?",
             " <@parameter\\sname=\"([^\"\\n]{1,128})\"(?:\\sstring=\"(true|false)\")?>",
             "</@parameter>(?= <(?:@parameter\\s|/@invoke>))",
             " </@invoke>"),
+    /** MiniMax M3: each key is an element, and so are the members of objects and arrays. */
+    ELEMENTS(
+            Arguments.XML,
+            XmlArgumentParser.NAMESPACE,
+            "(?:NS<tool_call> )?",
+            "NS<invoke\\sname=\"(NAME)\">",
+            "",
+            " (?:NS</tool_call>)?",
+            " NS<([^/>\\n][^>\\n]{0,127})>",
+            "NS</[^>\\n]{1,128}>",
+            " NS</invoke>"),
+    /** Kimi K3: tags are made of special tokens, and each value states its type. */
+    KIMI_TAGS(
+            Arguments.VALUES,
+            "<|open|> <|close|> <|sep|>",
+            "(?:<\\|open\\|>tools<\\|sep\\|> )?",
+            "<\\|open\\|>call\\stool=\"(NAME)\"(?:\\sindex=\"\\d{1,9}\")?<\\|sep\\|>",
+            "",
+            " (?:<\\|close\\|>tools<\\|sep\\|>)?",
+            " <\\|open\\|>argument\\skey=\"([^\"\\n]{1,128})\"(?:\\stype=\"(\\w{1,16})\")?<\\|sep\\|>",
+            "<\\|close\\|>argument<\\|sep\\|>",
+            " <\\|close\\|>call<\\|sep\\|>"),
     /** DeepSeek up to V3.1. */
     DEEPSEEK(
             Arguments.JSON,
@@ -120,6 +143,8 @@ enum ToolCallFormat {
     enum Arguments {
         /** Each value between its own delimiters; strings are unquoted. */
         VALUES,
+        /** Like {@link #VALUES}, with nested elements that {@link XmlArgumentParser} parses. */
+        XML,
         /** One JSON object. */
         JSON,
         /** Source code syntax, parsed by {@link CodeArgumentParser}. */
@@ -144,7 +169,8 @@ enum ToolCallFormat {
     final Pattern suffix;
 
     /**
-     * Matches what precedes a value; group 1 is the key, optional group 2 whether it is a string.
+     * Matches what precedes a value; group 1 is the key, optional group 2 its type or whether it is
+     * a string.
      */
     final Pattern key;
 
@@ -205,7 +231,8 @@ enum ToolCallFormat {
         String regex =
                 part.replace(" ", "\\s{0,16}")
                         .replace("NAME", Limits.TOOL_NAME)
-                        .replace("@", "(?:｜DSML｜|minimax:|atem:)?");
+                        .replace("@", "(?:｜DSML｜ ?|minimax:|atem:)?")
+                        .replace("NS", Pattern.quote(XmlArgumentParser.NAMESPACE));
         return Pattern.compile(new String(regex.getBytes(UTF_8), ISO_8859_1));
     }
 }

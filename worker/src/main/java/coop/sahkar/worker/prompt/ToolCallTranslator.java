@@ -7,6 +7,7 @@ import coop.sahkar.proto.JsonEnd;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
@@ -29,6 +30,8 @@ final class ToolCallTranslator implements Detokenizer {
         STRING_VALUE,
         /** In a value that is not a string, or whose type is known only once it is complete. */
         VALUE,
+        /** In a value that may have nested elements. */
+        XML,
         /** In arguments that are already JSON. */
         JSON,
         /** In arguments in source code syntax. */
@@ -36,6 +39,9 @@ final class ToolCallTranslator implements Detokenizer {
         /** After a call. */
         AFTER_CALL
     }
+
+    /** How formats declare that a value is a string. */
+    private static final Set<String> STRING_TYPES = Set.of("true", "string");
 
     private final Detokenizer delegate;
     private final ToolCallFormat format;
@@ -46,6 +52,7 @@ final class ToolCallTranslator implements Detokenizer {
     private ToolArgumentTypes types = new ToolArgumentTypes(new Tool("", "", ""));
     private JsonEnd jsonEnd = new JsonEnd();
     private CodeArgumentParser codeParser = new CodeArgumentParser();
+    private XmlArgumentParser xmlParser = new XmlArgumentParser(types, "");
     private String key = "";
     private boolean firstArgument;
 
@@ -91,6 +98,7 @@ final class ToolCallTranslator implements Detokenizer {
             case KEY -> readKey(endOfStream);
             case STRING_VALUE -> readStringValue(endOfStream);
             case VALUE -> readValue();
+            case XML -> readXml();
             case JSON -> readJson();
             case CODE -> codeParser.read(pending, output) && closeCall("");
             case AFTER_CALL -> readAfterCall(endOfStream);
@@ -138,7 +146,7 @@ final class ToolCallTranslator implements Detokenizer {
         firstArgument = true;
         output.append("<tool_call>\n{\"name\": \"").append(toolName).append("\", \"arguments\": ");
         return switch (format.arguments) {
-            case VALUES -> {
+            case VALUES, XML -> {
                 output.append('{');
                 yield enter(State.KEY);
             }
@@ -163,10 +171,15 @@ final class ToolCallTranslator implements Detokenizer {
                     .append(": ");
             firstArgument = false;
             boolean typeDeclared = begin.groupCount() > 1 && begin.group(2) != null;
-            boolean isString = typeDeclared ? begin.group(2).equals("true") : types.isString(key);
+            boolean isString =
+                    typeDeclared ? STRING_TYPES.contains(begin.group(2)) : types.isString(key);
             pending.delete(0, begin.end());
             output.append(isString ? "\"" : "");
             searched = 0;
+            if (!isString && format.arguments == ToolCallFormat.Arguments.XML) {
+                xmlParser = new XmlArgumentParser(types, key);
+                return enter(State.XML);
+            }
             return enter(isString ? State.STRING_VALUE : State.VALUE);
         }
         Matcher end = format.end.matcher(pending);
@@ -200,6 +213,14 @@ final class ToolCallTranslator implements Detokenizer {
         output.append(encodeUtf8(types.toJson(key, decodeUtf8(pending.substring(0, end.start())))));
         pending.delete(0, end.end());
         return enter(State.KEY);
+    }
+
+    private boolean readXml() {
+        String json = xmlParser.read(pending);
+        if (json != null) {
+            output.append(encodeUtf8(json));
+        }
+        return json != null && enter(State.KEY);
     }
 
     private boolean readJson() {
@@ -237,7 +258,7 @@ final class ToolCallTranslator implements Detokenizer {
         return true;
     }
 
-    private static String decodeUtf8(String bytes) {
+    static String decodeUtf8(String bytes) {
         return new String(bytes.getBytes(ISO_8859_1), UTF_8);
     }
 

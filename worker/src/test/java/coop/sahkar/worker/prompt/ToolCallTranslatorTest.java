@@ -25,6 +25,7 @@ final class ToolCallTranslatorTest {
             {"type": "object", "properties": {
               "city": {"type": "string"}, "days": {"type": "integer"},
               "near": {"type": ["string", "null"]}, "units": {"enum": ["km", "mi"]},
+              "stops": {"type": "array", "items": {"properties": {"zip": {"type": "string"}}}},
               "more": {"type": "object"}, "sure": {"type": "boolean"}}}\
             """;
     private static final List<Tool> TOOLS =
@@ -92,6 +93,20 @@ final class ToolCallTranslatorTest {
                         + "<｜DSML｜parameter name=\"x\" string=\"true\">1</｜DSML｜parameter>~"
                         + "<｜DSML｜parameter name=\"y\" string=\"false\">[1]</｜DSML｜parameter>~</｜DSML｜invoke>~"
                         + "</｜DSML｜function_calls> => /weather {\"x\": \"1\", \"y\": [1]}",
+                "INVOCATIONS => <｜DSML｜ calls>~<｜DSML｜ invoke name=\"weather\">~"
+                        + "<｜DSML｜ parameter name=\"x\" string=\"true\">1</｜DSML｜ parameter>~</｜DSML｜ invoke>~"
+                        + "</｜DSML｜ calls> => /weather {\"x\": \"1\"}",
+                "ELEMENTS => So.%<tool_call>~%<invoke name=\"weather\">%<city><b>1</b>%</city>%<days>2%</days>%</invoke>~"
+                        + "%<invoke name=\"ping\">%</invoke>~%</tool_call> => So./weather {\"city\": \"<b>1</b>\", \"days\": 2}/ping {}",
+                "ELEMENTS => %<invoke name=\"weather\">%<stops>%<item>%<zip>411%</zip>%<stops>पुणे%</stops>%</item>%</stops>"
+                        + "%<more>%<item>1%</item>%</more>%</invoke>"
+                        + " => /weather {\"stops\": [{\"zip\": \"411\", \"stops\": \"पुणे\"}], \"more\": {\"item\": 1}}",
+                "ELEMENTS => %<invoke name=\"weather\">%<stops>%</stops>%<more>%</more>%</invoke>"
+                        + " => /weather {\"stops\": [], \"more\": {}}",
+                "KIMI_TAGS => <|open|>tools<|sep|><|open|>call tool=\"weather\" index=\"1\"<|sep|>"
+                        + "<|open|>argument key=\"x\" type=\"string\"<|sep|>1<|close|>argument<|sep|>"
+                        + "<|open|>argument key=\"y\" type=\"array\"<|sep|>[1]<|close|>argument<|sep|>"
+                        + "<|close|>call<|sep|><|close|>tools<|sep|> => /weather {\"x\": \"1\", \"y\": [1]}",
                 "DEEPSEEK => Yes.<｜tool▁calls▁begin｜><｜tool▁call▁begin｜>function<｜tool▁sep｜>weather~```json~{\"city\": \"}\"}~```"
                         + "<｜tool▁call▁end｜>~<｜tool▁call▁begin｜>function<｜tool▁sep｜>ping~```json~{}~```<｜tool▁call▁end｜>"
                         + "<｜tool▁calls▁end｜> => Yes./weather {\"city\": \"}\"}/ping {}",
@@ -113,7 +128,7 @@ final class ToolCallTranslatorTest {
                         + " => Ok/weather {\"city\": \"it's 'so' \\\\d\", \"days\": -1, \"more\": {\"a\": null}}/ping {}",
             })
     void callsOfEachFamilyAreParsed(ToolCallFormat format, String completion, String expected) {
-        String written = completion.replace('~', '\n');
+        String written = completion.replace('~', '\n').replace("%", XmlArgumentParser.NAMESPACE);
         assertThat(summarize(translated(format, written, 9_999, new Random(0))))
                 .isEqualTo(expected);
         for (int seed = 0; seed < 50; seed++) {
