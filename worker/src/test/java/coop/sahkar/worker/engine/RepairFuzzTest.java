@@ -93,6 +93,7 @@ class RepairFuzzTest {
         ring = new RingSimulation(seed, limits, policy);
         ring.drafting = true;
         ring.recurrent = seed % 4 == 3;
+        ring.separateCaches = seed % 7 == 6;
         ring.distant = seed % 3 == 1;
         long logBytes = RingFuzzTest.oneOf(random, 0, 100, 400, 100_000);
         ring.logs(logBytes, (int) RingFuzzTest.oneOf(random, 0, 0, 2, 1000), 160);

@@ -71,6 +71,9 @@ public final class RingSimulation {
     /** Whether workers that are added later have a recurrent state. */
     public boolean recurrent;
 
+    /** Whether workers that are added later have a KV cache for each sequence. */
+    boolean separateCaches;
+
     /** Whether half of the generations have a draft model. */
     boolean drafting;
 
@@ -123,6 +126,7 @@ public final class RingSimulation {
         private FakeStage newStage() {
             FakeStage created = new FakeStage(routeStage.span(), kvCells, maxSequences, recurrent);
             created.bytesPerPosition = offloadBytesPerPosition;
+            created.separateCaches = separateCaches;
             return created;
         }
 

@@ -3,9 +3,11 @@ package coop.sahkar.worker.gguf;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.MemoryProfile;
+import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.worker.gguf.synthetic.RandomModel;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -191,5 +193,58 @@ class ShardMetadataTest {
         assertThat(ShardPlan.of(manifest, new Span(0, 6), published).metadata().keys())
                 .doesNotContain("split.count", "split.no")
                 .contains("tokenizer.ggml.tokens");
+    }
+
+    @Test
+    void anEarlyGlm52IsSplitAtTheIndexersThatLlamaCppAssumes() throws Exception {
+        RandomModel model =
+                RandomModel.small(Architecture.GLM_DSA, TensorType.Q4_0, 1).withBlocks(11);
+        String types = "glm-dsa.attention.indexer.types";
+        ModelManifest manifest =
+                publish(
+                        model,
+                        keys ->
+                                new MetadataBuilder()
+                                        .copy(keys.build(), key -> !key.equals(types))
+                                        .u32("glm-dsa.context_length", 1 << 20),
+                        Map.of());
+
+        assertThat(manifest.splitPoints().starts()).containsExactly(0, 1, 2, 6, 10);
+        assertThat(ShardPlan.of(manifest, new Span(2, 10), published).metadata().integers(types, 8))
+                .contains(List.of(1L, 0L, 0L, 0L, 1L, 0L, 0L, 0L));
+    }
+
+    @Test
+    void aDeepseekV4KeepsItsLastLayerIfItOnlyDeclaresAnMtpLayer() throws Exception {
+        RandomModel model = RandomModel.small(Architecture.DEEPSEEK4, TensorType.Q4_0, 1);
+        ModelManifest manifest =
+                publish(model, keys -> keys.u32("deepseek4.nextn_predict_layers", 1), Map.of());
+
+        assertThat(manifest.blockCount()).isEqualTo(model.blocks());
+    }
+
+    @Test
+    void onlyTheHeadHoldsAndPaysForTheEngramTable() throws Exception {
+        ModelManifest manifest =
+                publish(
+                        RandomModel.small(Architecture.DEEPSEEK41, TensorType.Q4_0, 1),
+                        keys -> keys,
+                        Map.of());
+        ModelFootprint footprint = ModelSizes.of(manifest).footprint();
+        Cuts cuts = manifest.splitPoints();
+
+        assertThat(cuts.starts()).containsExactly(0, 3, 5);
+        for (int unit = 0; unit < cuts.units(); unit++) {
+            Span span = cuts.span(unit, unit + 1);
+            List<TensorEntry> tensors = ShardPlan.of(manifest, span, published).sourceTensors();
+            assertThat(
+                            tensors.stream()
+                                    .anyMatch(tensor ->
+                                            tensor.name()
+                                                    .equals(ModelFootprint.PER_LAYER_EMBEDDING)))
+                    .isEqualTo(span.isHead());
+            assertThat(footprint.weightBytes(span))
+                    .isEqualTo(tensors.stream().mapToLong(TensorEntry::bytes).sum());
+        }
     }
 }

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import coop.sahkar.proto.Span;
 import coop.sahkar.worker.warmup.ArithmeticStage;
 import java.lang.foreign.ValueLayout;
+import java.util.Arrays;
 import java.util.Objects;
 import java.util.function.IntFunction;
 import org.jspecify.annotations.Nullable;
@@ -22,6 +23,9 @@ public final class FakeStage extends ArithmeticStage {
     public @Nullable IntFunction<MtpDrafts> mtp;
 
     private int[] positions = {};
+
+    /** Whether it takes one sequence per batch and no draft trees, as with separate KV caches. */
+    public boolean separateCaches;
 
     /**
      * Where every sequence has image rows. Each row is one float, which the head takes for a token.
@@ -61,6 +65,9 @@ public final class FakeStage extends ArithmeticStage {
             throw new StageException(reason);
         }
         positions = rows.position.clone();
+        if (separateCaches) {
+            assertThat(Arrays.copyOf(rows.sequence, rows.count())).containsOnly(rows.sequence[0]);
+        }
         checkImageRows(rows);
         super.compute(rows);
     }
@@ -73,6 +80,16 @@ public final class FakeStage extends ArithmeticStage {
     @Override
     public MtpDrafts predict(int row, int token, int count) {
         return Objects.requireNonNull(mtp).apply(positions[row] + 2);
+    }
+
+    @Override
+    public boolean mixesSequences() {
+        return !separateCaches;
+    }
+
+    @Override
+    public boolean supportsDraftTrees() {
+        return !separateCaches && super.supportsDraftTrees();
     }
 
     private void checkImageRows(BatchInput rows) {

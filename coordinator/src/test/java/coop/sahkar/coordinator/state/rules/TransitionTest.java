@@ -217,6 +217,28 @@ class TransitionTest {
     }
 
     @Test
+    void acceptsShardsAtIrregularSplitPointsOnceAllCoordinatorsSupportThem() {
+        Manifest irregular =
+                Fixtures.manifest("tiny", 6).toBuilder()
+                        .setGrain(6)
+                        .addAllSplitPoints(List.of(0, 1, 4))
+                        .build();
+        ModelManifest model = ManifestReader.read(irregular.toByteArray());
+        accept(new PublishModel(model, SOURCES, 0, 1));
+        accept(new RegisterWorker(Fixtures.worker("w1", 1000, 1)));
+        AdoptPlacement middle =
+                new AdoptPlacement(
+                        placement(1, 0, "w1", new AssignedShard(model.id(), new Span(1, 4), 64)));
+        refuse(middle, Reason.INVALID, "is no shard");
+
+        accept(
+                new AnnounceCoordinator(
+                        new CoordinatorRecord("c1", "", FeatureLevel.SUPPORTED, "")));
+        accept(new RaiseLevel(FeatureLevel.SPLIT_POINTS));
+        accept(middle);
+    }
+
+    @Test
     void refusesInvalidManifests() {
         refuseManifest(m -> m.setName("no spaces"), "the name must be");
         refuseManifest(m -> m.clearDigest(), "the digest must be");
