@@ -5,9 +5,6 @@ import coop.sahkar.proto.v1.ImagePixels;
 import java.io.IOException;
 import java.io.OutputStream;
 import java.io.UncheckedIOException;
-import java.nio.ByteBuffer;
-import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
 import java.util.zip.DataFormatException;
 import java.util.zip.Deflater;
 import java.util.zip.DeflaterOutputStream;
@@ -94,17 +91,5 @@ public record RgbImage(int width, int height, byte[] rgb) {
                 .setHeight(height)
                 .setData(data.toByteString())
                 .build();
-    }
-
-    /** The SHA-256 of the dimensions and pixels, which keys every cache that holds the image. */
-    public ByteString digest() {
-        try {
-            MessageDigest sha256 = MessageDigest.getInstance("SHA-256");
-            sha256.update(
-                    ByteBuffer.allocate(2 * Integer.BYTES).putInt(width).putInt(height).array());
-            return ByteString.copyFrom(sha256.digest(rgb));
-        } catch (NoSuchAlgorithmException e) {
-            throw new IllegalStateException("every JDK has SHA-256", e);
-        }
     }
 }

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.placement;
 
+import java.util.stream.Stream;
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Span;
@@ -111,6 +112,17 @@ final class ChainFinder {
             candidateOrders.add(chosen.stream().sorted(byId).toList());
             candidateOrders.add(chosen);
             candidateOrders.add(chosen.reversed());
+            if (model.requiresImageSupport()) {
+                workers.stream()
+                        .filter(WorkerAllocation::encodesImages)
+                        .min(choice.thenComparing(byId))
+                        .map(head ->
+                                Stream.concat(Stream.of(head), chosen.stream())
+                                        .distinct()
+                                        .limit(stages)
+                                        .toList())
+                        .ifPresent(candidateOrders::add);
+            }
             List<WorkerAllocation> largestAtEnds = new ArrayList<>(chosen.subList(1, stages));
             largestAtEnds.add(chosen.getFirst());
             candidateOrders.add(List.copyOf(largestAtEnds));

@@ -166,7 +166,9 @@ final class CoveragePlanner {
         byFreeMemory.sort(WorkerRoster.MOST_FREE_FIRST);
         List<WorkerAllocation> eligible = new ArrayList<>();
         for (WorkerAllocation worker : byFreeMemory) {
-            if ((!idleOnly || worker.isIdle()) && worker.canLoad(model.spec())) {
+            if ((!idleOnly || worker.isIdle())
+                    && worker.canLoad(model.spec())
+                    && (!model.requiresImageSupport() || worker.computesImageRows())) {
                 eligible.add(worker);
             }
         }

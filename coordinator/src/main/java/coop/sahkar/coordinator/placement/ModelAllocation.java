@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.placement;
 
+import java.util.TreeSet;
 import coop.sahkar.coordinator.routing.Coverage;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
@@ -29,6 +30,8 @@ final class ModelAllocation {
     /** The cached result of {@code kvCells()}; {@link #UNKNOWN} if it must be recomputed. */
     private int kvCells = UNKNOWN;
 
+    private boolean requiresImageSupport;
+
     ModelAllocation(PlanModel spec, List<KvMode> modes) {
         this.spec = spec;
         this.costs = new SpanCosts(spec.footprint(), spec.draftBytes(), modes);
@@ -42,6 +45,27 @@ final class ModelAllocation {
 
     PlanModel spec() {
         return spec;
+    }
+
+    /** Restricts the model to workers that can serve requests with images. */
+    void requireImageSupport() {
+        requiresImageSupport = true;
+    }
+
+    boolean requiresImageSupport() {
+        return requiresImageSupport;
+    }
+
+    /** True if the model has a projector and a chain, but no chain for requests with images. */
+    boolean lacksImageChain() {
+        if (!spec.footprint().profile().projector().isPresent() || !isCovered()) {
+            return false;
+        }
+        TreeSet<Span> capable = new TreeSet<>();
+        shards.stream()
+                .filter(shard -> shard.worker().supportsImages(shard.span()))
+                .forEach(shard -> capable.add(shard.span()));
+        return Chains.minStages(blockCount(), capable) == 0;
     }
 
     SpanCosts costs() {

@@ -45,6 +45,7 @@ final class PlacementSeeder {
         }
         roster.leaving().forEach(this::seedLeaving);
         models.values().forEach(ModelAllocation::markInitial);
+        models.values().forEach(PlacementSeeder::dropTextOnlyShards);
         models.values().forEach(this::keepOneShardPerWorker);
         models.values().forEach(PlacementSeeder::dropSmallerCaches);
     }
@@ -155,6 +156,15 @@ final class PlacementSeeder {
                     model.remove(shard);
                 }
             }
+        }
+    }
+
+    private static void dropTextOnlyShards(ModelAllocation model) {
+        if (model.requiresImageSupport()) {
+            model.shards().stream()
+                    .filter(shard -> !shard.worker().supportsImages(shard.span()))
+                    .toList()
+                    .forEach(model::remove);
         }
     }
 

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.placement;
 
+import java.util.Objects;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.proto.memory.KvMode;
 import java.util.ArrayList;
@@ -39,6 +40,9 @@ import org.jspecify.annotations.Nullable;
  * <p>Each head reserves memory for its draft model, unless that would leave a model uncovered or
  * dependent on a single worker.
  *
+ * <p>A model with a projector gets a chain whose workers can serve images, unless that would leave
+ * a model uncovered or interrupt its service. Further shards may go to any worker.
+ *
  * <p>A leaving worker gets no new shards and keeps a shard only until others serve its layers. If
  * no other worker can, it may leave at once.
  *
@@ -59,6 +63,12 @@ public final class Planner {
     private final Map<String, ModelAllocation> byId = new LinkedHashMap<>();
     private final List<ModelAllocation> models = new ArrayList<>();
     private final SortedMap<String, String> shortfalls = new TreeMap<>();
+
+    /** The ids of the models for which {@link #plan} found a chain for text only. */
+    private final List<String> lackingImageChain = new ArrayList<>();
+
+    /** Whether a model cannot move to workers that serve images without downtime. */
+    private boolean interruptsService;
 
     private Planner(PlanInput input, boolean localSearch) {
         this.input = input;
@@ -175,7 +185,34 @@ public final class Planner {
             Attempt withoutDrafts = planAvoidingFailures(input.withoutDrafts());
             attempt = attempt.isWorseThan(withoutDrafts) ? withoutDrafts : attempt;
         }
-        return attempt.plan();
+        return preferImageChains(attempt).plan();
+    }
+
+    /** Plans again with only capable workers for each model that has no chain for images. */
+    private static Attempt preferImageChains(Attempt usual) {
+        Attempt best = usual;
+        if (usual.planner.lackingImageChain.isEmpty()
+                || usual.planner.roster.all().stream().noneMatch(WorkerAllocation::encodesImages)) {
+            return best;
+        }
+        for (String modelId : usual.planner.lackingImageChain) {
+            Planner planner = new Planner(usual.planner.input, true);
+            Planner previous = best.planner;
+            planner.models.stream()
+                    .filter(model ->
+                            model.id().equals(modelId) || previous.requiresImageSupport(model.id()))
+                    .forEach(ModelAllocation::requireImageSupport);
+            Plan plan = planner.plan();
+            if (!planner.interruptsService
+                    && usual.plan.shortfalls().keySet().containsAll(plan.shortfalls().keySet())) {
+                best = new Attempt(planner, plan);
+            }
+        }
+        return best;
+    }
+
+    private boolean requiresImageSupport(String modelId) {
+        return Objects.requireNonNull(byId.get(modelId)).requiresImageSupport();
     }
 
     /** A plan and the planner state that produced it. */
@@ -232,6 +269,12 @@ public final class Planner {
         models.stream()
                 .filter(ModelAllocation::isCovered)
                 .forEach(model -> StandbyPlanner.add(model, roster.all(), input));
+        for (ModelAllocation model : models) {
+            if (model.lacksImageChain()) {
+                lackingImageChain.add(model.id());
+            }
+            interruptsService |= model.requiresImageSupport() && !new Handover(model).canComplete();
+        }
         models.forEach(Planner::handOver);
         roster.all().forEach(Planner::trimToMemory);
         return toPlan(uncovered);

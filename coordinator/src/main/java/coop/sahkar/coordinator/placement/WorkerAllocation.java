@@ -162,7 +162,22 @@ final class WorkerAllocation {
                 return false;
             }
         }
-        return canLoad(model.spec()) && hasDiskSpace(model, span);
+        return canLoad(model.spec())
+                && hasDiskSpace(model, span)
+                && (!model.requiresImageSupport() || supportsImages(span));
+    }
+
+    /** True unless it is known to be unable to serve the span for requests with images. */
+    boolean supportsImages(Span span) {
+        return span.isHead() ? encodesImages() : computesImageRows();
+    }
+
+    boolean computesImageRows() {
+        return !worker.reporting() || worker.traits().imageRows();
+    }
+
+    boolean encodesImages() {
+        return !worker.reporting() || (computesImageRows() && worker.traits().imageEncoder());
     }
 
     /** Loaded weights are also on disk, so disk space matters only if it is smaller than memory. */

@@ -2,6 +2,9 @@ package coop.sahkar.coordinator.placement;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import org.junit.jupiter.params.provider.ValueSource;
+import org.junit.jupiter.params.ParameterizedTest;
+import coop.sahkar.proto.memory.ProjectorProfile;
 import coop.sahkar.coordinator.liveness.WorkerTraits;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Placement;
@@ -49,6 +52,7 @@ class DonorPlacementTest {
     private static final Span WHOLE = new Span(0, LAYERS);
 
     private int minStages;
+    private ModelFootprint footprint = FOOTPRINT;
 
     private static PlanWorker worker(String id, long bytes, WorkerTraits traits) {
         return new PlanWorker(id, bytes, 4000 * MB, LlamaRelease.V0_5)
@@ -66,7 +70,7 @@ class DonorPlacementTest {
                 new PlanModel(
                         "m@" + "0".repeat(64),
                         "m",
-                        FOOTPRINT,
+                        footprint,
                         new Cuts(LAYERS, 1),
                         LlamaRelease.B4916,
                         minStages,
@@ -94,17 +98,60 @@ class DonorPlacementTest {
         throw new AssertionError("the placement does not converge: " + current);
     }
 
+    private static PlanWorker imageWorker(String id, long bytes, boolean encoder) {
+        return worker(id, bytes, new WorkerTraits(true, false, true, true, true, encoder, 0));
+    }
+
+    private static List<String> heads(Placement placement) {
+        return placement.assignments().keySet().stream()
+                .filter(id -> placement.of(id).stream().anyMatch(shard -> shard.span().isHead()))
+                .toList();
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"a", "b", "c"})
+    void theHeadOfAModelWithAProjectorGoesToAWorkerThatEncodes(String capable) {
+        footprint = FOOTPRINT.withProjector(new ProjectorProfile(10 * MB, MB, false, 0));
+        minStages = 3;
+        List<String> ids = List.of("a", "b", "c");
+        PlanWorker[] mixed =
+                ids.stream()
+                        .map(id -> imageWorker(id, 330 * MB, id.equals(capable)))
+                        .toArray(PlanWorker[]::new);
+        assertThat(heads(settle(Placement.EMPTY, mixed))).contains(capable);
+
+        PlanWorker[] roomy =
+                ids.stream()
+                        .map(id -> imageWorker(id, 1000 * MB, false))
+                        .toArray(PlanWorker[]::new);
+        Placement textOnly = settle(Placement.EMPTY, roomy);
+        roomy[ids.indexOf(capable)] = imageWorker(capable, 1000 * MB, true);
+        assertThat(heads(settle(textOnly, roomy))).contains(capable);
+    }
+
+    @Test
+    void aModelWithAProjectorIsServedAlthoughTheWorkerThatEncodesIsTooSmall() {
+        footprint = FOOTPRINT.withProjector(new ProjectorProfile(10 * MB, MB, false, 0));
+        assertThat(
+                        heads(
+                                settle(
+                                        Placement.EMPTY,
+                                        imageWorker("small", 100 * MB, true),
+                                        worker("old", 1000 * MB, CURRENT))))
+                .containsExactly("old");
+    }
+
     private static Plan planEncoder(PlanWorker... workers) {
         LayerBytes none = LayerBytes.uniform(LAYERS, 0);
         MemoryProfile profile = new MemoryProfile(none, none, false, 0, 0, true);
-        ModelFootprint footprint =
+        ModelFootprint encoder =
                 new ModelFootprint(
                         FOOTPRINT.blockBytes(), MB, MB, true, 0, 0, FOOTPRINT.buffers(), profile);
         PlanModel model =
                 new PlanModel(
                         "e@" + "0".repeat(64),
                         "e",
-                        footprint,
+                        encoder,
                         new Cuts(LAYERS, LAYERS),
                         LlamaRelease.V0_5,
                         0,

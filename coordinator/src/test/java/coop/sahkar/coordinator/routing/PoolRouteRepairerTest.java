@@ -41,6 +41,7 @@ class PoolRouteRepairerTest {
     private final LeaseTable leases = new LeaseTable(0);
     private final long tailAttachment;
     private boolean extendedSampling;
+    private boolean images;
     private KvTerms kv = KvTerms.FIXED;
     private Placement placement = new Placement(1, 0, new TreeMap<>());
 
@@ -121,7 +122,8 @@ class PoolRouteRepairerTest {
                                 NOW + 60_000,
                                 1,
                                 extendedSampling)
-                        .withKv(kv);
+                        .withKv(kv)
+                        .withImages(images);
         return repairs.repair(new RepairQuery(current, lost, 17, head));
     }
 
@@ -185,6 +187,62 @@ class PoolRouteRepairerTest {
                             assertThat(next.tail().workerId()).isEqualTo("new");
                             assertThat(next.extendedSampling()).isTrue();
                         });
+    }
+
+    private void addImageWorker(String id, Span span, ShardStatus.Projector projector) {
+        long attachment = addWorker(id, span);
+        leases.setTraits(
+                id,
+                attachment,
+                new WorkerTraits(true, false, false, true, true, projector.loaded(), 0));
+        ShardStatus shard =
+                new ShardStatus(
+                        model.id(),
+                        span,
+                        Phase.SERVING,
+                        0,
+                        0,
+                        "",
+                        512,
+                        0,
+                        0,
+                        0,
+                        0,
+                        0,
+                        TokenTimings.UNKNOWN,
+                        new ShardStatus.RepairStats(0, 0, 0),
+                        new ShardStatus.PrefixCacheStats(0, 0, 0),
+                        ShardStatus.Draft.NONE,
+                        projector);
+        leases.onReport(id, attachment, 1, List.of(shard), NOW);
+    }
+
+    @Test
+    void aSessionWithImagesNeedsCapableStagesAndAHeadWithTheProjector() {
+        addImageWorker("no-mtmd", new Span(0, 3), new ShardStatus.Projector(false, "run it"));
+        Set<String> lost = Set.of("a");
+        assertThat(repair(lost, RepairQuery.HeadPolicy.MAY_REPLACE))
+                .isInstanceOf(RouteResult.Found.class);
+
+        images = true;
+        assertThat(repair(lost, RepairQuery.HeadPolicy.MAY_REPLACE))
+                .isInstanceOfSatisfying(
+                        RouteResult.NoRoute.class,
+                        none ->
+                                assertThat(none.problem().message())
+                                        .contains(
+                                                "Worker b: it is too old for images",
+                                                "Worker no-mtmd: run it."));
+
+        addImageWorker("head", new Span(0, 3), new ShardStatus.Projector(true, ""));
+        addImageWorker("tail", new Span(3, 6), ShardStatus.Projector.NONE);
+        Ticket next =
+                ((RouteResult.Found) repair(lost, RepairQuery.HeadPolicy.MAY_REPLACE))
+                        .route()
+                        .ticket()
+                        .ticket();
+        assertThat(next.stages()).extracting(RouteStage::workerId).containsExactly("head", "tail");
+        assertThat(next.images()).isTrue();
     }
 
     @Test

@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator.gateway.core;
 
+import coop.sahkar.proto.v1.ChatImage;
+import java.util.stream.Stream;
 import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.proto.ExtendedSampling;
 import coop.sahkar.proto.Grammar;
@@ -53,6 +55,18 @@ public final class RequestRules {
 
     /** Typical for English text in most vocabularies. */
     private static final int TYPICAL_BYTES_PER_TOKEN = 4;
+
+    /**
+     * Positions that most projectors make of an image at most; {@code SessionSizer} handles the
+     * rest.
+     */
+    private static final int IMAGE_POSITIONS = 2 * Limits.MAX_IMAGE_ROWS;
+
+    /** An image is estimated at one token per 32 × 32 pixels, as Qwen3-VL encodes it. */
+    private static final int PIXELS_PER_TOKEN = 1024;
+
+    /** Some projectors make this many rows of any image, however small. */
+    private static final int MIN_IMAGE_TOKENS = 256;
 
     private static final Set<String> ROLES = Set.of("system", "user", "assistant", "tool");
 
@@ -275,7 +289,16 @@ public final class RequestRules {
     }
 
     public static boolean hasImages(Chat chat) {
-        return chat.getMessagesList().stream().anyMatch(message -> message.getImagesCount() > 0);
+        return images(chat).findAny().isPresent();
+    }
+
+    /** Returns the size of a chat's compressed pixels. */
+    public static long pixelBytes(Chat chat) {
+        return images(chat).mapToLong(image -> image.getPixels().getData().size()).sum();
+    }
+
+    private static Stream<ChatImage> images(Chat chat) {
+        return chat.getMessagesList().stream().flatMap(message -> message.getImagesList().stream());
     }
 
     /**
@@ -296,7 +319,10 @@ public final class RequestRules {
         long tokens =
                 request.hasTokens()
                         ? request.getTokens().getTokensCount()
-                        : maxPromptTokens(request) / TYPICAL_BYTES_PER_TOKEN;
+                        : maxTextTokens(request) / TYPICAL_BYTES_PER_TOKEN
+                                + images(request.getChat())
+                                        .mapToLong(RequestRules::estimateImageTokens)
+                                        .sum();
         return (int) Math.min(Limits.MAX_POSITIONS, 1 + tokens);
     }
 
@@ -304,6 +330,19 @@ public final class RequestRules {
      * Returns an upper bound on the prompt's tokens, apart from a few that a chat template adds.
      */
     public static long maxPromptTokens(GenerateRequest request) {
+        return maxTextTokens(request) + IMAGE_POSITIONS * images(request.getChat()).count();
+    }
+
+    /** An image that is not decoded yet counts as large, unless it will be reduced. */
+    private static long estimateImageTokens(ChatImage image) {
+        if (!image.hasPixels()) {
+            return image.getLowDetail() ? MIN_IMAGE_TOKENS : Limits.MAX_IMAGE_ROWS;
+        }
+        long pixels = (long) image.getPixels().getWidth() * image.getPixels().getHeight();
+        return Math.clamp(pixels / PIXELS_PER_TOKEN, MIN_IMAGE_TOKENS, Limits.MAX_IMAGE_ROWS);
+    }
+
+    private static long maxTextTokens(GenerateRequest request) {
         return switch (request.getInputCase()) {
             case CHAT -> maxChatTokens(request.getChat());
             case TOKENS -> request.getTokens().getTokensCount();

@@ -81,6 +81,12 @@ public final class GenerationStateMachine {
     /** The interval between attempts to find a successor for a head that is leaving. */
     static final int SUCCESSOR_RETRY_MILLIS = 500;
 
+    /**
+     * A head that answers probes may be silent this many times longer before the first token if the
+     * prompt has images: a CPU can take minutes for one.
+     */
+    static final int IMAGE_TIMEOUT_FACTOR = 30;
+
     /** The states of a generation; the class comment lists the transitions. */
     public enum State {
         /** Not started; waiting in the account's own queue if that is at its concurrency limit. */
@@ -295,6 +301,7 @@ public final class GenerationStateMachine {
 
     private final GatewayTimeouts timeouts;
     private final GenerateRequest request;
+    private final boolean hasImages;
     private final int contextLength;
     private final HeadMonitor headMonitor = new HeadMonitor();
 
@@ -336,6 +343,7 @@ public final class GenerationStateMachine {
             long nowMillis) {
         this.timeouts = timeouts;
         this.request = request;
+        this.hasImages = RequestRules.hasImages(request.getChat());
         this.positions = positions;
         this.contextLength = contextLength;
         this.mayResize = request.hasChat() && !request.hasResume();
@@ -474,7 +482,7 @@ public final class GenerationStateMachine {
                         ExtendedSampling.used(request.getSampling()),
                         request.getServedByList(),
                         KvTerms.FIXED,
-                        RequestRules.hasImages(request.getChat()));
+                        hasImages);
         int tokens = plan.sessionTokens(RequestRules.estimatePromptTokens(request));
         Ticket last = plan.ticket();
         return last == null
@@ -700,8 +708,11 @@ public final class GenerationStateMachine {
     }
 
     private void checkHead(Call call, boolean gone) {
-        int timeoutMillis =
-                plan.isPrefilling() ? timeouts.firstTokenMillis() : timeouts.nextTokenMillis();
+        long timeoutMillis =
+                plan.isPrefilling()
+                        ? (long) timeouts.firstTokenMillis()
+                                * (hasImages ? IMAGE_TIMEOUT_FACTOR : 1)
+                        : timeouts.nextTokenMillis();
         if (gone && silentHead(nowMillis) != null) {
             onHeadUnresponsive(call, "Worker %s has stopped reporting to the pool.");
         } else if (headMonitor.tryStartProbe(clientReadyMillis, nowMillis)) {

@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator.gateway.generation;
 
+import coop.sahkar.coordinator.gateway.core.RequestRules;
+import io.grpc.Context;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.GenerationEvent;
@@ -20,8 +22,13 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
-/** One {@code Head.Run} call. Events arrive only on request, on gRPC's threads. */
+/**
+ * One {@code Head.Run} call. Events arrive only on request, on gRPC's threads. A call with images
+ * is sent when the head's {@link UploadLimiter} has room for it.
+ */
 public final class HeadCall implements ClientResponseObserver<RunRequest, GenerationEvent> {
+    private static final long UPLOAD_PROBE_MILLIS = 15_000;
+
     /** Receives the call's events. */
     public interface Receiver {
         void onEvent(HeadCall call, GenerationEvent event);
@@ -35,7 +42,12 @@ public final class HeadCall implements ClientResponseObserver<RunRequest, Genera
     private final Time time;
     private @Nullable HeadConnection channel;
     private SignedTicket ticket = SignedTicket.getDefaultInstance();
+    private volatile UploadLimiter.@Nullable Upload upload;
+
+    // Guarded by this, because another call's thread may send this one.
     private @Nullable ClientCallStreamObserver<RunRequest> stream;
+    private int requestedBeforeSend;
+    private boolean abandoned;
 
     HeadCall(String workerId, String endpoint, Receiver receiver, Time time) {
         this.workerId = workerId;
@@ -56,12 +68,40 @@ public final class HeadCall implements ClientResponseObserver<RunRequest, Genera
     void start(HeadConnection channel, RunRequest request, @Nullable Deadline deadline) {
         this.channel = channel;
         this.ticket = request.getTicket();
-        HeadGrpc.HeadStub stub = HeadGrpc.newStub(channel);
+        long pixelBytes = RequestRules.pixelBytes(request.getRequest().getChat());
+        if (pixelBytes == 0) {
+            send(channel, request, deadline);
+        } else {
+            UploadLimiter.Upload queued =
+                    channel.uploads()
+                    .new Upload(
+                            pixelBytes,
+                            Context.current().wrap(() -> send(channel, request, deadline)));
+            upload = queued;
+            queued.submit();
+        }
+    }
+
+    private synchronized void send(
+            HeadConnection connection, RunRequest request, @Nullable Deadline deadline) {
+        if (abandoned) {
+            return;
+        }
+        HeadGrpc.HeadStub stub = HeadGrpc.newStub(connection);
         if (deadline != null) {
             long millis = Math.max(1, deadline.timeRemaining(TimeUnit.MILLISECONDS));
             stub = stub.withDeadlineAfter(millis, TimeUnit.MILLISECONDS);
         }
         stub.run(request, this);
+    }
+
+    /** The head's first event shows that it has taken the images off its heap. */
+    private void finishUpload() {
+        UploadLimiter.Upload current = upload;
+        if (current != null) {
+            upload = null;
+            current.finish();
+        }
     }
 
     /**
@@ -77,6 +117,11 @@ public final class HeadCall implements ClientResponseObserver<RunRequest, Genera
             return;
         }
         long receivedBefore = connection.receivedCount();
+        // On a slow link, the probe waits behind the images that are being sent.
+        long millis =
+                connection.uploads().isBusy()
+                        ? Math.max(timeoutMillis, UPLOAD_PROBE_MILLIS)
+                        : timeoutMillis;
         LivenessProbe probe =
                 new LivenessProbe(
                         () -> connection.receivedCount() > receivedBefore,
@@ -84,9 +129,7 @@ public final class HeadCall implements ClientResponseObserver<RunRequest, Genera
                         task -> {
                             var _ =
                                     timer.schedule(
-                                            task,
-                                            time.stretch(timeoutMillis),
-                                            TimeUnit.MILLISECONDS);
+                                            task, time.stretch(millis), TimeUnit.MILLISECONDS);
                         },
                         onResult);
         HeadGrpc.newStub(connection)
@@ -113,8 +156,10 @@ public final class HeadCall implements ClientResponseObserver<RunRequest, Genera
         }
     }
 
-    void requestNext() {
-        if (stream != null) {
+    synchronized void requestNext() {
+        if (stream == null) {
+            requestedBeforeSend++;
+        } else {
             stream.request(1);
         }
     }
@@ -122,7 +167,7 @@ public final class HeadCall implements ClientResponseObserver<RunRequest, Genera
     /** Cancels the call and stops the generation; the head frees the session in all stages. */
     void cancel(String reason) {
         HeadConnection connection = channel;
-        if (connection != null && stream != null) {
+        if (connection != null && isSent()) {
             HeadGrpc.newStub(connection)
                     .withDeadlineAfter(
                             time.stretch(GatewayLimits.STOP_TIMEOUT_MILLIS), TimeUnit.MILLISECONDS)
@@ -131,6 +176,10 @@ public final class HeadCall implements ClientResponseObserver<RunRequest, Genera
                             new IgnoringObserver());
         }
         abandon(reason);
+    }
+
+    private synchronized boolean isSent() {
+        return stream != null;
     }
 
     /**
@@ -153,29 +202,36 @@ public final class HeadCall implements ClientResponseObserver<RunRequest, Genera
      * it.
      */
     void abandon(String reason) {
-        if (stream != null) {
-            stream.cancel(reason, null);
+        synchronized (this) {
+            abandoned = true;
+            if (stream != null) {
+                stream.cancel(reason, null);
+            }
         }
+        finishUpload();
     }
 
     @Override
-    public void beforeStart(ClientCallStreamObserver<RunRequest> requestStream) {
-        requestStream.disableAutoRequestWithInitial(0);
+    public synchronized void beforeStart(ClientCallStreamObserver<RunRequest> requestStream) {
+        requestStream.disableAutoRequestWithInitial(requestedBeforeSend);
         stream = requestStream;
     }
 
     @Override
     public void onNext(GenerationEvent event) {
+        finishUpload();
         receiver.onEvent(this, event);
     }
 
     @Override
     public void onError(Throwable failure) {
+        finishUpload();
         receiver.onClose(this, Status.fromThrowable(failure));
     }
 
     @Override
     public void onCompleted() {
+        finishUpload();
         receiver.onClose(this, Status.OK);
     }
 }

@@ -16,6 +16,7 @@ import java.util.concurrent.atomic.AtomicLong;
 final class HeadConnection extends Channel {
     private final ManagedChannel channel;
     private final HeadEventLoops loops;
+    private final UploadLimiter uploads = new UploadLimiter();
     private final AtomicLong receivedCount = new AtomicLong();
     private final ClientStreamTracer.Factory tracerFactory =
             new ClientStreamTracer.Factory() {
@@ -42,6 +43,10 @@ final class HeadConnection extends Channel {
         public void inboundTrailers(Metadata trailers) {
             receivedCount.incrementAndGet();
         }
+    }
+
+    UploadLimiter uploads() {
+        return uploads;
     }
 
     /** Returns the number of messages and trailers received. */

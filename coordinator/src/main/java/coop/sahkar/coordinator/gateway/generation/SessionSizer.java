@@ -43,8 +43,9 @@ final class SessionSizer {
     /** Exact positions for a chat and its completion; the whole context if no head can count. */
     CompletableFuture<Integer> measure(GenerateRequest request, int context) {
         String model = request.getModel();
+        boolean images = RequestRules.hasImages(request.getChat());
         return heads.tokenize(
-                        heads.selectRoute(model, request.getServedByList()),
+                        heads.selectRoute(model, request.getServedByList(), images),
                         TokenizeRequest.newBuilder().setChat(PROBE))
                 .thenCompose(probe -> {
                     if (!probe.hasProblem()) {
@@ -54,7 +55,7 @@ final class SessionSizer {
                         templateTokens.put(model, probe.getTokensCount());
                     }
                     return heads.tokenize(
-                            heads.selectRoute(model, request.getServedByList()),
+                            heads.selectRoute(model, request.getServedByList(), images),
                             TokenizeRequest.newBuilder().setChat(request.getChat()));
                 })
                 .thenApply(reply ->

@@ -1,5 +1,8 @@
 package coop.sahkar.coordinator.gateway.generation;
 
+import coop.sahkar.coordinator.gateway.core.RequestRules;
+import coop.sahkar.proto.v1.ChatMessage;
+import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.Problems;
@@ -51,17 +54,33 @@ public final class TokenizerClient {
 
     public CompletableFuture<TokenizeReply> tokenize(
             String model, Caller caller, TokenizeRequest.Builder request) {
-        return awaitRoute(model, caller).thenCompose(route -> tokenize(route, request));
+        return awaitRoute(model, caller, RequestRules.hasImages(request.getChat()))
+                .thenCompose(route -> tokenize(route, request));
     }
 
     /** Tokenizes at the head of a route from {@link #awaitRoute}. */
     public CompletableFuture<TokenizeReply> tokenize(
             RouteResult route, TokenizeRequest.Builder request) {
+        if (request.hasChat()) {
+            request.setChat(withoutPixels(request.getChat()));
+        }
         return call(
                 route,
                 problem -> TokenizeReply.newBuilder().setProblem(Wire.toWire(problem)).build(),
                 (head, future) ->
                         head.stub().tokenize(request.setTicket(head.ticket()).build(), future));
+    }
+
+    /** Returns a chat whose images have only their dimensions, which determine their tokens. */
+    public static Chat withoutPixels(Chat chat) {
+        if (!RequestRules.hasImages(chat)) {
+            return chat;
+        }
+        Chat.Builder stripped = chat.toBuilder();
+        for (ChatMessage.Builder message : stripped.getMessagesBuilderList()) {
+            message.getImagesBuilderList().forEach(image -> image.getPixelsBuilder().clearData());
+        }
+        return stripped.build();
     }
 
     public CompletableFuture<DetokenizeReply> detokenize(
@@ -86,7 +105,15 @@ public final class TokenizerClient {
      * or loads the model.
      */
     public CompletableFuture<RouteResult> awaitRoute(String model, Caller caller) {
-        RouteResult immediate = selectRoute(model, caller.servedBy());
+        return awaitRoute(model, caller, false);
+    }
+
+    /**
+     * Like {@link #awaitRoute(String, Caller)}; with {@code images}, the head can count their
+     * tokens.
+     */
+    public CompletableFuture<RouteResult> awaitRoute(String model, Caller caller, boolean images) {
+        RouteResult immediate = selectRoute(model, caller.servedBy(), images);
         if (!(immediate instanceof RouteResult.NoRoute(Problem problem, var outlook))
                 || (problem.kind() != Problem.Kind.OVERLOADED && outlook != RouteOutlook.LOADING)) {
             return CompletableFuture.completedFuture(immediate);
@@ -97,7 +124,7 @@ public final class TokenizerClient {
                 .enqueue(
                         applicant,
                         Flow.of(caller, Workload.INTERACTIVE),
-                        query(model, caller.servedBy()));
+                        query(model, caller.servedBy(), images));
         return admitted.thenApply(route -> {
             release(route);
             runner.admission().release(applicant);
@@ -106,14 +133,14 @@ public final class TokenizerClient {
     }
 
     /** A route for any number of questions, or why there is none right now. */
-    public RouteResult selectRoute(String model, List<String> servedBy) {
-        RouteResult route = runner.pool().routes().select(query(model, servedBy));
+    public RouteResult selectRoute(String model, List<String> servedBy, boolean images) {
+        RouteResult route = runner.pool().routes().select(query(model, servedBy, images));
         release(route);
         return route;
     }
 
-    private RouteQuery query(String model, List<String> servedBy) {
-        return RouteQuery.newSession(modelId(model), 1).withServedBy(servedBy);
+    private RouteQuery query(String model, List<String> servedBy, boolean images) {
+        return RouteQuery.newSession(modelId(model), 1).withServedBy(servedBy).withImages(images);
     }
 
     private void release(RouteResult route) {

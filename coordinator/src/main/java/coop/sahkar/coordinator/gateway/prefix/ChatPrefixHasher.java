@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator.gateway.prefix;
 
+import coop.sahkar.proto.v1.ImagePixels;
+import coop.sahkar.proto.v1.ChatImage;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.OutputParser;
 import coop.sahkar.proto.CallReader;
@@ -47,6 +49,7 @@ final class ChatPrefixHasher implements PrefixHasher {
         for (ChatMessage message : chat.getMessagesList()) {
             hasher.beginMessage(message.getRole());
             hasher.addText(message.getContent());
+            message.getImagesList().forEach(hasher::addImage);
             if (message.getCallsCount() > 0) {
                 ChatCall call = message.getCalls(0);
                 hasher.addToolCall(call.getName(), call.getArguments());
@@ -120,6 +123,16 @@ final class ChatPrefixHasher implements PrefixHasher {
     private void addToolCall(String toolName, String argumentsJson) {
         chain.updateWithLength(toolName);
         chain.updateWithLength(Json.compact(argumentsJson));
+    }
+
+    /** Ends the hash of the text first, so that no text can imitate an image. */
+    private void addImage(ChatImage image) {
+        ImagePixels pixels = image.getPixels();
+        chain.nextHash();
+        chain.updateWithLength(
+                "image %d %d %d"
+                        .formatted(image.getOffset(), pixels.getWidth(), pixels.getHeight()));
+        chain.update(pixels.getData().asReadOnlyByteBuffer());
     }
 
     private void endMessage() {

@@ -17,6 +17,10 @@ final class HashChain {
         mac.update(bytes, from, count);
     }
 
+    void update(ByteBuffer bytes) {
+        mac.update(bytes);
+    }
+
     void update(String text) {
         mac.update(text.getBytes(StandardCharsets.UTF_8));
     }

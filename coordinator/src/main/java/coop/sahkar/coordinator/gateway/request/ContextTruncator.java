@@ -60,13 +60,15 @@ public final class ContextTruncator {
                                 < contextLength)) {
             return completedFuture(request);
         }
+        boolean images = RequestRules.hasImages(generate.getChat());
         // In a full pool, one that fits by its bytes waits later, where its stream gets
         // keep-alives.
         CompletableFuture<RouteResult> routed =
                 RequestRules.maxPromptTokens(generate) < contextLength
                         ? completedFuture(
-                                tokenizer.selectRoute(generate.getModel(), caller.servedBy()))
-                        : tokenizer.awaitRoute(generate.getModel(), caller);
+                                tokenizer.selectRoute(
+                                        generate.getModel(), caller.servedBy(), images))
+                        : tokenizer.awaitRoute(generate.getModel(), caller, images);
         return routed.thenCompose(route -> new Search(route, request, contextLength).run())
                 .exceptionally(thrown -> {
                     Problem problem = InvalidRequestException.unwrap(thrown);
@@ -137,7 +139,8 @@ public final class ContextTruncator {
             FillInMiddle fillInMiddle = request.prompts().fillInMiddle();
             TokenizeRequest.Builder tokenizeRequest =
                     generate.hasChat()
-                            ? TokenizeRequest.newBuilder().setChat(generate.getChat())
+                            ? TokenizeRequest.newBuilder()
+                                    .setChat(TokenizerClient.withoutPixels(generate.getChat()))
                             : TokenizeRequest.newBuilder()
                                     .setText(
                                             generate.getPrompt()

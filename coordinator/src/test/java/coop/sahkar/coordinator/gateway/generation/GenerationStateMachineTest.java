@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.gateway.generation;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIllegalStateException;
 
+import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
 import coop.sahkar.coordinator.gateway.core.Problems;
 import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.Action;
@@ -53,7 +54,7 @@ class GenerationStateMachineTest {
     private static final GenerationEvent LEAVING =
             GenerationEvent.newBuilder().setLeaving(HeadLeaving.getDefaultInstance()).build();
 
-    private final GenerationStateMachine machine =
+    private GenerationStateMachine machine =
             new GenerationStateMachine(
                     TIMEOUTS,
                     GenerateRequest.newBuilder().setModel("m@d").setPrompt("x").build(),
@@ -130,6 +131,36 @@ class GenerationStateMachineTest {
         handle(new Event.ClientReady());
         assertThat(handle(new Event.Tick(false, true)))
                 .containsExactly(new ClientAction.NotifyWaiting(0, SESSION));
+    }
+
+    @Test
+    void aHeadMayEncodeImagesForMinutesButNotForever() {
+        GenerateRequest.Builder request = GenerateRequest.newBuilder().setModel("m@d");
+        request.getChatBuilder()
+                .addMessagesBuilder()
+                .addImagesBuilder()
+                .getPixelsBuilder()
+                .setWidth(640)
+                .setHeight(480);
+        machine =
+                new GenerationStateMachine(
+                        TIMEOUTS, request.build(), POSITIONS, POSITIONS, null, 0);
+        RouteQuery query = ((RoutingAction.Enqueue) handle(new Event.Start()).getFirst()).query();
+        assertThat(query.images()).isTrue();
+        assertThat(query.kv().expectedTokens()).isBetween(300, 320);
+        handle(routed(ROUTE_A));
+        receive(CALL_A, STARTED);
+        handle(new Event.ClientReady());
+
+        nowMillis =
+                (long) GenerationStateMachine.IMAGE_TIMEOUT_FACTOR * TIMEOUTS.firstTokenMillis();
+        assertThat(handle(TICK)).anyMatch(HeadAction.Probe.class::isInstance);
+        handle(new Event.Probed(CALL_A, true));
+        handle(TICK);
+        assertThat(machine.state()).isEqualTo(State.STREAMING);
+        nowMillis++;
+        handle(TICK);
+        assertThat(machine.state()).isEqualTo(State.BACKOFF);
     }
 
     @Test

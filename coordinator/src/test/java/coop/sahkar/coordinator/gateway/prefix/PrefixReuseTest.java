@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.gateway.prefix;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.proto.RgbImage;
 import coop.sahkar.coordinator.common.HmacSecret;
 import coop.sahkar.coordinator.gateway.GatewayFixture;
 import coop.sahkar.coordinator.gateway.ScriptedHead;
@@ -89,6 +90,27 @@ class PrefixReuseTest {
 
     private RouteQuery query(GenerateRequest request) {
         return reuse("anna", request).applyTo(RouteQuery.newSession("m", 100));
+    }
+
+    private static GenerateRequest withImage(GenerateRequest chat, int offset, int red) {
+        GenerateRequest.Builder request = chat.toBuilder();
+        request.getChatBuilder()
+                .getMessagesBuilder(0)
+                .addImagesBuilder()
+                .setOffset(offset)
+                .setPixels(new RgbImage(1, 1, new byte[] {(byte) red, 0, 0}).toWire());
+        return request.build();
+    }
+
+    @Test
+    void aChatContinuesOnlyWithTheSameImageInTheSamePlace() {
+        cacheCompletion(7, withImage(chat("What?"), 0, 1), "Red");
+        GenerateRequest next = chat("What?", "Red", "Sure?");
+
+        assertThat(query(next).session()).isNull();
+        assertThat(query(withImage(next, 0, 2)).session()).isNull();
+        assertThat(query(withImage(next, 5, 1)).session()).isNull();
+        assertThat(query(withImage(next, 0, 1)).session()).isEqualTo(ticket(7).session());
     }
 
     @Test

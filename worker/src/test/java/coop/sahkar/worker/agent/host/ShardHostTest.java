@@ -3,6 +3,9 @@ package coop.sahkar.worker.agent.host;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import coop.sahkar.worker.gguf.Projector;
+import coop.sahkar.proto.Sha256;
+import java.security.MessageDigest;
 import com.sun.net.httpserver.HttpServer;
 import coop.sahkar.proto.PoolClock;
 import coop.sahkar.proto.Span;
@@ -59,7 +62,8 @@ class ShardHostTest {
     private static final int CELLS = 512;
 
     private static HttpServer web;
-    private static ModelManifest manifest;
+    private static ModelManifest textModel;
+    private static String fileSha256;
 
     @TempDir Path directory;
 
@@ -71,6 +75,7 @@ class ShardHostTest {
             new SessionDirectory(RingOptions.defaults("w"), _ -> null, PoolClock.from(time));
     private volatile boolean noManifest;
 
+    private ModelManifest manifest;
     private ShardHost host;
 
     @BeforeAll
@@ -79,9 +84,12 @@ class ShardHostTest {
         RandomModel.small(Architecture.LLAMA, TensorType.Q8_0, 4)
                 .write(path, ProgressListener.NONE);
         try (GgufFile file = GgufFile.open(path)) {
-            manifest = ManifestBuilder.build(file, "random", 2, ProgressListener.NONE);
+            textModel = ManifestBuilder.build(file, "random", 2, ProgressListener.NONE);
         }
         web = serve(Files.readAllBytes(path));
+        MessageDigest digest = Sha256.newDigest();
+        digest.update(Files.readAllBytes(path));
+        fileSha256 = Sha256.hex(digest);
     }
 
     @AfterAll
@@ -91,6 +99,7 @@ class ShardHostTest {
 
     @BeforeEach
     void start() throws IOException {
+        manifest = textModel;
         host = host(1L << 30);
     }
 
@@ -210,6 +219,40 @@ class ShardHostTest {
                     assertThat(shard.toReport().getKvCells()).isEqualTo(CELLS);
                 });
         assertThat(changes.get()).isGreaterThan(3);
+    }
+
+    /** Serves a head and a tail of a model whose own file stands in for its projector. */
+    private void serveWithProjector(String path) throws IOException {
+        manifest =
+                ManifestBuilder.withProjector(
+                        textModel,
+                        new Projector(textModel.fileBytes(), fileSha256, path, 0, false));
+        host.assign(want(1, key(0, 2), key(2, 4)));
+        awaitPhases(ShardPhase.SERVING, ShardPhase.SERVING);
+        assertThat(head(2)).isPresent();
+    }
+
+    @Test
+    void onlyTheHeadFetchesAndLoadsTheProjector() throws IOException {
+        serveWithProjector("model.gguf");
+        assertThat(loader.projectors)
+                .singleElement()
+                .satisfies(file -> assertThat(file).hasSize(textModel.fileBytes()));
+        assertThat(host.shards()).extracting(ShardStatus::projectorProblem).containsOnly("");
+    }
+
+    @Test
+    void aProjectorThatDoesNotLoadLeavesTextWorking() throws IOException {
+        loader.projectorRefusal = "it is damaged";
+        serveWithProjector("model.gguf");
+        assertThat(host.shards().getFirst().toReport().getProjectorProblem())
+                .isEqualTo("it is damaged");
+    }
+
+    @Test
+    void aProjectorThatNoSourceHasLeavesTextWorking() throws IOException {
+        serveWithProjector("missing.gguf");
+        assertThat(host.shards().getFirst().projectorProblem()).contains("cannot be downloaded");
     }
 
     @Test

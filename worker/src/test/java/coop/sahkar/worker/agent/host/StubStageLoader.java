@@ -28,6 +28,8 @@ final class StubStageLoader implements StageLoader {
     final AtomicInteger open = new AtomicInteger();
     volatile String refusal = "";
     volatile String tokenText = "";
+    volatile String projectorRefusal = "";
+    final List<Path> projectors = new CopyOnWriteArrayList<>();
 
     /** Freeing weights blocks until this completes. */
     volatile CompletableFuture<Void> mayFree = CompletableFuture.completedFuture(null);
@@ -51,6 +53,14 @@ final class StubStageLoader implements StageLoader {
                         options.maxRows());
         LoadedStage stage = new LoadedStage(new StubStage(shape), new ThreeTokens(tokenText));
         return new Loaded() {
+            @Override
+            public void loadProjector(Path projector, int threads) throws StageException {
+                if (!projectorRefusal.isEmpty()) {
+                    throw new StageException(projectorRefusal);
+                }
+                projectors.add(projector);
+            }
+
             @Override
             public LoadedStage stage() {
                 return stage;
