@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.cli.model;
 
+import java.io.UncheckedIOException;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.worker.folder.OllamaStore;
 import coop.sahkar.worker.gguf.Projector;
@@ -46,7 +47,11 @@ final class ProjectorLocator {
                         .orElseGet(() ->
                                 Sidecars.projectors(prefix + file.getFileName(), nearby).stream()
                                         .limit(MAX_CANDIDATES)
-                                        .map(folder::resolveSibling)
+                                        .map(name ->
+                                                name.startsWith(prefix)
+                                                        ? folder.resolve(
+                                                                name.substring(prefix.length()))
+                                                        : folder.resolveSibling(name))
                                         .toList());
         List<String> reasons = new ArrayList<>();
         for (Path candidate : candidates) {
@@ -76,7 +81,7 @@ final class ProjectorLocator {
             return files.limit(MAX_FOLDER_ENTRIES)
                     .map(file -> String.valueOf(file.getFileName()))
                     .toList();
-        } catch (IOException _) {
+        } catch (IOException | UncheckedIOException _) {
             return List.of();
         }
     }
