@@ -99,7 +99,7 @@ class DonorPlacementTest {
     }
 
     private static PlanWorker imageWorker(String id, long bytes, boolean encoder) {
-        return worker(id, bytes, new WorkerTraits(true, false, true, true, true, encoder, 0));
+        return worker(id, bytes, new WorkerTraits(true, false, true, true, true, encoder, true, 0));
     }
 
     private static List<String> heads(Placement placement) {

@@ -194,7 +194,7 @@ class PoolRouteRepairerTest {
         leases.setTraits(
                 id,
                 attachment,
-                new WorkerTraits(true, false, false, true, true, projector.loaded(), 0));
+                new WorkerTraits(true, false, false, true, true, projector.loaded(), true, 0));
         ShardStatus shard =
                 new ShardStatus(
                         model.id(),

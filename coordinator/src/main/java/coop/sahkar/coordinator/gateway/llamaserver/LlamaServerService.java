@@ -111,7 +111,7 @@ public final class LlamaServerService extends JsonService {
         json.put("total_slots", pool.maxConcurrentGenerations());
         json.put("model_alias", dispatcher.runner().models().shortId(model));
         json.put("model_path", model.getModelId());
-        json.putObject("modalities").put("vision", false).put("audio", false);
+        json.putObject("modalities").put("vision", model.getVision()).put("audio", false);
         json.put("build_info", "sahkar");
         return Json.response(200, json);
     }

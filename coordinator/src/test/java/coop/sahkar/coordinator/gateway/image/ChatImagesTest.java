@@ -2,6 +2,8 @@ package coop.sahkar.coordinator.gateway.image;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.coordinator.gateway.core.RequestRules;
+import io.grpc.Status;
 import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.gateway.Caller;
 import coop.sahkar.coordinator.gateway.GatewayFixture;
@@ -87,14 +89,15 @@ class ChatImagesTest {
         for (ChatMessage message : chat.getMessagesList()) {
             ByteString content = message.getContentBytes();
             for (ChatImage image : message.getImagesList().reversed()) {
-                RgbImage pixels = RgbImage.fromWire(image.getPixels());
+                ImagePixels pixels = image.getPixels();
                 content =
                         content.substring(0, image.getOffset())
                                 .concat(
                                         ByteString.copyFromUtf8(
                                                 "<%dx%d>"
                                                         .formatted(
-                                                                pixels.width(), pixels.height())))
+                                                                pixels.getWidth(),
+                                                                pixels.getHeight())))
                                 .concat(content.substring(image.getOffset()));
             }
             contents.add(content.toStringUtf8());
@@ -140,11 +143,35 @@ class ChatImagesTest {
     }
 
     @Test
-    void tokensAreCountedWithPixels() {
+    void tokensAreCountedFromTheDimensionsAlone() {
         for (String path : List.of(CHAT + "/input_tokens", "/tokenize")) {
             head.tokenized.clear();
             assertThat(post(path, userMessage(part("DATA_URL"), 1)).status()).isEqualTo(200);
             assertThat(render(head.tokenized.getLast().getChat())).isEqualTo("<64x32>");
+            assertThat(RequestRules.pixelBytes(head.tokenized.getLast().getChat())).isZero();
+        }
+    }
+
+    @Test
+    void aNewHeadReceivesTheImagesAgain() {
+        try (GatewayFixture pool = new GatewayFixture()) {
+            pool.pool.readsImages = true;
+            pool.head(
+                    "a",
+                    (_, call) -> {
+                        call.started();
+                        call.token(0, "A ");
+                        call.out.onError(Status.UNAVAILABLE.asRuntimeException());
+                    });
+            ScriptedHead second = pool.head("b", ScriptedHead.replying("A ", "flag."));
+            String message = userMessage(part("data:image/jpeg;base64," + base64(FILE)), 1);
+            String body =
+                    "{'model':'%s',%s}".formatted(ScriptedPool.NAME, message).replace('\'', '"');
+
+            assertThat(pool.caller.post(CHAT, body).body()).contains("A flag.");
+            ChatImage image =
+                    second.requests.getLast().getRequest().getChat().getMessages(0).getImages(0);
+            assertThat(RgbImage.fromWire(image.getPixels()).rgb()).hasSize(64 * 32 * 3);
         }
     }
 
