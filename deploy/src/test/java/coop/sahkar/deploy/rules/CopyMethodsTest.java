@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.junit.jupiter.api.DynamicTest.dynamicTest;
 
+import coop.sahkar.proto.memory.LayerBytes;
 import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.gateway.core.RequestRules;
 import coop.sahkar.coordinator.placement.PlanModel;
@@ -82,7 +83,7 @@ class CopyMethodsTest {
     /** Valid instances of classes that reject random fields. */
     private static final Map<String, RandomValues.Example> EXAMPLES =
             Map.of(
-                    "Layout",
+                    "Cuts", random -> new Cuts(2 + random.number() % 100, 1),"LayerBytes", random -> LayerBytes.uniform(2, random.number()), "Layout",
                     CopyMethodsTest::layout,
                     "MerkleLog",
                     random -> MerkleLog.EMPTY.append(random.text()),
