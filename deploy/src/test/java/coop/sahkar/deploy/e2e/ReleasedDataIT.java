@@ -3,6 +3,7 @@ package coop.sahkar.deploy.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import coop.sahkar.proto.memory.ProjectorProfile;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.coordinator.BackupStore;
 import coop.sahkar.coordinator.Coordinator;
@@ -383,6 +384,27 @@ class ReleasedDataIT {
                     .startsWith("tiny@66f65c27");
             assertThat(runAsOperator(address, "policy"))
                     .contains("aliases.default=tiny,spare", "models.min_keep_alive_seconds=60");
+            assertThat(runAsOperator(address, "record", "verify")).contains("is valid");
+        });
+    }
+
+    @Test
+    void format8KeepsProjectorsAndIrregularSplitPoints() throws IOException {
+        Path backup = Path.of("src/test/resources/released/8/backup").toAbsolutePath();
+        PoolState state = PoolBackup.read(Files.readAllBytes(backup));
+        assertThat(state.modelsNamed("qwen3vl").getFirst().manifest().projector())
+                .isEqualTo(new ProjectorProfile(1_107_680, 57_409_536, false, 4));
+        assertThat(state.modelsNamed("glm-dsa").getFirst().manifest().cuts().starts())
+                .containsExactly(0, 1, 3, 4);
+        assertThat(state.placement().of("worker-1"))
+                .anyMatch(shard ->
+                        shard.modelId().startsWith("glm-dsa@") && shard.span().first() == 3);
+        run(Map.of(), "coordinator", "restore", backup.toString(), "--id", "alpha");
+
+        withCoordinator(address -> {
+            assertThat(runAsOperator(address, "models"))
+                    .containsPattern("(?m)^qwen3vl .*, reads images")
+                    .containsPattern("(?m)^glm-dsa (?!.*reads images)");
             assertThat(runAsOperator(address, "record", "verify")).contains("is valid");
         });
     }

@@ -83,7 +83,11 @@ class CopyMethodsTest {
     /** Valid instances of classes that reject random fields. */
     private static final Map<String, RandomValues.Example> EXAMPLES =
             Map.of(
-                    "Cuts", random -> new Cuts(2 + random.number() % 100, 1),"LayerBytes", random -> LayerBytes.uniform(2, random.number()), "Layout",
+                    "Cuts",
+                    random -> new Cuts(2 + random.number() % 100, 1),
+                    "LayerBytes",
+                    random -> LayerBytes.uniform(2, random.number()),
+                    "Layout",
                     CopyMethodsTest::layout,
                     "MerkleLog",
                     random -> MerkleLog.EMPTY.append(random.text()),

@@ -100,7 +100,7 @@ public final class ManifestBuilder {
      *
      * @throws GgufException if the projector's description is invalid
      */
-    public static ModelManifest withProjector(ModelManifest model, Projector projector)
+    public static ModelManifest addProjector(ModelManifest model, Projector projector)
             throws GgufException {
         MetadataBuilder builder = new MetadataBuilder().copy(model.metadata(), _ -> true);
         projector.write(builder);

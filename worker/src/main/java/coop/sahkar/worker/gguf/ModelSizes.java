@@ -33,11 +33,20 @@ public record ModelSizes(ModelFootprint footprint, Cuts splitPoints) {
                         bytes,
                         manifest.vocabulary(),
                         manifest.keyValues().bytes());
-        return sizes.withProjector(manifest.projector(), manifest.metadata());
+        return sizes.plus(manifest.projector(), manifest.metadata());
     }
 
-    /** Returns the sizes of the model with this metadata, if it is published with the projector. */
-    public ModelSizes withProjector(Optional<Projector> projector, Metadata model) {
+    /**
+     * Computes the sizes of a model that is published with this projector, if any.
+     *
+     * @throws GgufException if the pool could not serve the model
+     */
+    public static ModelSizes of(GgufModel model, Optional<Projector> projector)
+            throws GgufException {
+        return of(model).plus(projector, model.metadata());
+    }
+
+    private ModelSizes plus(Optional<Projector> projector, Metadata model) {
         return projector
                 .map(found -> found.profile(model, footprint.blockCount()))
                 .map(profile -> new ModelSizes(footprint.withProjector(profile), splitPoints))

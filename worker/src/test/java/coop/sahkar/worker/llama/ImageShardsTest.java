@@ -161,7 +161,7 @@ class ImageShardsTest {
                 .write(path, ProgressListener.NONE);
         try (GgufFile file = GgufFile.open(path)) {
             ModelManifest manifest =
-                    ManifestBuilder.withProjector(
+                    ManifestBuilder.addProjector(
                             ManifestBuilder.build(file, "random", 1, ProgressListener.NONE),
                             new Projector(1, "0".repeat(64), "", 0, !tile.causal()));
             int step = Math.max(4, manifest.granularity());

@@ -247,10 +247,7 @@ public final class DemoPool implements AutoCloseable {
             long memory =
                     bytes
                             + headroomBytes(
-                                    ModelSizes.of(model.model())
-                                            .withProjector(
-                                                    model.projector(), model.model().metadata())
-                                            .footprint(),
+                                    ModelSizes.of(model.model(), model.projector()).footprint(),
                                     stages);
             monitor.setModelBytes(bytes);
             step.accept("starting %d workers".formatted(config.workers()));

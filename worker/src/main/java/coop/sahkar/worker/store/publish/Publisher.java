@@ -111,7 +111,7 @@ public final class Publisher {
                 new ManifestBuilder(origin.model(), name, chatTemplate).build(digests);
         Optional<Projector> projector = origin.projector();
         return projector.isPresent()
-                ? ManifestBuilder.withProjector(manifest, projector.get())
+                ? ManifestBuilder.addProjector(manifest, projector.get())
                 : manifest;
     }
 

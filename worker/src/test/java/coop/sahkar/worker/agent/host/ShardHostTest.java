@@ -224,7 +224,7 @@ class ShardHostTest {
     /** Serves a head and a tail of a model whose own file stands in for its projector. */
     private void serveWithProjector(String path) throws IOException {
         manifest =
-                ManifestBuilder.withProjector(
+                ManifestBuilder.addProjector(
                         textModel,
                         new Projector(textModel.fileBytes(), fileSha256, path, 0, false));
         host.assign(want(1, key(0, 2), key(2, 4)));

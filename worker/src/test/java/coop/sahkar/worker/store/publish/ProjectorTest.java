@@ -138,7 +138,7 @@ class ProjectorTest {
         try (GgufFile file = GgufFile.open(projector("mmproj.gguf", type, width, 0))) {
             ModelFootprint footprint =
                     ModelSizes.of(
-                                    ManifestBuilder.withProjector(
+                                    ManifestBuilder.addProjector(
                                             text, Projector.of(file.model(), ANY.sha256(), "")))
                             .footprint();
             assertThat(footprint.batchRows() == Limits.MAX_NON_CAUSAL_IMAGE_ROWS)
@@ -155,7 +155,7 @@ class ProjectorTest {
     @Test
     void aProjectorChangesTheIdAndTheHeadsMemoryButNoTensor() throws Exception {
         ModelManifest text = manifest(model(Architecture.LLAMA, "tiny.gguf"));
-        ModelManifest vision = ManifestBuilder.withProjector(text, ANY);
+        ModelManifest vision = ManifestBuilder.addProjector(text, ANY);
 
         assertThat(ManifestCodec.encode(text).getMemory().hasProjector()).isFalse();
         assertThat(ManifestCodec.decode(ManifestCodec.encode(vision)).projector()).contains(ANY);
@@ -173,7 +173,7 @@ class ProjectorTest {
     void aProjectorCannotBeOnAnotherServer(String path) throws Exception {
         ModelManifest text = manifest(model(Architecture.LLAMA, "tiny.gguf"));
         assertThatThrownBy(() ->
-                        ManifestBuilder.withProjector(
+                        ManifestBuilder.addProjector(
                                 text, new Projector(1, ANY.sha256(), path, 0, false)))
                 .hasMessageContaining("its projector has an invalid");
     }
@@ -182,7 +182,7 @@ class ProjectorTest {
     void onlyALongEnoughHeadKeepsDeepStack() throws Exception {
         Path path = model(Architecture.QWEN3VL, "tiny.gguf");
         ModelManifest text = manifest(path);
-        ModelManifest vision = ManifestBuilder.withProjector(text, ANY);
+        ModelManifest vision = ManifestBuilder.addProjector(text, ANY);
 
         assertThat(ManifestCodec.encode(vision).getMemory().getProjector().getHeadBlocks())
                 .isEqualTo(4);
@@ -218,7 +218,7 @@ class ProjectorTest {
             hub.add("user/repo", folder.resolve("repo"), "");
             try (ModelOrigin origin = open(hub)) {
                 ModelManifest vision =
-                        ManifestBuilder.withProjector(text, origin.projector().orElseThrow());
+                        ManifestBuilder.addProjector(text, origin.projector().orElseThrow());
                 List<String> sources = origin.addresses();
                 Span head = new Span(0, 2);
                 store.obtain(text, head, sources, FetchProgress.NONE, new Cancellation()).close();

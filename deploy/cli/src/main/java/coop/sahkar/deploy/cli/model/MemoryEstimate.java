@@ -35,8 +35,7 @@ public final class MemoryEstimate {
         GgufModel model = origin.model();
         try {
             new ManifestBuilder(model, modelName, "").check();
-            ModelSizes sizes =
-                    ModelSizes.of(model).withProjector(origin.projector(), model.metadata());
+            ModelSizes sizes = ModelSizes.of(model, origin.projector());
             Metadata metadata = model.metadata();
             String prefix = metadata.text("general.architecture").orElse("") + ".";
             int context =
