@@ -76,9 +76,7 @@ public record Machine(long memoryBytes, long availableBytes, int cores) {
                 || DEVICE_PATHS.stream().anyMatch(Files::exists);
     }
 
-    /**
-     * True if GPUs have render nodes that this user may not open, as before a login at the desk.
-     */
+    /** True if GPUs have render nodes that this user may not open, as before a local login. */
     public static boolean isGpuAccessDenied() {
         File[] nodes = new File("/dev/dri").listFiles((_, name) -> name.startsWith("renderD"));
         return nodes != null

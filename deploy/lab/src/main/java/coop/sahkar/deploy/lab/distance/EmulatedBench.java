@@ -115,7 +115,7 @@ public final class EmulatedBench {
                         (MTP_TOKENS - 1)
                                 * 1e6
                                 / new EmulatedRing(large, mode, text)
-                                        .withMtp(acceptance)
+                                        .enableMtp(acceptance)
                                         .run(1)
                                         .getFirst()
                                         .getFirst()

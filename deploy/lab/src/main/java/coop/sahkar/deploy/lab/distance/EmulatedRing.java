@@ -97,7 +97,7 @@ public final class EmulatedRing {
     }
 
     /** Lets the tail predict tokens, at the draft model's cost per token. */
-    EmulatedRing withMtp(double acceptance) {
+    EmulatedRing enableMtp(double acceptance) {
         Worker tail = workers.getLast();
         tail.stage.emulateMtp(
                 acceptance,
