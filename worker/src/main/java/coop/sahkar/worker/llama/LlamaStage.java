@@ -1,5 +1,6 @@
 package coop.sahkar.worker.llama;
 
+import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Span;
 import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.stage.BatchInput;
@@ -131,16 +132,7 @@ public final class LlamaStage implements Stage {
 
     static LlamaStage open(LlamaModel model, Span span, int blockCount, StageOptions requested)
             throws StageException {
-        StageOptions options =
-                model.needsSeparateCaches()
-                        ? new StageOptions(
-                                requested.threads(),
-                                requested.kvCells(),
-                                Math.min(
-                                        requested.maxSequences(), Architecture.MAX_SEPARATE_CACHES),
-                                requested.maxRows(),
-                                requested.kvType())
-                        : requested;
+        StageOptions options = withinLimits(model, requested);
         if (model.blocks() != span.length() || span.end() > blockCount) {
             throw new StageException(
                     "%s has %d layers, which does not match layers %s of %d"
@@ -157,6 +149,22 @@ public final class LlamaStage implements Stage {
                                     sequences));
         }
         return new LlamaStage(model, span, blockCount, options);
+    }
+
+    /** Limits the separate caches, and batches of several residual streams to one frame. */
+    private static StageOptions withinLimits(LlamaModel model, StageOptions options) {
+        int sequences =
+                model.needsSeparateCaches() ? Architecture.MAX_SEPARATE_CACHES : Integer.MAX_VALUE;
+        int rows =
+                model.rowWidth() > model.width()
+                        ? Limits.MAX_FRAME_BYTES / (model.rowWidth() * Float.BYTES)
+                        : Integer.MAX_VALUE;
+        return new StageOptions(
+                options.threads(),
+                options.kvCells(),
+                Math.min(options.maxSequences(), sequences),
+                Math.min(options.maxRows(), rows),
+                options.kvType());
     }
 
     private static int contextSequences(LlamaModel model, StageOptions options) {

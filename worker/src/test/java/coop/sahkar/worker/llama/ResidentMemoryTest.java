@@ -222,7 +222,7 @@ class ResidentMemoryTest {
             try (Arena arena = Arena.ofConfined();
                     LlamaModel model = LlamaModel.load(library, file, 0);
                     LlamaStage stage = model.openStage(span, layers, options)) {
-                BatchInput rows = new BatchInput(arena, options.maxRows(), model.width());
+                BatchInput rows = new BatchInput(arena, options.maxRows(), stage.shape().width());
                 SplittableRandom random = new SplittableRandom(1);
                 for (long i = 0; i < rows.hidden.byteSize() / Float.BYTES; i++) {
                     rows.hidden.setAtIndex(ValueLayout.JAVA_FLOAT, i, random.nextFloat() - 0.5f);

@@ -3,10 +3,13 @@ package coop.sahkar.worker.llama;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.within;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import coop.sahkar.proto.Cuts;
+import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.testing.StricterInCampaign;
 import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.gguf.EditedModel;
@@ -285,6 +288,50 @@ class ShardExactnessTest {
                                 (actual, expected) ->
                                         assertThat(actual)
                                                 .containsExactly(expected, within(0.05f)));
+            }
+        }
+    }
+
+    @Test
+    void aBatchOfSeveralResidualStreamsFitsInOneFrame() throws Exception {
+        assumeTrue(
+                TestModels.preferred().isAtLeast(LlamaRelease.V0_9), "needs the bundled llama.cpp");
+        Path path = folder.resolve("model.gguf");
+        new RandomModel(
+                        Architecture.DEEPSEEK4,
+                        6,
+                        8192,
+                        2,
+                        1,
+                        32,
+                        64,
+                        512,
+                        512,
+                        2,
+                        1,
+                        TensorType.Q4_0,
+                        false,
+                        1)
+                .write(path, ProgressListener.NONE);
+        try (GgufFile file = GgufFile.open(path)) {
+            ModelManifest manifest = ManifestBuilder.build(file, "wide", 1, ProgressListener.NONE);
+            try (LlamaModel model =
+                            LlamaModel.load(
+                                    TestModels.preferred(),
+                                    writeShards(file, manifest, 2).getFirst(),
+                                    0);
+                    LlamaStage head =
+                            model.openStage(
+                                    spans(manifest, 2).getFirst(),
+                                    6,
+                                    new StageOptions(
+                                            1,
+                                            512,
+                                            1,
+                                            ModelFootprint.GPU_ROWS,
+                                            StageOptions.KvType.F16))) {
+                assertThat((long) head.shape().maxRows() * head.shape().width() * Float.BYTES)
+                        .isEqualTo(Limits.MAX_FRAME_BYTES);
             }
         }
     }
