@@ -23,14 +23,14 @@ public record RgbImage(int width, int height, byte[] rgb) {
     public RgbImage {
         if (rgb.length != byteCount(width, height)) {
             throw new IllegalArgumentException(
-                    "%d bytes are not %d × %d pixels".formatted(rgb.length, width, height));
+                    "%s bytes are not %s × %s pixels".formatted(rgb.length, width, height));
         }
     }
 
     private static int byteCount(int width, int height) {
         if (width < 1 || height < 1 || (long) width * height > Limits.MAX_DECODED_IMAGE_PIXELS) {
             throw new IllegalArgumentException(
-                    "an image must have 1 to %d pixels, not %d × %d"
+                    "an image must have 1 to %s pixels, not %s × %s"
                             .formatted(Limits.MAX_DECODED_IMAGE_PIXELS, width, height));
         }
         return width * height * CHANNELS;
