@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 import static org.awaitility.Awaitility.await;
 
+import java.util.Collections;
 import coop.sahkar.client.provider.Feature;
 import coop.sahkar.client.http.FakeService;
 import coop.sahkar.client.http.OpenAiProvider;
@@ -92,6 +93,19 @@ class InferenceClientTest {
                     .isInstanceOf(InferenceException.class);
             assertThat(withFallback.complete(request).text()).isEqualTo("seen");
             assertThat(pool.requests).isEmpty();
+        }
+    }
+
+    @Test
+    void anOversizedChatIsNotSent() throws IOException {
+        List<String> images =
+                Collections.nCopies(44, "data:image/png;base64," + "A".repeat(1 << 20));
+        InferenceRequest request =
+                InferenceRequest.chat("tiny", List.of(ChatMessage.user("", images)));
+        try (FakePool pool = FakePool.streaming("x");
+                InferenceClient client = connect(pool.address())) {
+            assertThatThrownBy(() -> client.complete(request))
+                    .hasMessageContaining("fewer or smaller images");
         }
     }
 

@@ -1,5 +1,6 @@
 package coop.sahkar.client.pool;
 
+import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.Problem;
 import com.google.protobuf.ByteString;
 import coop.sahkar.client.InferenceException;
@@ -12,6 +13,8 @@ import java.util.Base64;
 /** Images in requests to a pool. Where the pool cannot take them, another provider may. */
 final class PoolImages {
     private static final String BASE64_MARKER = ";base64,";
+
+    private static final int MAX_CHAT_BYTES = 31 * 1024 * 1024;
 
     private PoolImages() {}
 
@@ -34,6 +37,17 @@ final class PoolImages {
         } catch (IllegalArgumentException e) {
             throw InferenceException.of(refusal("An image's data URL is not valid base64."));
         }
+    }
+
+    /** Refuses a chat that a coordinator would cut off with a status that invites a retry. */
+    static Chat checkSize(Chat chat) {
+        if (chat.getSerializedSize() > MAX_CHAT_BYTES) {
+            throw InferenceException.of(
+                    refusal(
+                            "A chat may have %d MiB; send fewer or smaller images."
+                                    .formatted(MAX_CHAT_BYTES >> 20)));
+        }
+        return chat;
     }
 
     static boolean areIn(GenerateRequest request) {

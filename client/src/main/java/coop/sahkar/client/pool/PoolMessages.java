@@ -89,7 +89,7 @@ final class PoolMessages {
                     .setDescription(tool.description())
                     .setParameters(tool.parameters());
         }
-        return chat.build();
+        return PoolImages.checkSize(chat.build());
     }
 
     private static SamplingMessage sampling(GenerationOptions options, long seed) {
