@@ -39,9 +39,14 @@ class TerminalIT {
             demo.type("/system\r");
             demo.awaitText("A new conversation.");
             demo.awaitPrompt(3);
+            demo.type("/image " + Files.writeString(scratch.resolve("a.gif"), "GIF89a") + "\r");
+            demo.awaitPrompt(4);
+            demo.type("What is this?\r");
+            demo.awaitText("does not read images");
+            demo.awaitPrompt(5);
             demo.type("Who are you?\r");
             demo.awaitText("Sahkar Tiny");
-            demo.awaitPrompt(4);
+            demo.awaitPrompt(6);
             demo.type("/quit\r");
             assertThat(demo.exitCode()).isZero();
             demo.assertNoWorkersLeft();

@@ -4,6 +4,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.gateway.core.RequestRules;
 import io.grpc.Status;
+import com.linecorp.armeria.common.HttpResponse;
+import com.linecorp.armeria.common.HttpMethod;
+import com.linecorp.armeria.common.HttpRequest;
+import com.linecorp.armeria.server.ServiceRequestContext;
+import java.util.function.Supplier;
+import coop.sahkar.coordinator.gateway.http.RequestMemory;
+import coop.sahkar.coordinator.gateway.http.Callers;
+import coop.sahkar.coordinator.gateway.generation.GenerationRunner;
 import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.gateway.Caller;
 import coop.sahkar.coordinator.gateway.GatewayFixture;
@@ -172,6 +180,28 @@ class ChatImagesTest {
             ChatImage image =
                     second.requests.getLast().getRequest().getChat().getMessages(0).getImages(0);
             assertThat(RgbImage.fromWire(image.getPixels()).rgb()).hasSize(64 * 32 * 3);
+        }
+    }
+
+    @Test
+    void aResentImageIsNotDecodedAgain() throws Exception {
+        try (GenerationRunner runner =
+                new GenerationRunner(fixture.pool, GatewayFixture.TIMEOUTS)) {
+            ChatImages images = new ChatImages(runner);
+            ServiceRequestContext context =
+                    ServiceRequestContext.of(HttpRequest.of(HttpMethod.POST, CHAT));
+            Callers.authenticate(fixture.pool.accessControl().authenticator(), context);
+            new RequestMemory(0).serve((_, _) -> HttpResponse.of(200), context, context.request());
+            Chat chat =
+                    request(ChatImage.newBuilder().setFile(ByteString.copyFrom(FILE))).getChat();
+            Supplier<ImagePixels> decode =
+                    () ->
+                            Caller.result(images.decodeAll(context, ScriptedPool.NAME, chat))
+                                    .getMessages(0)
+                                    .getImages(0)
+                                    .getPixels();
+            ImagePixels first = decode.get();
+            assertThat(decode.get()).isSameAs(first);
         }
     }
 

@@ -1,0 +1,39 @@
+package coop.sahkar.coordinator.gateway.http;
+
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import com.linecorp.armeria.common.HttpMethod;
+import com.linecorp.armeria.common.HttpRequest;
+import com.linecorp.armeria.common.HttpResponse;
+import com.linecorp.armeria.server.ServiceRequestContext;
+import coop.sahkar.coordinator.gateway.core.GatewayLimits;
+import org.junit.jupiter.api.Test;
+
+class RequestMemoryTest {
+    private static final int BUDGET_BYTES = 128 << 20;
+
+    private final RequestMemory memory = new RequestMemory(4L * BUDGET_BYTES);
+
+    private ServiceRequestContext request() throws Exception {
+        ServiceRequestContext context =
+                ServiceRequestContext.of(HttpRequest.of(HttpMethod.POST, "/"));
+        memory.serve((_, _) -> HttpResponse.of(200), context, context.request());
+        return context;
+    }
+
+    @Test
+    void onlyLargeRequestsAreRefusedWhileOthersHoldTheBudget() throws Exception {
+        ServiceRequestContext first = request();
+        RequestMemory.of(first).reserve(GatewayLimits.SMALL_REQUEST_BYTES + BUDGET_BYTES);
+
+        RequestMemory.Reservation second = RequestMemory.of(request());
+        second.reserve(GatewayLimits.SMALL_REQUEST_BYTES);
+        assertThatThrownBy(() -> second.reserve(1)).hasMessageContaining("try again");
+
+        first.logBuilder().endRequest();
+        first.logBuilder().endResponse();
+        // The log's listeners run on the request's event loop.
+        first.eventLoop().submit(() -> {}).sync();
+        RequestMemory.of(request()).reserve(BUDGET_BYTES);
+    }
+}
