@@ -35,7 +35,7 @@ public final class Images {
     public static String dataUrl(byte[] file) {
         if (file.length > MAX_FILE_BYTES) {
             throw new IllegalArgumentException(
-                    "an image may have at most %d MiB; scale it down"
+                    "an image may have at most %s MiB; scale it down"
                             .formatted(MAX_FILE_BYTES >> 20));
         }
         return "data:" + mediaType(file) + ";base64," + Base64.getEncoder().encodeToString(file);

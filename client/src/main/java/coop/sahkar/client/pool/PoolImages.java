@@ -44,7 +44,7 @@ final class PoolImages {
         if (chat.getSerializedSize() > MAX_CHAT_BYTES) {
             throw InferenceException.of(
                     refusal(
-                            "A chat may have %d MiB; send fewer or smaller images."
+                            "A chat may have %s MiB; send fewer or smaller images."
                                     .formatted(MAX_CHAT_BYTES >> 20)));
         }
         return chat;
