@@ -1,10 +1,10 @@
 package coop.sahkar.client.pool;
 
-import coop.sahkar.proto.v1.Chat;
-import coop.sahkar.proto.Problem;
 import com.google.protobuf.ByteString;
 import coop.sahkar.client.InferenceException;
 import coop.sahkar.client.provider.Failure;
+import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.ChatImage;
 import coop.sahkar.proto.v1.GenerateRequest;
 import io.grpc.Status;

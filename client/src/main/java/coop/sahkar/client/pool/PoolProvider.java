@@ -1,16 +1,15 @@
 package coop.sahkar.client.pool;
 
-import coop.sahkar.client.provider.AnswerEvent;
-import coop.sahkar.client.provider.Failure;
-import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.client.InferenceException;
 import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.client.ModelInfo;
 import coop.sahkar.client.provider.Allowance;
 import coop.sahkar.client.provider.Answer;
+import coop.sahkar.client.provider.AnswerEvent;
 import coop.sahkar.client.provider.Call;
 import coop.sahkar.client.provider.DataUse;
+import coop.sahkar.client.provider.Failure;
 import coop.sahkar.client.provider.Feature;
 import coop.sahkar.client.provider.Offer;
 import coop.sahkar.client.provider.Patience;
@@ -19,6 +18,7 @@ import coop.sahkar.client.provider.Provider;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.CountTokensReply;
+import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.GenerationGrpc;
 import coop.sahkar.proto.v1.ListModelsRequest;
 import coop.sahkar.proto.v1.ModelsGrpc;

@@ -1,12 +1,12 @@
 package coop.sahkar.client.pool;
 
-import coop.sahkar.client.provider.FailureKind;
 import coop.sahkar.client.TextPiece;
 import coop.sahkar.client.pool.CoordinatorCall.Signal;
 import coop.sahkar.client.provider.Answer;
 import coop.sahkar.client.provider.AnswerEvent;
 import coop.sahkar.client.provider.Call;
 import coop.sahkar.client.provider.Failure;
+import coop.sahkar.client.provider.FailureKind;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.Delta;

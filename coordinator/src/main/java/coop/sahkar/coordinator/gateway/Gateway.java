@@ -1,7 +1,5 @@
 package coop.sahkar.coordinator.gateway;
 
-import coop.sahkar.coordinator.gateway.http.RequestMemory;
-import coop.sahkar.coordinator.gateway.image.ChatImages;
 import com.linecorp.armeria.common.HttpMethod;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.MediaType;
@@ -57,7 +55,9 @@ import coop.sahkar.coordinator.gateway.http.HttpErrorHandler;
 import coop.sahkar.coordinator.gateway.http.InFlightRequests;
 import coop.sahkar.coordinator.gateway.http.MethodFilter;
 import coop.sahkar.coordinator.gateway.http.RequestIds;
+import coop.sahkar.coordinator.gateway.http.RequestMemory;
 import coop.sahkar.coordinator.gateway.http.VisibilityPolicy;
+import coop.sahkar.coordinator.gateway.image.ChatImages;
 import coop.sahkar.coordinator.gateway.llamaserver.LlamaServerService;
 import coop.sahkar.coordinator.gateway.llamaserver.RerankService;
 import coop.sahkar.coordinator.gateway.llamaserver.TokenizerService;

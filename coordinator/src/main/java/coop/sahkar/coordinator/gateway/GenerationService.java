@@ -1,17 +1,12 @@
 package coop.sahkar.coordinator.gateway;
 
-import org.slf4j.LoggerFactory;
-import org.slf4j.Logger;
 import com.linecorp.armeria.common.HttpRequest;
-import io.grpc.Status;
-import coop.sahkar.coordinator.gateway.core.GatewayLimits;
-import coop.sahkar.coordinator.gateway.http.RequestMemory;
-import coop.sahkar.coordinator.gateway.image.ChatImages;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.completion.Permit;
 import coop.sahkar.coordinator.gateway.completion.RateLimiter;
+import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Problems;
 import coop.sahkar.coordinator.gateway.core.RequestRules;
@@ -21,7 +16,9 @@ import coop.sahkar.coordinator.gateway.generation.GenerationRun;
 import coop.sahkar.coordinator.gateway.generation.GenerationRunner;
 import coop.sahkar.coordinator.gateway.generation.TokenizerClient;
 import coop.sahkar.coordinator.gateway.http.Callers;
+import coop.sahkar.coordinator.gateway.http.RequestMemory;
 import coop.sahkar.coordinator.gateway.http.ServedByReader;
+import coop.sahkar.coordinator.gateway.image.ChatImages;
 import coop.sahkar.coordinator.gateway.request.GrpcResponseFormat;
 import coop.sahkar.coordinator.gateway.request.ToolCallHistory;
 import coop.sahkar.coordinator.limits.Workload;
@@ -35,6 +32,7 @@ import coop.sahkar.proto.v1.RestrictedGenerationGrpc;
 import coop.sahkar.proto.v1.TokenizeRequest;
 import io.grpc.BindableService;
 import io.grpc.Deadline;
+import io.grpc.Status;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.StreamObserver;
 import java.security.SecureRandom;
@@ -44,6 +42,8 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.random.RandomGenerator;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * The gRPC service for generations. A failure is sent as the stream's last event, so that the

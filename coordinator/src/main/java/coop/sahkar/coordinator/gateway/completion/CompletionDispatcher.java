@@ -1,8 +1,7 @@
 package coop.sahkar.coordinator.gateway.completion;
 
-import com.linecorp.armeria.server.ServiceRequestContext;
-import coop.sahkar.coordinator.gateway.image.ChatImages;
 import com.linecorp.armeria.common.HttpResponse;
+import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Sunset;
@@ -11,6 +10,7 @@ import coop.sahkar.coordinator.gateway.generation.GenerationListener;
 import coop.sahkar.coordinator.gateway.generation.GenerationRunner;
 import coop.sahkar.coordinator.gateway.generation.TokenizerClient;
 import coop.sahkar.coordinator.gateway.http.VisibilityPolicy;
+import coop.sahkar.coordinator.gateway.image.ChatImages;
 import coop.sahkar.coordinator.gateway.request.ContextTruncator;
 import coop.sahkar.coordinator.gateway.request.FillInMiddle;
 import coop.sahkar.coordinator.gateway.request.InfillPrompter;

@@ -1,10 +1,10 @@
 package coop.sahkar.coordinator.gateway.core;
 
-import java.util.function.UnaryOperator;
-import java.util.function.Function;
 import com.google.protobuf.ByteString;
 import coop.sahkar.proto.v1.ChatImage;
 import coop.sahkar.proto.v1.ChatMessage;
+import java.util.function.Function;
+import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.node.ArrayNode;

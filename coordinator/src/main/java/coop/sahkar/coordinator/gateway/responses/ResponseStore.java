@@ -1,13 +1,13 @@
 package coop.sahkar.coordinator.gateway.responses;
 
-import java.util.Objects;
-import coop.sahkar.proto.v1.ChatImage;
-import coop.sahkar.coordinator.gateway.core.MessageContent;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.Json;
+import coop.sahkar.coordinator.gateway.core.MessageContent;
+import coop.sahkar.proto.v1.ChatImage;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.node.ArrayNode;

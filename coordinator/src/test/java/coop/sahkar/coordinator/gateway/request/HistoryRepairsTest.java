@@ -2,12 +2,12 @@ package coop.sahkar.coordinator.gateway.request;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.coordinator.gateway.core.MessageContent;
 import coop.sahkar.coordinator.gateway.Caller;
 import coop.sahkar.coordinator.gateway.GatewayFixture;
 import coop.sahkar.coordinator.gateway.ScriptedHead;
 import coop.sahkar.coordinator.gateway.ScriptedPool;
 import coop.sahkar.coordinator.gateway.completion.CompletionHeaders;
+import coop.sahkar.coordinator.gateway.core.MessageContent;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.v1.ChatMessage;
 import coop.sahkar.proto.v1.FinishReason;

@@ -1,9 +1,9 @@
 package coop.sahkar.deploy.chat;
 
-import java.io.File;
 import coop.sahkar.client.InferenceException;
 import coop.sahkar.client.ModelInfo;
 import coop.sahkar.coordinator.state.ModelNames;
+import java.io.File;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;

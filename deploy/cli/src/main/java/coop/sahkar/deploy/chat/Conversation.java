@@ -1,15 +1,15 @@
 package coop.sahkar.deploy.chat;
 
-import java.nio.file.Path;
-import java.io.IOException;
-import coop.sahkar.client.Images;
 import coop.sahkar.client.ChatMessage;
 import coop.sahkar.client.Completion;
 import coop.sahkar.client.GenerationOptions;
+import coop.sahkar.client.Images;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.InferenceException;
 import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.client.TokenStream;
+import java.io.IOException;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;

@@ -1,7 +1,5 @@
 package coop.sahkar.deploy.cli.prompt;
 
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import java.nio.file.Path;
 import coop.sahkar.client.Completion;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.deploy.chat.ChatLoop;
@@ -11,12 +9,14 @@ import coop.sahkar.deploy.cli.connect.ApiKeyOption;
 import coop.sahkar.deploy.cli.connect.PoolDataOptions;
 import coop.sahkar.deploy.cli.member.MemberNotices;
 import coop.sahkar.deploy.cli.model.ModelOption;
+import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.StdinPrompt;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.terminal.StandardStreams;
 import java.io.IOException;
 import java.io.PrintWriter;
+import java.nio.file.Path;
 import java.util.List;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
