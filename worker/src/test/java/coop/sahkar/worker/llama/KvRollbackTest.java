@@ -4,6 +4,7 @@ import static coop.sahkar.worker.llama.TestModels.feed;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.within;
 
+import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.testing.StricterInCampaign;
 import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.gguf.ProgressListener;
@@ -47,7 +48,9 @@ class KvRollbackTest {
     static Stream<Arguments> architectures() {
         return TestModels.currentLibraries()
                 .flatMap(library ->
-                        Stream.of(Architecture.values()).map(one -> Arguments.of(library, one)));
+                        Stream.of(Architecture.values())
+                                .filter(one -> library.isAtLeast(one.oldestRelease()))
+                                .map(one -> Arguments.of(library, one)));
     }
 
     @ParameterizedTest(allowZeroInvocations = true)
@@ -76,7 +79,8 @@ class KvRollbackTest {
                                             one,
                                             wanted,
                                             random.nextBoolean()
-                                                    && supportsKvTransfer(architecture));
+                                                    && supportsKvTransfer(architecture)
+                                                    && !model.hasIndexer());
                         };
                 assertThat(held).isBetween(stage.recurrent() ? 0 : wanted, wanted);
                 assertThat(feed(stage, rows, one, held, POSITIONS))
@@ -107,7 +111,7 @@ class KvRollbackTest {
 
     /** The KV cells of vision models carry extra data that the receiving stage cannot validate. */
     private static boolean supportsKvTransfer(Architecture architecture) {
-        return !architecture.id().startsWith("qwen3vl");
+        return !architecture.id().matches("qwen[23]vl.*");
     }
 
     private static int copySharedPrefix(LlamaStage stage, int sequence, int wanted) {
@@ -131,7 +135,12 @@ class KvRollbackTest {
     private LlamaModel load(LlamaLibrary library, Architecture architecture)
             throws IOException, StageException {
         Path file = folder.resolve("model.gguf");
-        RandomModel.small(architecture, TensorType.F32, 1).write(file, ProgressListener.NONE);
+        RandomModel small = RandomModel.small(architecture, TensorType.F32, 1);
+        // With all experts, an indexer selects all positions, so that rounding changes no
+        // selection.
+        boolean selectsAll = architecture.oldestRelease() == LlamaRelease.V0_9;
+        (selectsAll ? small.withExperts(small.experts(), small.experts()) : small)
+                .write(file, ProgressListener.NONE);
         return LlamaModel.load(library, file, 0);
     }
 

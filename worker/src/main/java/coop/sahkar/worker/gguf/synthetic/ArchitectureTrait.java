@@ -180,15 +180,7 @@ enum ArchitectureTrait {
                 traits.addAll(EnumSet.of(EXPERT_LENGTH, SHARED_EXPERT, ROUTER_BIAS));
                 yield traits;
             }
-            case MIMO2 ->
-                    EnumSet.of(
-                            EXPERT_LENGTH,
-                            LEADING_DENSE,
-                            ROUTER_BIAS,
-                            ATTENTION_SINKS,
-                            SLIDING_WINDOW,
-                            WINDOW_PATTERN,
-                            MTP);
+
             case MINIMAX_M2 -> EnumSet.of(FULL_QK_NORMS, ROUTER_BIAS);
             case LLAMA4 -> EnumSet.of(EXPERT_LENGTH, SHARED_EXPERT);
             case GRANITEMOE -> EnumSet.of(LOGIT_SCALE, SCALED);
@@ -208,21 +200,32 @@ enum ArchitectureTrait {
                 traits.addAll(EnumSet.of(POST_ATTENTION_NORM, MTP));
                 yield traits;
             }
-            default -> {
-                Set<ArchitectureTrait> traits = ofLargeMoe(architecture);
-                traits.addAll(EnumSet.of(EXPERT_LENGTH, SHARED_EXPERT));
-                yield traits;
-            }
+            default -> ofLargeMoe(architecture);
         };
     }
 
-    /**
-     * Returns the traits of an architecture with a shared expert and sparse or hybrid attention.
-     */
+    /** Returns the traits of an architecture with sparse, hybrid or sliding-window attention. */
     private static Set<ArchitectureTrait> ofLargeMoe(Architecture architecture) {
+        Set<ArchitectureTrait> traits = distinctiveTraits(architecture);
+        traits.add(EXPERT_LENGTH);
+        if (architecture != Architecture.MIMO2) {
+            traits.add(SHARED_EXPERT);
+        }
+        return traits;
+    }
+
+    private static Set<ArchitectureTrait> distinctiveTraits(Architecture architecture) {
         return switch (architecture) {
             case DEEPSEEK32, GLM_DSA ->
                     EnumSet.of(LEADING_DENSE, ROUTER_BIAS, LATENT_ATTENTION, INDEXER, MTP);
+            case MIMO2 ->
+                    EnumSet.of(
+                            LEADING_DENSE,
+                            ROUTER_BIAS,
+                            ATTENTION_SINKS,
+                            SLIDING_WINDOW,
+                            WINDOW_PATTERN,
+                            MTP);
             case MINIMAX_M3 -> EnumSet.of(LEADING_DENSE, ROUTER_BIAS, HEAD_NORMS, INDEXER);
             case STEP35 ->
                     EnumSet.of(

@@ -137,12 +137,16 @@ final class RandomArchitecture {
             keys.u32(prefix + "expert_gating_func", SIGMOID_GATING);
         }
         putSpecialKeys(keys, prefix);
+        putLayerKeys(keys, prefix);
+        RandomVocabulary.put(keys, model.vocabulary());
+        return keys.build();
+    }
+
+    private void putLayerKeys(MetadataBuilder keys, String prefix) {
         putAttentionKeys(keys, prefix);
         recurrentBlocks.putKeys(keys, prefix);
         sparseAttention.putKeys(keys, prefix);
         streams.putKeys(keys, prefix);
-        RandomVocabulary.put(keys, model.vocabulary());
-        return keys.build();
     }
 
     private void putSpecialKeys(MetadataBuilder keys, String prefix) {
