@@ -142,7 +142,8 @@ final class AssignmentBuilder {
                         .setModelId(model.id())
                         .setSpan(Wire.toWire(shard.span()))
                         .addAllSources(publishedSources.apply(workerId, model))
-                        .setKvCells(shard.kvCells());
+                        .setKvCells(shard.kvCells())
+                        .setMtp(model.footprint().hasMtp(shard.span()));
         if (self == null || !holds(self, model.id(), shard.span(), true)) {
             assigned.addAllSources(peerSources(workerId, model.id(), shard.span()));
         }

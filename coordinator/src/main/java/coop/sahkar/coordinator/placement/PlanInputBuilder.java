@@ -1,6 +1,5 @@
 package coop.sahkar.coordinator.placement;
 
-import coop.sahkar.proto.memory.ProjectorProfile;
 import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
@@ -184,7 +183,7 @@ final class PlanInputBuilder {
                 draft == null
                         ? 0
                         : draft.footprint()
-                                .withProjector(ProjectorProfile.NONE)
+                                .asDraft()
                                 .memoryBytes(
                                         new Span(0, draft.manifest().blockCount()),
                                         draftPositions,

@@ -20,6 +20,7 @@ import java.util.stream.Stream;
  * @param encoder whether it is an encoder model, which has no KV cache and generates no tokens
  * @param projector what reading images adds
  * @param indexerFloats the floats per row and KV cell that the indexer of sparse attention needs
+ * @param mtp what multi-token prediction adds
  */
 public record MemoryProfile(
         LayerBytes kvBytesPerPosition,
@@ -29,7 +30,8 @@ public record MemoryProfile(
         int activationsPerRow,
         boolean encoder,
         ProjectorProfile projector,
-        int indexerFloats) {
+        int indexerFloats,
+        MtpProfile mtp) {
     /** No size in a profile is larger, so that sums and products cannot overflow. */
     private static final long MAX_BYTES = 1L << 32;
 
@@ -49,7 +51,8 @@ public record MemoryProfile(
                 activationsPerRow,
                 encoder,
                 ProjectorProfile.NONE,
-                0);
+                0,
+                MtpProfile.NONE);
     }
 
     /** The profile of a decoder. */
@@ -102,7 +105,8 @@ public record MemoryProfile(
                                 wire.getActivationsPerRow(),
                                 wire.getEncoder(),
                                 ProjectorProfile.fromWire(wire.getProjector(), layers),
-                                wire.getIndexerFloats()))
+                                wire.getIndexerFloats(),
+                                MtpProfile.fromWire(wire.getMtp())))
                 : Optional.empty();
     }
 
@@ -119,6 +123,9 @@ public record MemoryProfile(
         if (projector.isPresent()) {
             wire.setProjector(projector.toWire());
         }
+        if (mtp.isPresent()) {
+            wire.setMtp(mtp.toWire());
+        }
         return wire.build();
     }
 
@@ -131,7 +138,21 @@ public record MemoryProfile(
                 activationsPerRow,
                 encoder,
                 newProjector,
-                indexerFloats);
+                indexerFloats,
+                mtp);
+    }
+
+    public MemoryProfile withMtp(MtpProfile newMtp) {
+        return new MemoryProfile(
+                kvBytesPerPosition,
+                stateBytes,
+                quantizableKv,
+                placeholderBytes,
+                activationsPerRow,
+                encoder,
+                projector,
+                indexerFloats,
+                newMtp);
     }
 
     /** True if some layers keep a recurrent state instead of a KV cache. */

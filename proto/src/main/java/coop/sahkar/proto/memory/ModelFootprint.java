@@ -40,6 +40,11 @@ public record ModelFootprint(
     /** Rows per batch on a GPU, as in llama.cpp's own programs. */
     public static final int GPU_ROWS = 512;
 
+    /**
+     * The hidden states per sequence that an MTP block keeps: enough to undo a step with drafts.
+     */
+    public static final int MTP_HISTORY_ROWS = Limits.MAX_DRAFTS + 2;
+
     /** The tensor that makes an encoder a reranker. */
     public static final String CLASSIFIER = "cls.output.weight";
 
@@ -58,6 +63,9 @@ public record ModelFootprint(
 
     /** llama.cpp's lookup tables are up to this many times the size of the tokenizer's data. */
     private static final int TOKENIZER_EXPANSION = 10;
+
+    /** Room for drafts in an MTP block's KV cache, which llama.cpp pads to a multiple of this. */
+    private static final int MTP_EXTRA_CELLS = 256;
 
     private static final int Q8_BLOCK_BYTES = 34;
     private static final int F16_BLOCK_BYTES = 64;
@@ -93,7 +101,7 @@ public record ModelFootprint(
         long shared = 0;
         for (Map.Entry<String, Long> tensor : tensors.entrySet()) {
             int block = blockIndex(tensor.getKey()).orElse(-1);
-            // Layers beyond the last are for multi-token prediction and are never loaded.
+            // Layers beyond the last are for multi-token prediction; the profile has their size.
             if (block >= 0 && block < blocks.size()) {
                 blocks.set(block, blocks.get(block) + tensor.getValue());
             } else if (block < 0
@@ -132,7 +140,14 @@ public record ModelFootprint(
         return sharedBytes
                 + blockBytes.sum(span)
                 + (head ? embeddingBytes : 0)
-                + (ownOutput ? outputBytes : 0);
+                + (ownOutput ? outputBytes : 0)
+                + (hasMtp(span) ? profile.mtp().blockBytes() : 0)
+                + (hasMtp(span) && !head && profile.mtp().needsEmbedding() ? embeddingBytes : 0);
+    }
+
+    /** True if the shard of {@code span} has the model's multi-token prediction block. */
+    public boolean hasMtp(Span span) {
+        return span.isTail(blockCount()) && profile.mtp().isPresent();
     }
 
     /** The weight bytes read to decode one token. Of the embedding, only one row is read. */
@@ -162,8 +177,22 @@ public record ModelFootprint(
                 : ShardBuffers.MAX_ROWS;
     }
 
-    /** Returns a copy with another projector; a draft model runs without its own. */
+    /** Returns a copy with another projector. */
     public ModelFootprint withProjector(ProjectorProfile projector) {
+        return withProfile(profile.withProjector(projector));
+    }
+
+    /** Returns a copy without multi-token prediction. */
+    public ModelFootprint withoutMtp() {
+        return withProfile(profile.withMtp(MtpProfile.NONE));
+    }
+
+    /** Returns the footprint as a draft model, which runs without a projector or an MTP block. */
+    public ModelFootprint asDraft() {
+        return withProjector(ProjectorProfile.NONE).withoutMtp();
+    }
+
+    private ModelFootprint withProfile(MemoryProfile newProfile) {
         return new ModelFootprint(
                 blockBytes,
                 embeddingBytes,
@@ -172,12 +201,15 @@ public record ModelFootprint(
                 sharedBytes,
                 keyValueBytes,
                 buffers,
-                profile.withProjector(projector));
+                newProfile);
     }
 
     /** The total memory of a shard that computes batches of at most {@code rows} rows. */
     public long memoryBytes(Span span, int kvCells, KvMode mode, int rows) {
-        long stored = weightBytes(span) + cacheBytes(span, kvCells, mode);
+        long stored =
+                weightBytes(span)
+                        + cacheBytes(span, kvCells, mode)
+                        + (hasMtp(span) ? mtpCacheBytes(kvCells, mode) : 0);
         return mode == KvMode.LEGACY
                 ? stored + buffers.bytes(span.isTail(blockCount()), kvCells, rows)
                 : stored + computeBytes(span, kvCells, rows) + hostOnlyBytes(span, kvCells, rows);
@@ -189,11 +221,19 @@ public record ModelFootprint(
         if (mode == KvMode.LEGACY && profile.isHybrid()) {
             return kv.max() * span.length() * kvCells;
         }
-        long f16 = kv.sum(span) * kvCells;
-        return (mode == KvMode.Q8
-                        ? (f16 + F16_BLOCK_BYTES - 1) / F16_BLOCK_BYTES * Q8_BLOCK_BYTES
-                        : f16)
+        return inMode(kv.sum(span) * kvCells, mode)
                 + profile.stateBytes().sum(span) * STATES_PER_SEQUENCE * maxSequences(kvCells);
+    }
+
+    /** The KV cache of the multi-token prediction block. */
+    public long mtpCacheBytes(int kvCells, KvMode mode) {
+        return inMode(profile.mtp().kvBytesPerPosition() * (kvCells + MTP_EXTRA_CELLS), mode);
+    }
+
+    private static long inMode(long f16Bytes, KvMode mode) {
+        return mode == KvMode.Q8
+                ? (f16Bytes + F16_BLOCK_BYTES - 1) / F16_BLOCK_BYTES * Q8_BLOCK_BYTES
+                : f16Bytes;
     }
 
     /**
@@ -211,6 +251,11 @@ public record ModelFootprint(
 
     /** The buffers of the device that computes a shard with flash attention. */
     public long computeBytes(Span span, int kvCells, int rows) {
+        // An MTP block has a context of its own.
+        return (hasMtp(span) ? 2 : 1) * contextBytes(span, kvCells, rows);
+    }
+
+    private long contextBytes(Span span, int kvCells, int rows) {
         long extraActivations =
                 Math.max(
                         0,
@@ -243,6 +288,16 @@ public record ModelFootprint(
         return TOKENIZER_EXPANSION * keyValueBytes
                 + (head ? profile.projector().memoryBytes() : 0)
                 + (head && tail ? 0 : profile.placeholderBytes())
+                + (hasMtp(span) ? mtpHostBytes(kvCells, rows) : 0)
                 + logitRows * buffers.vocabulary() * Float.BYTES;
+    }
+
+    /** An MTP block's logits, and the hidden states of each sequence and of a batch. */
+    private long mtpHostBytes(int kvCells, int rows) {
+        long sequences = 1L + maxSequences(kvCells);
+        // A batch's states are in the trunk's output, in the block's input, and in two copies of
+        // that.
+        long states = sequences * MTP_HISTORY_ROWS + 4L * rows;
+        return (sequences * buffers.vocabulary() + states * buffers.width()) * Float.BYTES;
     }
 }

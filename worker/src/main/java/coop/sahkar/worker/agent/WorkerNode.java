@@ -379,6 +379,7 @@ public final class WorkerNode implements AutoCloseable {
                 options.threads(),
                 Math.min(ModelFootprint.MAX_SEQUENCES, library.maxSequences()),
                 library.hasFlashAttention(),
+                library.hasMtp(),
                 LlamaProjector.unavailableReason(library),
                 DRAIN_MILLIS,
                 RETRY);

@@ -18,7 +18,7 @@ import java.util.stream.IntStream;
  * @param architecture a supported architecture
  * @param id the value of {@code general.architecture}
  * @param blockCount number of layers, excluding multi-token prediction (MTP) layers
- * @param mtpBlocks number of trailing MTP layers, which are not used
+ * @param mtpBlocks number of trailing MTP layers
  * @param granularity spans start at a multiple of this many layers and contain at least this many;
  *     equals the layer count if llama.cpp would mistake a shard for another model
  * @param splitPoints where it may be split; finer than the granularity if they are irregular

@@ -1,15 +1,17 @@
 package coop.sahkar.worker.gguf;
 
-import java.util.Optional;
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.memory.LayerBytes;
 import coop.sahkar.proto.memory.MemoryProfile;
 import coop.sahkar.proto.memory.ModelFootprint;
+import coop.sahkar.proto.memory.MtpProfile;
 import coop.sahkar.proto.memory.ProjectorProfile;
+import java.util.Collections;
 import java.util.LinkedHashMap;
 import java.util.Map;
+import java.util.Optional;
 
 /**
  * The sizes of a model's parts, used to place it on workers.
@@ -92,6 +94,13 @@ public record ModelSizes(ModelFootprint footprint, Cuts splitPoints) {
             long keyValueBytes)
             throws GgufException {
         ModelShape shape = ModelShape.of(metadata, tensors.keySet(), name);
+        // No layer has a larger cache than the trunk's largest.
+        MtpProfile mtp =
+                new MtpBlock(
+                                new Hyperparameters(shape.architecture(), metadata),
+                                shape.blockCount(),
+                                tensors.keySet())
+                        .profile(tensors, Collections.max(shape.kvBytesPerPosition()));
         MemoryProfile profile =
                 EncoderArchitectures.contains(shape.id())
                         ? EncoderArchitectures.memoryProfile(shape)
@@ -103,7 +112,8 @@ public record ModelSizes(ModelFootprint footprint, Cuts splitPoints) {
                                 shape.activationsPerRow(),
                                 false,
                                 ProjectorProfile.NONE,
-                                shape.scoreFloats());
+                                shape.scoreFloats(),
+                                mtp);
         ShardBuffers buffers =
                 ShardBuffers.of(shape.width(), vocabulary, attentionHeads(metadata, shape.id()));
         return new ModelSizes(

@@ -26,7 +26,7 @@ final class ShardMetadata {
     /** The vectors of the model's width in a row between two stages, if there are several. */
     static final String ROW_VECTORS_KEY = "sahkar.row_vectors";
 
-    /** Number of trailing multi-token prediction layers; a shard has none. */
+    /** Number of trailing multi-token prediction layers; a tail may have one. */
     static final String MTP_LAYERS_KEY = "nextn_predict_layers";
 
     /** Number of leading layers without experts. */
@@ -62,7 +62,11 @@ final class ShardMetadata {
     private final String prefix;
     private final Architecture architecture;
 
-    private ShardMetadata(ModelManifest manifest, Span span, Metadata source) {
+    /** 1 if the shard has the {@link MtpBlock}, else 0. */
+    private final int mtpBlocks;
+
+    private ShardMetadata(ModelManifest manifest, Span span, Metadata source, boolean mtp) {
+        this.mtpBlocks = mtp ? 1 : 0;
         this.manifest = manifest;
         this.source = source;
         this.span = span;
@@ -75,16 +79,20 @@ final class ShardMetadata {
      *
      * @param source all key-value pairs of the published file; tokenizer keys may be absent if the
      *     span does not need them
+     * @param mtp whether the shard has the {@link MtpBlock}
      */
-    static Metadata of(ModelManifest manifest, Span span, Metadata source) {
-        return new ShardMetadata(manifest, span, source).build();
+    static Metadata of(ModelManifest manifest, Span span, Metadata source, boolean mtp) {
+        return new ShardMetadata(manifest, span, source, mtp).build();
     }
 
     private Metadata build() {
         boolean needsTokenizer = manifest.needsTokenizer(span);
         MetadataBuilder builder = new MetadataBuilder();
         builder.copy(source, this::keeps);
-        builder.u32(prefix + "block_count", span.length());
+        builder.u32(prefix + "block_count", span.length() + mtpBlocks);
+        if (mtpBlocks > 0) {
+            builder.u32(prefix + MTP_LAYERS_KEY, mtpBlocks);
+        }
         if (!needsTokenizer) {
             builder.text("tokenizer.ggml.model", "no_vocab");
             builder.u32(prefix + "vocab_size", MIDDLE_VOCAB_SIZE);
@@ -199,7 +207,8 @@ final class ShardMetadata {
             return;
         }
         MetadataValue.ArrayValue all = source.array(key).orElseThrow();
-        List<MetadataValue> part = all.items().subList(span.first(), span.end());
+        int end = (int) Math.min(length, span.end() + mtpBlocks);
+        List<MetadataValue> part = all.items().subList(span.first(), end);
         builder.array(key, element, part);
     }
 

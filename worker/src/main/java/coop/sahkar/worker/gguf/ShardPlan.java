@@ -15,6 +15,9 @@ import java.util.Set;
  * matrix, because the loader requires them. Those that the stage does not use are zero-filled. If
  * the loader allows tied embeddings, the tail stores its output matrix under the embedding's name,
  * which saves one matrix.
+ *
+ * <p>A tail may also have the model's {@link MtpBlock}, as one more layer, and with it the true
+ * embedding.
  */
 public final class ShardPlan {
     private final String modelId;
@@ -38,16 +41,23 @@ public final class ShardPlan {
                                 .toList());
     }
 
+    /** Plans the shard of {@code span} without a multi-token prediction block. */
+    public static ShardPlan of(ModelManifest manifest, Span span, Metadata keyValues)
+            throws GgufException {
+        return of(manifest, span, keyValues, false);
+    }
+
     /**
      * Plans the shard of {@code span}.
      *
      * @param manifest must have passed {@link ManifestValidator}
      * @param keyValues all key-value pairs of the published file if the span {@linkplain
      *     ModelManifest#needsTokenizer needs the tokenizer}, otherwise the manifest's
+     * @param mtp whether to include the multi-token prediction block, if {@link #canHaveMtp}
      * @throws GgufException if the model cannot be split there, or the key-value pairs belong to
      *     another model
      */
-    public static ShardPlan of(ModelManifest manifest, Span span, Metadata keyValues)
+    public static ShardPlan of(ModelManifest manifest, Span span, Metadata keyValues, boolean mtp)
             throws GgufException {
         if (!manifest.splitPoints().allow(span)) {
             throw new GgufException(
@@ -61,11 +71,17 @@ public final class ShardPlan {
         if (manifest.needsTokenizer(span)) {
             ManifestValidator.validateKeyValues(manifest, keyValues);
         }
+        boolean withMtp = mtp && canHaveMtp(manifest, span);
         return new ShardPlan(
                 manifest.id(),
                 span,
-                ShardMetadata.of(manifest, span, keyValues),
-                new TensorSelector(manifest, span).select());
+                ShardMetadata.of(manifest, span, keyValues, withMtp),
+                new TensorSelector(manifest, span, withMtp).select());
+    }
+
+    /** True for the tail of a model that has a usable multi-token prediction block. */
+    public static boolean canHaveMtp(ModelManifest manifest, Span span) {
+        return span.isTail(manifest.blockCount()) && MtpBlock.of(manifest).isUsable();
     }
 
     public String modelId() {
@@ -125,11 +141,18 @@ public final class ShardPlan {
     private static final class TensorSelector {
         private final ModelManifest manifest;
         private final Span span;
+
+        /** The span, and the MTP block after it if the shard has that. */
+        private final Span layers;
+
+        private final boolean needsEmbedding;
         private final boolean tail;
         private final boolean outputRequired;
         private final List<ShardTensor> selected = new ArrayList<>();
 
-        TensorSelector(ModelManifest manifest, Span span) {
+        TensorSelector(ModelManifest manifest, Span span, boolean mtp) {
+            this.layers = new Span(span.first(), span.end() + (mtp ? 1 : 0));
+            this.needsEmbedding = span.isHead() || (mtp && MtpBlock.of(manifest).needsEmbedding());
             this.manifest = manifest;
             this.span = span;
             this.tail = span.isTail(manifest.blockCount());
@@ -143,7 +166,7 @@ public final class ShardPlan {
                 OptionalInt block = TensorNames.block(tensor.name());
                 if (block.isEmpty() && includes(tensor.name())) {
                     selected.add(new ShardTensor.Copy(tensor, tensor.name()));
-                } else if (block.isPresent() && span.contains(block.getAsInt())) {
+                } else if (block.isPresent() && layers.contains(block.getAsInt())) {
                     String suffix = TensorNames.inBlock(tensor.name());
                     int renumbered = block.getAsInt() - span.first();
                     String name = TensorNames.inBlock(renumbered, suffix);
@@ -175,8 +198,10 @@ public final class ShardPlan {
                             .anyMatch(name -> manifest.tensor(name).isPresent());
             boolean separateOutput =
                     outputRequired
-                            || (tail && (span.isHead() || scaled) && !manifest.hasTiedEmbeddings());
-            if (span.isHead()) {
+                            || (tail
+                                    && (needsEmbedding || scaled)
+                                    && !manifest.hasTiedEmbeddings());
+            if (needsEmbedding) {
                 selected.add(new ShardTensor.Copy(embedding, TensorNames.EMBEDDING));
             } else if (tail && !separateOutput) {
                 selected.add(new ShardTensor.Copy(output, TensorNames.EMBEDDING));

@@ -30,6 +30,9 @@ final class AbiVersioned extends LlamaAbi {
     private static final int POOLING_NONE = 0;
     private static final int POOLING_LAST = 3;
 
+    // enum llama_context_type
+    private static final int CONTEXT_MTP = 1;
+
     private static final LlamaVersion POOLING_OMITS_OUTPUT_HEAD = new LlamaVersion(0, 9, 0);
 
     private static final int STATE_MAGIC = 0xaf143cd8;
@@ -135,6 +138,9 @@ final class AbiVersioned extends LlamaAbi {
                 .set("op_offload", config.gpu())
                 .set("swa_full", !config.separateCaches())
                 .set("kv_unified", !config.separateCaches());
+        if (config.mtp()) {
+            params.set("ctx_type", CONTEXT_MTP);
+        }
         if (config.separateCaches()) {
             params.set("n_ctx", Math.multiplyExact(config.options().kvCells(), config.sequences()));
         }

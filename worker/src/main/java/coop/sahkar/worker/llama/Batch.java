@@ -74,6 +74,12 @@ final class Batch {
         return fill(rows, rows.hidden, _ -> ImageSpans.NONE);
     }
 
+    /** Fills the batch of an MTP block, whose rows have both a token and a hidden state. */
+    MemorySegment fillWithHiddenStates(BatchInput rows) {
+        fill(rows).set(ADDRESS, EMBD_OFFSET, rows.hidden);
+        return struct;
+    }
+
     /**
      * Fills the batch from validated rows.
      *

@@ -10,6 +10,7 @@ import java.lang.foreign.MemorySegment;
  * @param evalCallback the {@code cb_eval} function, or NULL
  * @param gpu whether KV and other tensors may live on a GPU
  * @param separateCaches whether each sequence has a KV cache of the full size to itself
+ * @param mtp whether it computes the model's multi-token prediction block instead of its layers
  */
 record ContextConfig(
         StageOptions options,
@@ -17,7 +18,8 @@ record ContextConfig(
         boolean hiddenStates,
         MemorySegment evalCallback,
         boolean gpu,
-        boolean separateCaches) {
+        boolean separateCaches,
+        boolean mtp) {
     /** The parameters of a context with a unified KV cache. */
     ContextConfig(
             StageOptions options,
@@ -25,6 +27,12 @@ record ContextConfig(
             boolean hiddenStates,
             MemorySegment evalCallback,
             boolean gpu) {
-        this(options, sequences, hiddenStates, evalCallback, gpu, false);
+        this(options, sequences, hiddenStates, evalCallback, gpu, false, false);
+    }
+
+    /** The parameters of the context of a multi-token prediction block. */
+    static ContextConfig ofMtp(StageOptions options, boolean gpu) {
+        return new ContextConfig(
+                options, options.maxSequences(), false, MemorySegment.NULL, gpu, false, true);
     }
 }

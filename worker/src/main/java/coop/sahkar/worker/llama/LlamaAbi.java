@@ -130,10 +130,13 @@ abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
      *
      * @return the model, or NULL on failure; llama.cpp's log then has the reason
      */
-    final MemorySegment loadModel(String path, WeightPlacement placement) {
+    final MemorySegment loadModel(String path, WeightPlacement placement, boolean mtp) {
         try (Arena arena = Arena.ofConfined()) {
             Struct params = modelDefaults(arena.allocate(modelLayout));
             setModelParams(params, placement, arena);
+            if (mtp) {
+                params.set("load_mtp", true);
+            }
             return (MemorySegment)
                     loadModel.invokeExact(Symbols.path(arena, path), params.memory());
         } catch (Throwable t) {

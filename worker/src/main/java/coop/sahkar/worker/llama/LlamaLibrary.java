@@ -73,6 +73,7 @@ public final class LlamaLibrary {
     private final SamplerBindings samplers;
 
     private final @Nullable GgmlDevices devices;
+    private final @Nullable MtpBindings mtp;
     private final @Nullable Path gpuBackendDir;
     private final List<String> backendFailures = new ArrayList<>();
     private boolean gpuBackendsLoaded;
@@ -85,6 +86,7 @@ public final class LlamaLibrary {
         gpuBackendDir = folder == null ? null : folder.resolve("cards");
         models = new ModelBindings(symbols);
         contexts = new ContextBindings(symbols);
+        mtp = isAtLeast(LlamaRelease.V0_9) ? MtpBindings.of(symbols) : null;
         samplers = new SamplerBindings(symbols, abi);
         log = LlamaLog.install(symbols, PROCESS_ARENA);
     }
@@ -308,6 +310,15 @@ public final class LlamaLibrary {
                         && LlamaVersion.parse(release())
                                         .compareTo(LlamaVersion.parse(oldest.title() + ".0"))
                                 >= 0);
+    }
+
+    /** True if it can compute a multi-token prediction block. */
+    public boolean hasMtp() {
+        return mtp != null;
+    }
+
+    @Nullable MtpBindings mtp() {
+        return mtp;
     }
 
     /** True unless this is b4916, which stores attention scores and has no 8-bit KV cache. */

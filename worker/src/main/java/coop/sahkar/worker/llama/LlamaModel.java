@@ -35,12 +35,15 @@ public final class LlamaModel implements AutoCloseable {
     private final LlamaLibrary library;
     private final Path file;
     private final int gpuLayers;
+    private final boolean mtpLoaded;
     private final Arena arena = Arena.ofShared();
     private final MemorySegment handle;
     private final LlamaVocabulary vocabulary;
     private int openStages;
 
-    private LlamaModel(LlamaLibrary library, Path file, int gpuLayers, MemorySegment raw) {
+    private LlamaModel(
+            LlamaLibrary library, Path file, int gpuLayers, boolean mtpLoaded, MemorySegment raw) {
+        this.mtpLoaded = mtpLoaded;
         this.library = library;
         this.file = file;
         this.gpuLayers = gpuLayers;
@@ -68,19 +71,32 @@ public final class LlamaModel implements AutoCloseable {
      */
     public static LlamaModel load(LlamaLibrary library, Path file, WeightPlacement placement)
             throws StageException {
+        return load(library, file, placement, false);
+    }
+
+    /**
+     * Loads a shard, and its multi-token prediction block if it has one.
+     *
+     * @param mtp false to skip the block, as a library without {@link LlamaLibrary#hasMtp} does
+     * @throws StageException if the file is missing, damaged or unsupported
+     */
+    public static LlamaModel load(
+            LlamaLibrary library, Path file, WeightPlacement placement, boolean mtp)
+            throws StageException {
         checkFile(file);
+        boolean loadMtp = mtp && library.hasMtp();
         MemorySegment raw;
         LOAD_LOCK.lock();
         try {
             library.log().clearErrors();
-            raw = library.abi().loadModel(file.toAbsolutePath().toString(), placement);
+            raw = library.abi().loadModel(file.toAbsolutePath().toString(), placement, loadMtp);
             if (raw.address() == 0) {
                 throw loadFailure(file, library.log().errors());
             }
         } finally {
             LOAD_LOCK.unlock();
         }
-        LlamaModel model = new LlamaModel(library, file, placement.gpuLayers(), raw);
+        LlamaModel model = new LlamaModel(library, file, placement.gpuLayers(), loadMtp, raw);
         model.checkSupported();
         return model;
     }
@@ -168,7 +184,14 @@ public final class LlamaModel implements AutoCloseable {
         return metadata(architectureId() + ".attention.indexer.key_length").isPresent();
     }
 
-    /** The number of layers in this file. */
+    /** True if a shard's multi-token prediction block is loaded. */
+    boolean hasMtp() {
+        return mtpLoaded
+                && metadata("sahkar.model").isPresent()
+                && metadata(architectureId() + ".nextn_predict_layers").isPresent();
+    }
+
+    /** The number of layers in this file, without a multi-token prediction block. */
     public int blocks() {
         return library.models().blocks(handle);
     }

@@ -6,6 +6,7 @@ import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;
 import java.nio.ByteBuffer;
+import org.jspecify.annotations.Nullable;
 
 /** A sequence's KV, serialized by {@link KvSerializer}. Only its own stage can restore it. */
 final class LlamaOffloadedKv implements OffloadedKv {
@@ -16,6 +17,7 @@ final class LlamaOffloadedKv implements OffloadedKv {
     private final int positions;
     private final ImageSpans images;
     private final MemorySegment state;
+    private MtpDrafter.@Nullable Saved mtp;
 
     /** Allocates a buffer of {@code bytes}, for the caller to fill. */
     LlamaOffloadedKv(LlamaStage stage, int positions, ImageSpans images, long bytes) {
@@ -35,6 +37,22 @@ final class LlamaOffloadedKv implements OffloadedKv {
 
     MemorySegment state() {
         return state;
+    }
+
+    /**
+     * Adds the sequence's state in the multi-token prediction block, which is never transferred.
+     */
+    void saveMtp(MtpDrafter drafter, int sequence) {
+        mtp = drafter.save(sequence, arena);
+    }
+
+    MtpDrafter.@Nullable Saved mtp() {
+        return mtp;
+    }
+
+    @Override
+    public long memoryBytes() {
+        return bytes() + (mtp == null ? 0 : mtp.bytes());
     }
 
     @Override

@@ -7,6 +7,7 @@ import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.ImageSpan;
 import coop.sahkar.worker.stage.ImageSpans;
 import coop.sahkar.worker.stage.KvCacheFullException;
+import coop.sahkar.worker.stage.MtpDrafts;
 import coop.sahkar.worker.stage.OffloadedKv;
 import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.Stage;
@@ -60,6 +61,9 @@ public final class LlamaStage implements Stage {
     /** Null unless the model is hybrid. */
     private final @Nullable RecurrentCheckpoints checkpoints;
 
+    /** Null unless this is a tail with its model's multi-token prediction block. */
+    private final @Nullable MtpDrafter mtp;
+
     /** How many positions each sequence holds. */
     private final int[] lengths;
 
@@ -112,6 +116,7 @@ public final class LlamaStage implements Stage {
         lengths = new int[options.maxSequences()];
         images = new ImageSpans[options.maxSequences()];
         Arrays.fill(images, ImageSpans.NONE);
+        mtp = tail ? MtpDrafter.open(model, context, options, arena) : null;
     }
 
     private HiddenStateTap newTap(boolean tail, long bytes, @Nullable StreamRows streamRows) {
@@ -187,7 +192,8 @@ public final class LlamaStage implements Stage {
                             hiddenStates && !model.isHybrid(),
                             tap.callback(arena),
                             model.usesGpu(),
-                            separateCaches));
+                            separateCaches,
+                            false));
         } catch (StageException e) {
             arena.close();
             throw e;
@@ -243,6 +249,9 @@ public final class LlamaStage implements Stage {
         if (checkpoints != null) {
             checkpoints.save(rows, lengths);
         }
+        if (mtp != null) {
+            mtp.beforeBatch();
+        }
         MemorySegment nativeBatch = batch.fill(rows, embeddings, sequence -> images[sequence]);
         long hiddenBytes =
                 (long) rowsToCapture(rows)
@@ -263,6 +272,20 @@ public final class LlamaStage implements Stage {
         for (int row = 0; row < rows.count(); row++) {
             rows.forEachSequence(row, sequence -> grow(sequence, 1));
         }
+        if (mtp != null) {
+            mtp.afterBatch(rows);
+        }
+    }
+
+    @Override
+    public boolean hasMtp() {
+        return mtp != null && mtp.isActive();
+    }
+
+    @Override
+    public MtpDrafts predict(int row, int token, int count) {
+        requireOwner();
+        return mtp == null ? MtpDrafts.NONE : mtp.predict(row, token, count);
     }
 
     private void grow(int sequence, int positions) {
@@ -465,6 +488,9 @@ public final class LlamaStage implements Stage {
     private void setLength(int sequence, int length) {
         lengths[sequence] = length;
         images[sequence] = images[sequence].within(length);
+        if (mtp != null) {
+            mtp.truncate(sequence, length);
+        }
     }
 
     /** True if the first {@code end} positions of a sequence can be copied without the others. */
@@ -522,6 +548,9 @@ public final class LlamaStage implements Stage {
             } else {
                 library.abi().copyAll(context, from, to);
             }
+            if (mtp != null) {
+                mtp.branch(from, to, shared, end);
+            }
             grow(to, end - shared);
         }
     }
@@ -557,6 +586,9 @@ public final class LlamaStage implements Stage {
             offloaded.close();
             return null;
         }
+        if (mtp != null && mtp.savedBytes(sequence) <= maxBytes - bytes) {
+            offloaded.saveMtp(mtp, sequence);
+        }
         return offloaded;
     }
 
@@ -574,6 +606,10 @@ public final class LlamaStage implements Stage {
         }
         lengths[sequence] = offloaded.positions();
         images[sequence] = offloaded.images();
+        MtpDrafter.Saved saved = offloaded.mtp();
+        if (mtp != null && saved != null) {
+            mtp.restore(saved, sequence);
+        }
         return true;
     }
 
@@ -651,6 +687,9 @@ public final class LlamaStage implements Stage {
         requireOwner();
         if (checkpoints != null) {
             checkpoints.close();
+        }
+        if (mtp != null) {
+            mtp.close();
         }
         library.contexts().free(context);
         arena.close();

@@ -1,6 +1,5 @@
 package coop.sahkar.worker.store;
 
-import coop.sahkar.worker.gguf.Projector;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
@@ -9,6 +8,7 @@ import coop.sahkar.worker.gguf.GgufTensor;
 import coop.sahkar.worker.gguf.KeyValueSection;
 import coop.sahkar.worker.gguf.Metadata;
 import coop.sahkar.worker.gguf.ModelManifest;
+import coop.sahkar.worker.gguf.Projector;
 import coop.sahkar.worker.gguf.ShardPlan;
 import coop.sahkar.worker.gguf.ShardTensor;
 import coop.sahkar.worker.gguf.TensorEntry;
@@ -64,14 +64,7 @@ public final class ShardStore {
         this.transport = transport;
     }
 
-    /**
-     * Downloads whatever is missing of a shard and pins it on disk. Blocks until it is complete.
-     *
-     * @param manifest a validated manifest
-     * @param sources the addresses to download from
-     * @throws StoreException if the download fails; a retry resumes it
-     * @throws java.util.concurrent.CancellationException if cancelled
-     */
+    /** Obtains a shard that needs no multi-token prediction block. */
     public StoredFile obtain(
             ModelManifest manifest,
             Span span,
@@ -79,13 +72,39 @@ public final class ShardStore {
             FetchProgress progress,
             Cancellation cancellation)
             throws StoreException, InterruptedException {
+        return obtain(manifest, span, false, sources, progress, cancellation);
+    }
+
+    /**
+     * Downloads whatever is missing of a shard and pins it on disk. Blocks until it is complete.
+     *
+     * @param manifest a validated manifest
+     * @param mtp whether a tail gets the model's multi-token prediction block. A shard on disk
+     *     stays as it is, with or without: it may be in use, or the only copy.
+     * @param sources the addresses to download from
+     * @throws StoreException if the download fails; a retry resumes it
+     * @throws java.util.concurrent.CancellationException if cancelled
+     */
+    public StoredFile obtain(
+            ModelManifest manifest,
+            Span span,
+            boolean mtp,
+            List<String> sources,
+            FetchProgress progress,
+            Cancellation cancellation)
+            throws StoreException, InterruptedException {
         try (PieceFetcher fetcher = fetcher(manifest, sources, manifest.partBytes())) {
-            ShardPlan plan =
+            Metadata keyValues =
                     manifest.needsTokenizer(span)
-                            ? planWithTokenizer(manifest, span, fetcher, cancellation)
-                            : ShardPlan.of(manifest, span, manifest.metadata());
+                            ? fetchKeyValues(manifest, fetcher, cancellation)
+                            : manifest.metadata();
+            List<ShardLayout> layouts = new ArrayList<>();
+            layouts.add(layout(ShardPlan.of(manifest, span, keyValues, mtp)));
+            if (ShardPlan.canHaveMtp(manifest, span)) {
+                layouts.add(layout(ShardPlan.of(manifest, span, keyValues, !mtp)));
+            }
             StoredKey key = StoredKey.shard(manifest.id(), span);
-            return store.obtain(key, layout(plan), fetcher, progress, cancellation);
+            return store.obtainAny(key, layouts, fetcher, progress, cancellation);
         } catch (GgufException e) {
             throw new StoreException(String.valueOf(e.getMessage()), e);
         }
@@ -138,16 +157,16 @@ public final class ShardStore {
                 piece.bytes(), List.of(), List.of(new ShardLayout.PlacedPiece(piece, 0)));
     }
 
-    /** Plans a shard that needs the tokenizer's key-value pairs, which are not in the manifest. */
-    private ShardPlan planWithTokenizer(
-            ModelManifest manifest, Span span, PieceFetcher fetcher, Cancellation cancellation)
+    /** Returns all key-value pairs, with the tokenizer's, which are not in the manifest. */
+    private Metadata fetchKeyValues(
+            ModelManifest manifest, PieceFetcher fetcher, Cancellation cancellation)
             throws StoreException, GgufException, InterruptedException {
         ShardLayout layout = layout(keyValues(manifest));
         StoredKey key = StoredKey.keyValues(manifest.id());
         try (StoredFile stored =
                 store.obtain(key, layout, fetcher, FetchProgress.NONE, cancellation)) {
             String description = "the key-value section of " + manifest.shortId();
-            return ShardPlan.of(manifest, span, Metadata.map(stored.path(), description));
+            return Metadata.map(stored.path(), description);
         } catch (GgufException e) {
             throw e;
         } catch (IOException e) {

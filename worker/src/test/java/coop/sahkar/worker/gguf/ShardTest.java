@@ -167,7 +167,7 @@ class ShardTest {
             for (Span span : spans) {
                 ShardPlan plan = ShardPlan.of(manifest, span, file.metadata());
                 assertThat(plan.sourceTensors().stream().mapToLong(TensorEntry::bytes).sum())
-                        .isEqualTo(sizes.footprint().weightBytes(span));
+                        .isEqualTo(sizes.footprint().withoutMtp().weightBytes(span));
                 long zeros =
                         plan.tensors().stream()
                                 .filter(ShardTensor.Zero.class::isInstance)

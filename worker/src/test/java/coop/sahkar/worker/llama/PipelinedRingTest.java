@@ -13,6 +13,7 @@ import coop.sahkar.worker.engine.RecordingSink;
 import coop.sahkar.worker.engine.SteppedEngine;
 import coop.sahkar.worker.engine.batch.BatchPolicy;
 import coop.sahkar.worker.gguf.Architecture;
+import coop.sahkar.worker.gguf.EditedModel;
 import coop.sahkar.worker.gguf.GgufFile;
 import coop.sahkar.worker.gguf.ManifestBuilder;
 import coop.sahkar.worker.gguf.ModelManifest;
@@ -30,6 +31,9 @@ import coop.sahkar.worker.stage.LoadedStage;
 import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.StageMessage;
 import coop.sahkar.worker.stage.Vocabulary;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.ByteOrder;
 import java.nio.file.Path;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -37,17 +41,21 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Random;
 import java.util.concurrent.TimeUnit;
+import java.util.function.IntToDoubleFunction;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Assumptions;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** Pipelined drafts through real shards, in an order that is the same in every run. */
 class PipelinedRingTest {
     private static final int TOKENS = 60;
+    private static final int EMBEDDING_SCALE = 20;
     private static final int[] PROMPT = IntStream.range(0, 20).map(TestModels::token).toArray();
     private static final long BATCH_NANOS = TimeUnit.MILLISECONDS.toNanos(10);
     private static final long DELAY_NANOS = TimeUnit.MILLISECONDS.toNanos(60);
@@ -60,6 +68,13 @@ class PipelinedRingTest {
     private final ArrayDeque<InFlight> network = new ArrayDeque<>();
     private long nowNanos = 1;
     private int draftFrames;
+    private Sampling sampling =
+            Sampling.builder()
+                    .repetitionPenalty(1.3f)
+                    .presencePenalty(0.5f)
+                    .grammar("root ::= [a-z ]{200}")
+                    .grammarFrom(PROMPT.length)
+                    .build();
 
     private record InFlight(long dueNanos, RouteStage to, StageMessage message) {}
 
@@ -86,7 +101,7 @@ class PipelinedRingTest {
                 TestModels.preferred().hasFlashAttention(), "needs llama.cpp v0.5 or later");
         Path model = folder.resolve("model.gguf");
         RandomModel.small(architecture, TensorType.F32, 1).write(model, ProgressListener.NONE);
-        load(model);
+        load(model, false);
         List<Integer> plain = generate(1, new Drafter(PROMPT, new int[0], true)).tokens;
         int[] prediction =
                 IntStream.range(0, plain.size())
@@ -100,19 +115,80 @@ class PipelinedRingTest {
         assertThat(Objects.requireNonNull(drafted.end).draftsAccepted()).isGreaterThan(TOKENS / 2);
     }
 
-    private void load(Path model) throws Exception {
+    @ParameterizedTest
+    @CsvSource({"QWEN35, 0", "QWEN35, 0.5", "GLM4MOE, 0", "GLM4MOE, 0.5"})
+    void multiTokenPredictionChangesNoToken(Architecture architecture, float temperature)
+            throws Exception {
+        Assumptions.assumeTrue(TestModels.preferred().hasMtp(), "needs llama.cpp v0.9 or later");
+        // The penalty prevents repetitions, from which prompt lookup would draft.
+        sampling = Sampling.builder().temperature(temperature).seed(1).presencePenalty(2).build();
+        Path model = writePredictableModel(architecture);
+        load(model, false);
+        RecordingSink plain = generate(1, new Drafter(PROMPT, new int[0], false));
+        route.clear();
+        engines.clear();
+        network.clear();
+        load(model, true);
+
+        RecordingSink drafted = generate(2, new Drafter(PROMPT, new int[0], false));
+
+        assertThat(drafted.tokens).hasSize(TOKENS).isEqualTo(plain.tokens);
+        assertThat(Objects.requireNonNull(drafted.end).draftsAccepted())
+                .isGreaterThan(Objects.requireNonNull(plain.end).draftsAccepted() + TOKENS / 6);
+    }
+
+    /**
+     * Writes a model whose embeddings outweigh what its layers add, and whose MTP block passes a
+     * token's embedding on. The block then often predicts what the model does.
+     */
+    private Path writePredictableModel(Architecture architecture) throws IOException {
+        RandomModel shape =
+                RandomModel.small(architecture, TensorType.F32, 1)
+                        .withBlocks(Math.max(4, 2 * architecture.grain()));
+        Path random = folder.resolve("random.gguf");
+        shape.write(random, ProgressListener.NONE);
+        int width = shape.width();
+        Random weights = new Random(1);
+        byte[] embedding =
+                floats(width * shape.vocabulary(), _ -> EMBEDDING_SCALE * weights.nextGaussian());
+        byte[] projection =
+                floats(
+                        2 * width * width,
+                        i -> i % (2 * width) == i / (2 * width) ? EMBEDDING_SCALE : 0);
+        return new EditedModel(random)
+                .put(
+                        "token_embd.weight",
+                        TensorType.F32,
+                        List.of((long) width, (long) shape.vocabulary()),
+                        embedding)
+                .put(
+                        "blk.%d.nextn.eh_proj.weight".formatted(shape.blocks()),
+                        TensorType.F32,
+                        List.of(2L * width, (long) width),
+                        projection)
+                .write(folder.resolve("model.gguf"));
+    }
+
+    private static byte[] floats(int count, IntToDoubleFunction value) {
+        ByteBuffer bytes = ByteBuffer.allocate(count * Float.BYTES).order(ByteOrder.LITTLE_ENDIAN);
+        IntStream.range(0, count).forEach(i -> bytes.putFloat((float) value.applyAsDouble(i)));
+        return bytes.array();
+    }
+
+    private void load(Path model, boolean mtp) throws Exception {
         try (GgufFile file = GgufFile.open(model)) {
             ModelManifest manifest =
                     ManifestBuilder.build(file, "random", 1, ProgressListener.NONE);
             int cut = manifest.granularity();
             for (Span span : List.of(new Span(0, cut), new Span(cut, manifest.blockCount()))) {
-                Path path = folder.resolve(span.first() + ".gguf");
+                Path path = folder.resolve(opened.size() + ".gguf");
                 ShardAssembler.assemble(
-                        ShardPlan.of(manifest, span, file.metadata()),
+                        ShardPlan.of(manifest, span, file.metadata(), mtp),
                         TensorSource.of(file),
                         path,
                         ProgressListener.NONE);
-                LlamaModel shard = LlamaModel.load(TestModels.preferred(), path, 0);
+                LlamaModel shard =
+                        LlamaModel.load(TestModels.preferred(), path, WeightPlacement.CPU, mtp);
                 LlamaStage stage =
                         shard.openStage(
                                 span, manifest.blockCount(), TestModels.options(512, 4, 64));
@@ -147,13 +223,6 @@ class PipelinedRingTest {
                         100,
                         Long.MAX_VALUE,
                         1);
-        Sampling sampling =
-                Sampling.builder()
-                        .repetitionPenalty(1.3f)
-                        .presencePenalty(0.5f)
-                        .grammar("root ::= [a-z ]{200}")
-                        .grammarFrom(PROMPT.length)
-                        .build();
         RecordingSink sink = new RecordingSink();
         engines.values()
                 .iterator()

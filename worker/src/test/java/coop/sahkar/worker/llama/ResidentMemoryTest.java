@@ -139,7 +139,7 @@ class ResidentMemoryTest {
                             cuts.span(cuts.units() / 2, cuts.units()))) {
                 Path shard = folder.resolve("shard.gguf");
                 ShardAssembler.assemble(
-                        ShardPlan.of(manifest, span, file.metadata()),
+                        ShardPlan.of(manifest, span, file.metadata(), true),
                         TensorSource.of(file),
                         shard,
                         ProgressListener.NONE);
@@ -220,7 +220,7 @@ class ResidentMemoryTest {
                 LlamaLibrary library, Path file, Span span, int layers, StageOptions options)
                 throws StageException {
             try (Arena arena = Arena.ofConfined();
-                    LlamaModel model = LlamaModel.load(library, file, 0);
+                    LlamaModel model = LlamaModel.load(library, file, WeightPlacement.CPU, true);
                     LlamaStage stage = model.openStage(span, layers, options)) {
                 BatchInput rows = new BatchInput(arena, options.maxRows(), stage.shape().width());
                 SplittableRandom random = new SplittableRandom(1);
@@ -231,6 +231,7 @@ class ResidentMemoryTest {
                     rows.add(TestModels.token(position), position, 0, true);
                 }
                 stage.compute(rows);
+                stage.predict(options.maxRows() - 1, 0, 1);
             }
         }
 

@@ -40,7 +40,11 @@ public final class AssignmentAdapter {
             ShardKey key = new ShardKey(shard.getModelId(), Wire.fromWire(shard.getSpan()));
             shards.add(
                     new DesiredShard(
-                            key, cells, limitSources(shard.getSourcesList()), draft(shard)));
+                            key,
+                            cells,
+                            limitSources(shard.getSourcesList()),
+                            draft(shard),
+                            shard.getMtp()));
         }
         return new DesiredState(wire.getGeneration(), shards);
     }

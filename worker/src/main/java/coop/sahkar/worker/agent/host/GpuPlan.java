@@ -52,7 +52,9 @@ record GpuPlan(WeightPlacement weights, int rows, long gpuBytes, long hostBytes)
     /**
      * A shard that is to be placed.
      *
-     * @param expertBytes for each layer of the span, the part of its weights that is routed experts
+     * @param expertBytes for each layer in the shard's file, the part of its weights that is routed
+     *     experts; llama.cpp counts a multi-token prediction block as the last layer, even if it
+     *     skips it
      * @param computesLogits whether llama.cpp reads the shard's output matrix
      */
     record Shard(
@@ -101,7 +103,7 @@ record GpuPlan(WeightPlacement weights, int rows, long gpuBytes, long hostBytes)
                                                 (long) (Math.max(1, budget.bytes()) * scale)))
                                 .toList();
                 Optional<GpuPlan> plan =
-                        plan(larger, Math.min(span.length(), layers), 0, wideRows());
+                        plan(larger, Math.min(fileLayers(), layers), 0, wideRows());
                 if (plan.isPresent()) {
                     return plan.get();
                 }
@@ -116,10 +118,14 @@ record GpuPlan(WeightPlacement weights, int rows, long gpuBytes, long hostBytes)
             return fits ? ModelFootprint.GPU_ROWS : model.batchRows();
         }
 
+        private int fileLayers() {
+            return expertBytes.size();
+        }
+
         private GpuPlan fitWeights(List<Budget> cards, int rows) {
-            int maxExpertLayers = expertBytes.max() > 0 ? span.length() : 0;
-            for (int layers = span.length(); layers > 0; layers--) {
-                int from = layers == span.length() ? 0 : maxExpertLayers;
+            int maxExpertLayers = expertBytes.max() > 0 ? fileLayers() : 0;
+            for (int layers = fileLayers(); layers > 0; layers--) {
+                int from = layers == fileLayers() ? 0 : maxExpertLayers;
                 for (int expertLayers = from; expertLayers <= maxExpertLayers; expertLayers++) {
                     Optional<GpuPlan> plan = plan(cards, layers, expertLayers, rows);
                     if (plan.isPresent()) {
@@ -132,16 +138,23 @@ record GpuPlan(WeightPlacement weights, int rows, long gpuBytes, long hostBytes)
 
         /** Returns the size on a GPU of each of the last layers, with its cache. */
         private long[] layerBytes(int layers, int hostExpertLayers) {
-            return IntStream.range(span.length() - layers, span.length())
+            return IntStream.range(fileLayers() - layers, fileLayers())
                     .mapToLong(index -> {
-                        Span layer = new Span(span.first() + index, span.first() + index + 1);
-                        return model.blockBytes().sum(layer)
-                                + model.cacheBytes(layer, kvCells, mode)
-                                - (index < hostExpertLayers
+                        long onHost =
+                                index < hostExpertLayers
                                         ? expertBytes.sum(new Span(index, index + 1))
-                                        : 0);
+                                        : 0;
+                        return Math.max(0, wholeLayerBytes(index) - onHost);
                     })
                     .toArray();
+        }
+
+        private long wholeLayerBytes(int index) {
+            if (index == span.length()) {
+                return model.profile().mtp().blockBytes() + model.mtpCacheBytes(kvCells, mode);
+            }
+            Span layer = new Span(span.first() + index, span.first() + index + 1);
+            return model.blockBytes().sum(layer) + model.cacheBytes(layer, kvCells, mode);
         }
 
         /**
@@ -177,10 +190,11 @@ record GpuPlan(WeightPlacement weights, int rows, long gpuBytes, long hostBytes)
             boolean outputOnGpu = computesLogits && (tail || span.isHead());
             long outputBytes = outputOnGpu ? outputBytes(tail) : 0;
             long computeBytes =
-                    model.computeBytes(
-                            outputOnGpu ? new Span(span.first(), model.blockCount()) : span,
-                            kvCells,
-                            rows);
+                    (tail ? model : model.withoutMtp())
+                            .computeBytes(
+                                    outputOnGpu ? new Span(span.first(), model.blockCount()) : span,
+                                    kvCells,
+                                    rows);
             // Logits are computed on the GPU only; the host's other buffers remain.
             long hostLogits =
                     tail
@@ -221,17 +235,25 @@ record GpuPlan(WeightPlacement weights, int rows, long gpuBytes, long hostBytes)
 
         /** False if that matrix is also the shard's embedding, of which the host keeps a copy. */
         private boolean hasOwnOutput(boolean tail) {
-            return (tail && span.isHead()) ? !model.tied() : model.profile().placeholderBytes() > 0;
+            return (tail && span.isHead())
+                    ? !model.tied()
+                    : model.profile().placeholderBytes() > 0
+                            || (model.hasMtp(span) && model.profile().mtp().needsEmbedding());
         }
     }
 
-    /** Reads the size of each layer's routed experts from a shard's file. */
+    /**
+     * Reads the size of each layer's routed experts from a shard's file; an MTP block adds a layer.
+     */
     static LayerBytes expertBytes(Path shard, int layers) throws IOException {
         List<Long> bytes = new ArrayList<>(Collections.nCopies(layers, 0L));
         try (GgufFile file = GgufFile.open(shard)) {
             for (GgufTensor tensor : file.tensors()) {
-                int layer = ModelFootprint.blockIndex(tensor.name()).orElse(layers);
-                if (layer < layers && EXPERTS.matcher(tensor.name()).find()) {
+                int layer = ModelFootprint.blockIndex(tensor.name()).orElse(-1);
+                if (layer == layers && bytes.size() == layers) {
+                    bytes.add(0L);
+                }
+                if (layer >= 0 && layer <= layers && EXPERTS.matcher(tensor.name()).find()) {
                     bytes.set(layer, bytes.get(layer) + tensor.bytes());
                 }
             }

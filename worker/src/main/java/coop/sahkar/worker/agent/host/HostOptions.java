@@ -1,12 +1,12 @@
 package coop.sahkar.worker.agent.host;
 
-import java.util.Optional;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.worker.agent.config.Backoff;
 import coop.sahkar.worker.draft.DraftModel;
 import coop.sahkar.worker.llama.StageOptions;
+import java.util.Optional;
 import java.util.function.LongSupplier;
 
 /**
@@ -17,6 +17,7 @@ import java.util.function.LongSupplier;
  * @param threads compute threads per stage
  * @param maxSequences maximum number of sessions per stage
  * @param flashAttention whether llama.cpp has flash attention and an 8-bit KV cache
+ * @param mtp whether llama.cpp can compute a multi-token prediction block
  * @param imageProblem why llama.cpp cannot encode images, with the remedy; empty if it can
  * @param drainMillis how long sessions may keep running on an unassigned shard
  * @param retry backoff before a failed shard is retried
@@ -27,13 +28,23 @@ public record HostOptions(
         int threads,
         int maxSequences,
         boolean flashAttention,
+        boolean mtp,
         Optional<String> imageProblem,
         long drainMillis,
         Backoff retry) {
     /** Creates options for a machine without GPUs. */
     public HostOptions(
             long lentBytes, int threads, int maxSequences, long drainMillis, Backoff retry) {
-        this(lentBytes, () -> 0, threads, maxSequences, true, Optional.empty(), drainMillis, retry);
+        this(
+                lentBytes,
+                () -> 0,
+                threads,
+                maxSequences,
+                true,
+                true,
+                Optional.empty(),
+                drainMillis,
+                retry);
     }
 
     /** Returns the total lent memory, host and GPU. */

@@ -1,9 +1,5 @@
 package coop.sahkar.worker.agent.host;
 
-import coop.sahkar.worker.stage.ImageEncoder;
-import coop.sahkar.worker.llama.LlamaProjector;
-import org.jspecify.annotations.Nullable;
-import java.util.Optional;
 import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.ModelFootprint;
@@ -14,8 +10,10 @@ import coop.sahkar.worker.llama.Gpu;
 import coop.sahkar.worker.llama.LlamaEncoder;
 import coop.sahkar.worker.llama.LlamaLibrary;
 import coop.sahkar.worker.llama.LlamaModel;
+import coop.sahkar.worker.llama.LlamaProjector;
 import coop.sahkar.worker.llama.LlamaStage;
 import coop.sahkar.worker.llama.StageOptions;
+import coop.sahkar.worker.stage.ImageEncoder;
 import coop.sahkar.worker.stage.LoadedStage;
 import coop.sahkar.worker.stage.StageException;
 import coop.sahkar.worker.stage.StageLostException;
@@ -23,6 +21,8 @@ import java.nio.file.Path;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.List;
+import java.util.Optional;
+import org.jspecify.annotations.Nullable;
 
 /** Loads shards with llama.cpp. */
 public final class LlamaLoader implements StageLoader {
@@ -119,10 +119,11 @@ public final class LlamaLoader implements StageLoader {
             Path file, Span span, ModelFootprint footprint, StageOptions options, Opener<T> opener)
             throws StageException {
         GpuPlan allocation = gpus.allocate(file, span, footprint, options);
+        boolean mtp = footprint.hasMtp(span);
         if (allocation.weights().gpuLayers() > 0) {
             gpus.writeCrashMarker();
             try {
-                return load(file, allocation, opener);
+                return load(file, allocation, mtp, opener);
             } catch (StageException | StageLostException e) {
                 gpus.disable(String.valueOf(e.getMessage()));
             } finally {
@@ -130,13 +131,14 @@ public final class LlamaLoader implements StageLoader {
             }
             allocation = gpus.allocate(file, span, footprint, options);
         }
-        return load(file, allocation, opener);
+        return load(file, allocation, mtp, opener);
     }
 
-    private <T> T load(Path file, GpuPlan allocation, Opener<T> opener) throws StageException {
+    private <T> T load(Path file, GpuPlan allocation, boolean mtp, Opener<T> opener)
+            throws StageException {
         Deque<Runnable> undo = new ArrayDeque<>(List.of(() -> gpus.release(allocation)));
         try {
-            LlamaModel model = LlamaModel.load(library, file, allocation.weights());
+            LlamaModel model = LlamaModel.load(library, file, allocation.weights(), mtp);
             undo.push(model::close);
             T opened = opener.open(model, allocation);
             undo.clear();

@@ -1,6 +1,5 @@
 package coop.sahkar.worker.agent.host;
 
-import coop.sahkar.proto.memory.ProjectorProfile;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.ModelFootprint;
@@ -98,7 +97,9 @@ public final class ShardFetcher {
             HostedShard shard, FetchListener listener, BiConsumer<HostedShard, String> onFailure) {
         try {
             ModelManifest manifest = manifests.get(shard.key().modelId());
-            ModelFootprint footprint = ModelSizes.of(manifest).footprint();
+            boolean mtp = shard.spec.mtp() && options.mtp();
+            ModelFootprint full = ModelSizes.of(manifest).footprint();
+            ModelFootprint footprint = mtp ? full : full.withoutMtp();
             KvMode mode = options.kvMode(footprint, shard.key().span(), shard.spec.kvCells());
             long neededBytes =
                     footprint.memoryBytes(shard.key().span(), shard.spec.kvCells(), mode);
@@ -121,6 +122,7 @@ public final class ShardFetcher {
                     obtain(
                             manifest,
                             shard.key().span(),
+                            mtp,
                             shard.spec.sources(),
                             progress,
                             shard.cancellation);
@@ -204,10 +206,9 @@ public final class ShardFetcher {
         try {
             ModelManifest manifest = manifests.get(spec.modelId());
             Span all = new Span(0, manifest.blockCount());
-            ModelFootprint footprint =
-                    ModelSizes.of(manifest).footprint().withProjector(ProjectorProfile.NONE);
+            ModelFootprint footprint = ModelSizes.of(manifest).footprint().asDraft();
             StoredFile stored =
-                    obtain(manifest, all, spec.sources(), FetchProgress.NONE, cancellation);
+                    obtain(manifest, all, false, spec.sources(), FetchProgress.NONE, cancellation);
             return new FetchedDraft(
                     stored, footprint, options.flashAttention() ? KvMode.F16 : KvMode.LEGACY);
         } catch (GgufException e) {
@@ -218,12 +219,13 @@ public final class ShardFetcher {
     private StoredFile obtain(
             ModelManifest manifest,
             Span span,
+            boolean mtp,
             List<String> sourceAddresses,
             FetchProgress progress,
             Cancellation cancellation)
             throws StoreException, InterruptedException {
         try (TunneledSources sources = sourceConnector.apply(sourceAddresses)) {
-            return store.obtain(manifest, span, sources.addresses(), progress, cancellation);
+            return store.obtain(manifest, span, mtp, sources.addresses(), progress, cancellation);
         }
     }
 }

@@ -11,15 +11,20 @@ import org.jspecify.annotations.Nullable;
  * @param kvCells KV cache size, in tokens
  * @param sources addresses to download it from
  * @param draft the draft model for a head; null for none
+ * @param mtp whether the placement has counted the multi-token prediction block of a tail
  */
 public record DesiredShard(
-        ShardKey key, int kvCells, List<String> sources, @Nullable DesiredDraft draft) {
+        ShardKey key,
+        int kvCells,
+        List<String> sources,
+        @Nullable DesiredDraft draft,
+        boolean mtp) {
     public DesiredShard {
         sources = List.copyOf(sources);
     }
 
     /** Creates an assignment without a draft model. */
     public DesiredShard(ShardKey key, int kvCells, List<String> sources) {
-        this(key, kvCells, sources, null);
+        this(key, kvCells, sources, null, false);
     }
 }

@@ -39,7 +39,7 @@ public final class SessionKv {
 
     /** Returns the memory used outside the KV cache, checkpoints included. */
     public long offloadedBytes() {
-        return (offloaded == null ? 0 : offloaded.bytes()) + checkpoints.bytes();
+        return (offloaded == null ? 0 : offloaded.memoryBytes()) + checkpoints.bytes();
     }
 
     /**

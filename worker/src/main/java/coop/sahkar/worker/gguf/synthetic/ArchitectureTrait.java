@@ -139,7 +139,7 @@ enum ArchitectureTrait {
             case GRANITEHYBRID -> EnumSet.of(MAMBA, LOGIT_SCALE, SCALED);
             case NEMOTRON_H ->
                     EnumSet.of(MAMBA, SINGLE_SUBLAYER, UNGATED, NO_FEED_FORWARD_NORM, LAYER_NORMS);
-            case QWEN35 -> EnumSet.of(DELTA_NET, HEAD_NORMS, POST_ATTENTION_NORM);
+            case QWEN35 -> EnumSet.of(DELTA_NET, HEAD_NORMS, POST_ATTENTION_NORM, MTP);
             default -> {
                 Set<ArchitectureTrait> traits = ofMoe(architecture);
                 traits.add(EXPERTS_ONLY);
@@ -166,7 +166,7 @@ enum ArchitectureTrait {
             case QWEN35MOE, QWEN3NEXT -> {
                 Set<ArchitectureTrait> traits =
                         EnumSet.of(DELTA_NET, HEAD_NORMS, POST_ATTENTION_NORM);
-                traits.addAll(EnumSet.of(EXPERT_LENGTH, SHARED_EXPERT, GATED_SHARED_EXPERT));
+                traits.addAll(EnumSet.of(EXPERT_LENGTH, SHARED_EXPERT, GATED_SHARED_EXPERT, MTP));
                 yield traits;
             }
             case LFM2MOE -> {
@@ -185,7 +185,9 @@ enum ArchitectureTrait {
             case LLAMA4 -> EnumSet.of(EXPERT_LENGTH, SHARED_EXPERT);
             case GRANITEMOE -> EnumSet.of(LOGIT_SCALE, SCALED);
             case ERNIE4_5_MOE -> EnumSet.of(EXPERT_LENGTH, SHARED_EXPERT, LEADING_DENSE);
-            case DEEPSEEK2, MISTRAL4 ->
+            case DEEPSEEK2 ->
+                    EnumSet.of(EXPERT_LENGTH, SHARED_EXPERT, LEADING_DENSE, LATENT_ATTENTION, MTP);
+            case MISTRAL4 ->
                     EnumSet.of(EXPERT_LENGTH, SHARED_EXPERT, LEADING_DENSE, LATENT_ATTENTION);
             case BAILINGMOE2 -> {
                 Set<ArchitectureTrait> traits =

@@ -248,7 +248,8 @@ final class RandomArchitecture {
             boolean dense =
                     (architecture == Architecture.LLAMA4 && block % MOE_STEP == 0)
                             || (has(ArchitectureTrait.LEADING_DENSE)
-                                    && block < LEADING_DENSE_BLOCKS);
+                                    && block < LEADING_DENSE_BLOCKS)
+                            || isMimoMtpBlock(block);
             if (has(ArchitectureTrait.SINGLE_SUBLAYER)
                     && !recurrentBlocks.isFeedForwardOnly(block)) {
                 continue;
@@ -297,7 +298,7 @@ final class RandomArchitecture {
             if (has(ArchitectureTrait.LATENT_ATTENTION)) {
                 latentAttention(prefix);
             } else if (!has(ArchitectureTrait.COMPRESSED_ATTENTION)) {
-                attention(prefix, headLength(block), headFactor(block));
+                attention(prefix, block);
             }
             sparseAttention.addTensors(prefix, block);
         }
@@ -353,6 +354,11 @@ final class RandomArchitecture {
         matrix(prefix + "laurel_l.weight", width, LAUREL_RANK);
         matrix(prefix + "laurel_r.weight", LAUREL_RANK, width);
         norm(prefix + "laurel_post_norm", width);
+    }
+
+    /** mimo2's MTP block has no experts, and one matrix for queries, keys and values. */
+    private boolean isMimoMtpBlock(int block) {
+        return architecture == Architecture.MIMO2 && block >= model.blocks();
     }
 
     private int totalBlocks() {
@@ -415,14 +421,16 @@ final class RandomArchitecture {
         matrix(prefix + "attn_output.weight", heads * length, model.width());
     }
 
-    private void attention(String prefix, int headLength, int headFactor) {
+    private void attention(String prefix, int block) {
+        int headLength = headLength(block);
+        int headFactor = headFactor(block);
         int heads = headFactor * model.heads();
         int queries = heads * headLength;
         int keys = headFactor * model.kvHeads() * headLength;
         if (!has(ArchitectureTrait.NO_ATTENTION_NORM)) {
             norm(prefix + "attn_norm", model.width());
         }
-        if (has(ArchitectureTrait.FUSED_QKV)) {
+        if (has(ArchitectureTrait.FUSED_QKV) || isMimoMtpBlock(block)) {
             projection(prefix + "attn_qkv", queries + 2 * keys);
         } else {
             int gate = has(ArchitectureTrait.DELTA_NET) ? queries : 0;

@@ -209,6 +209,40 @@ public final class TensorStore implements TensorCatalog {
         }
     }
 
+    /**
+     * Obtains a file in the layout that it has on disk, if that is one of these; else in the first.
+     */
+    public StoredFile obtainAny(
+            StoredKey key,
+            List<ShardLayout> layouts,
+            PieceFetcher fetcher,
+            FetchProgress progress,
+            Cancellation cancellation)
+            throws StoreException, InterruptedException {
+        ReentrantLock lock = locks.computeIfAbsent(key, _ -> new ReentrantLock());
+        lock.lockInterruptibly();
+        try {
+            ShardLayout layout =
+                    layouts.stream()
+                            .skip(1)
+                            .filter(other -> isStored(key, other))
+                            .findFirst()
+                            .orElse(layouts.getFirst());
+            return obtain(key, layout, fetcher, progress, cancellation);
+        } finally {
+            lock.unlock();
+        }
+    }
+
+    private boolean isStored(StoredKey key, ShardLayout layout) {
+        try {
+            PieceIndex stored = readIndexIfComplete(paths(key));
+            return stored != null && stored.encode().equals(PieceIndex.of(layout).encode());
+        } catch (IOException e) {
+            return false;
+        }
+    }
+
     private void reserve(StoredKey key, long bytes) throws StoreException {
         StoreIndex.Reservation reservation = index.reserve(key, bytes);
         for (StoredKey evicted : reservation.evicted()) {

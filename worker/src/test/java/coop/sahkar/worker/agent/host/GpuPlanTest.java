@@ -8,6 +8,7 @@ import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.LayerBytes;
 import coop.sahkar.proto.memory.ModelFootprint;
+import coop.sahkar.proto.memory.MtpProfile;
 import coop.sahkar.worker.agent.config.GpuOffload;
 import coop.sahkar.worker.llama.Gpu;
 import coop.sahkar.worker.llama.WeightPlacement;
@@ -51,6 +52,39 @@ class GpuPlanTest {
         assertThat(withoutShares(plan.weights()))
                 .isEqualTo(new WeightPlacement(LAYERS + 1, 0, true));
         assertThat(plan.rows()).isEqualTo(512);
+    }
+
+    @Test
+    void anMtpBlockIsOneMoreLayerEvenIfItIsSkipped() {
+        MtpProfile block = new MtpProfile(450 * MB, true, 2048);
+        ModelFootprint model =
+                new ModelFootprint(
+                        MODEL.blockBytes(),
+                        600 * MB,
+                        600 * MB,
+                        false,
+                        0,
+                        0,
+                        MODEL.buffers(),
+                        MODEL.profile().withMtp(block));
+        LayerBytes experts = LayerBytes.uniform(LAYERS + 1, 0);
+        GpuPlan plain = shard(WHOLE, 0).fit(cards(AMPLE), AMPLE);
+
+        GpuPlan loaded =
+                new GpuPlan.Shard(model, WHOLE, CELLS, KvMode.F16, experts, true)
+                        .fit(cards(AMPLE), AMPLE);
+        GpuPlan skipped =
+                new GpuPlan.Shard(MODEL, WHOLE, CELLS, KvMode.F16, experts, true)
+                        .fit(cards(AMPLE), AMPLE);
+
+        assertThat(List.of(loaded, skipped))
+                .allMatch(plan -> plan.weights().gpuLayers() == LAYERS + 2);
+        assertThat(skipped.gpuBytes()).isEqualTo(plain.gpuBytes());
+        assertThat(loaded.gpuBytes() - plain.gpuBytes())
+                .isEqualTo(
+                        block.blockBytes()
+                                + model.mtpCacheBytes(CELLS, KvMode.F16)
+                                + MODEL.computeBytes(WHOLE, CELLS, loaded.rows()));
     }
 
     @Test

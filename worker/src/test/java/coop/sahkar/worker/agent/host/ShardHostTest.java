@@ -3,11 +3,9 @@ package coop.sahkar.worker.agent.host;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.worker.gguf.Projector;
-import coop.sahkar.proto.Sha256;
-import java.security.MessageDigest;
 import com.sun.net.httpserver.HttpServer;
 import coop.sahkar.proto.PoolClock;
+import coop.sahkar.proto.Sha256;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.ModelFootprint;
@@ -27,6 +25,7 @@ import coop.sahkar.worker.gguf.ManifestBuilder;
 import coop.sahkar.worker.gguf.ModelManifest;
 import coop.sahkar.worker.gguf.ModelSizes;
 import coop.sahkar.worker.gguf.ProgressListener;
+import coop.sahkar.worker.gguf.Projector;
 import coop.sahkar.worker.gguf.TensorType;
 import coop.sahkar.worker.gguf.synthetic.RandomModel;
 import coop.sahkar.worker.head.RouteProvider;
@@ -44,6 +43,7 @@ import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.security.MessageDigest;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
@@ -81,7 +81,7 @@ class ShardHostTest {
     @BeforeAll
     static void serveModel(@TempDir Path shared) throws Exception {
         Path path = shared.resolve("model.gguf");
-        RandomModel.small(Architecture.LLAMA, TensorType.Q8_0, 4)
+        RandomModel.small(Architecture.GLM4MOE, TensorType.Q8_0, 4)
                 .write(path, ProgressListener.NONE);
         try (GgufFile file = GgufFile.open(path)) {
             textModel = ManifestBuilder.build(file, "random", 2, ProgressListener.NONE);
@@ -197,13 +197,44 @@ class ShardHostTest {
         return new DesiredState(
                 desired.generation(),
                 desired.shards().stream()
-                        .map(shard -> new DesiredShard(shard.key(), CELLS, shard.sources(), draft))
+                        .map(shard ->
+                                new DesiredShard(shard.key(), CELLS, shard.sources(), draft, false))
                         .toList());
     }
 
     private void awaitPhases(ShardPhase... phases) {
         await().untilAsserted(() ->
                 assertThat(host.shards()).extracting(ShardStatus::phase).containsExactly(phases));
+    }
+
+    @Test
+    void aTailGetsTheMtpBlockOnlyIfItWasPlannedAndIsNotOnDiskWithout() throws IOException {
+        host.assign(want(1, key(4, 6)));
+        awaitPhases(ShardPhase.SERVING);
+        assertThat(lastShardHasMtp()).isFalse();
+        host.close();
+
+        host = host(1L << 30);
+        // Without sources, only the shard on disk can serve.
+        host.assign(
+                new DesiredState(
+                        2, List.of(new DesiredShard(key(4, 6), CELLS, List.of(), null, true))));
+        awaitPhases(ShardPhase.SERVING);
+        assertThat(lastShardHasMtp()).isFalse();
+        host.close();
+
+        host = host(1L << 30);
+        host.assign(
+                new DesiredState(
+                        3, List.of(new DesiredShard(key(5, 6), CELLS, sources(), null, true))));
+        awaitPhases(ShardPhase.SERVING);
+        assertThat(lastShardHasMtp()).isTrue();
+    }
+
+    private boolean lastShardHasMtp() throws IOException {
+        try (GgufFile shard = GgufFile.open(loader.loaded.getLast())) {
+            return shard.tensors().stream().anyMatch(tensor -> tensor.name().contains(".nextn."));
+        }
     }
 
     @Test
@@ -360,7 +391,7 @@ class ShardHostTest {
     @Test
     void aDraftModelIsEvictedForAShard() throws Exception {
         host.close();
-        ModelFootprint sizes = ModelSizes.of(manifest).footprint();
+        ModelFootprint sizes = ModelSizes.of(manifest).footprint().withoutMtp();
         long head = sizes.memoryBytes(new Span(0, 2), CELLS, KvMode.F16);
         long whole = sizes.memoryBytes(new Span(0, manifest.blockCount()), CELLS, KvMode.F16);
         host = host(head + whole);

@@ -1,0 +1,300 @@
+package coop.sahkar.worker.llama;
+
+import static java.lang.foreign.ValueLayout.JAVA_FLOAT;
+
+import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.Span;
+import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.MtpDrafts;
+import coop.sahkar.worker.stage.StageException;
+import coop.sahkar.worker.stage.StageShape;
+import java.lang.foreign.Arena;
+import java.lang.foreign.MemorySegment;
+import java.util.ArrayList;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Drafts tokens with the multi-token prediction (MTP) block of a tail. Owned by the stage's thread.
+ *
+ * <p>The block is one more layer, with a context and a KV cache of its own. Its row at position p
+ * takes token p and the trunk's hidden state at p - 1, and predicts token p + 1. To draft further,
+ * the block takes its own hidden state in place of the trunk's. Every batch and cache operation of
+ * the stage is repeated here, on sequences with the same ids.
+ *
+ * <p>Drafts never change the output, so the block's input may be incomplete:
+ *
+ * <ul>
+ *   <li>After a truncation beyond the {@link RecentHiddenStates}, one row gets zeros.
+ *   <li>A sequence that came from another worker has no KV here for its earlier positions.
+ *   <li>An image row has a placeholder token, and its index as its position.
+ * </ul>
+ *
+ * <p>A failure switches drafting off for the stage, and never fails a batch.
+ */
+final class MtpDrafter implements AutoCloseable {
+    private static final Logger LOG = LoggerFactory.getLogger(MtpDrafter.class);
+
+    /** Tokens whose logits are this far below the largest do not affect a percentage. */
+    private static final float NEGLIGIBLE_LOGIT_GAP = 20;
+
+    private final LlamaModel model;
+    private final LlamaAbi abi;
+    private final ContextBindings calls;
+    private final MtpBindings bindings;
+    private final MemorySegment trunk;
+    private final MemorySegment context;
+    private final int vocabulary;
+    private final long rowBytes;
+    private final RecentHiddenStates history;
+    private final Batch batch;
+
+    /** The stage's last batch, with the hidden state before each row. */
+    private final BatchInput mirrored;
+
+    private final BatchInput draft;
+
+    /** The sequence in which drafts are computed. */
+    private final int scratch;
+
+    /** For each row of the last batch, false once its sequence has dropped it. */
+    private final boolean[] live;
+
+    private boolean active = true;
+
+    /** A sequence's KV and hidden states, offloaded together with the trunk's. */
+    record Saved(MemorySegment kv, RecentHiddenStates history) {
+        long bytes() {
+            return kv.byteSize() + history.bytesPerSequence();
+        }
+    }
+
+    private MtpDrafter(
+            LlamaModel model,
+            MtpBindings bindings,
+            MemorySegment trunk,
+            MemorySegment context,
+            StageOptions options,
+            Arena arena) {
+        this.model = model;
+        this.bindings = bindings;
+        this.trunk = trunk;
+        this.context = context;
+        abi = model.library().abi();
+        calls = model.library().contexts();
+        vocabulary = model.vocabulary().size();
+        int width = model.width();
+        int rows = options.maxRows();
+        rowBytes = (long) width * Float.BYTES;
+        scratch = options.maxSequences() - 1;
+        history = new RecentHiddenStates(scratch, rowBytes, arena);
+        StageShape shape =
+                new StageShape(
+                        new Span(0, 1), 1, width, vocabulary, options.kvCells(), scratch, rows);
+        batch = new Batch(shape, true, arena);
+        mirrored = new BatchInput(arena, rows, width);
+        draft = new BatchInput(arena, 1, width);
+        live = new boolean[rows];
+        bindings.setOutput(trunk, true, false);
+        bindings.setOutput(context, true, true);
+    }
+
+    /**
+     * Opens the block's context.
+     *
+     * @param trunk the stage's context
+     * @return null if the model was loaded without a block, or the context cannot be opened
+     */
+    static @Nullable MtpDrafter open(
+            LlamaModel model, MemorySegment trunk, StageOptions stage, Arena arena) {
+        MtpBindings bindings = model.library().mtp();
+        if (bindings == null || !model.hasMtp()) {
+            return null;
+        }
+        StageOptions options =
+                new StageOptions(
+                        stage.threads(),
+                        model.library().contexts().cells(trunk) + Limits.MAX_DRAFTS,
+                        stage.maxSequences() + 1,
+                        stage.maxRows(),
+                        stage.kvType());
+        try {
+            MemorySegment context =
+                    model.openContext(ContextConfig.ofMtp(options, model.usesGpu()));
+            return new MtpDrafter(model, bindings, trunk, context, options, arena);
+        } catch (StageException e) {
+            LOG.warn("Multi-token prediction is off: {}", e.getMessage());
+            return null;
+        }
+    }
+
+    boolean isActive() {
+        return active;
+    }
+
+    /** Forgets the last batch, whose hidden states the trunk is about to overwrite. */
+    void beforeBatch() {
+        mirrored.clear();
+    }
+
+    /** Adds the rows that the trunk has just computed to the block's KV cache. */
+    void afterBatch(BatchInput rows) {
+        MemorySegment states = active ? hiddenStates(trunk, rows.count()) : null;
+        if (states == null) {
+            return;
+        }
+        for (int i = 0; i < rows.count(); i++) {
+            int position = rows.position[i];
+            int row = mirrored.add(known(rows.token[i]), position, rows.sequence[i], false);
+            mirrored.sharedWith[row] = rows.sharedWith[i];
+            live[row] = true;
+            history.read(rows.sequence[i], position - 1, mirrored.hiddenOf(row));
+            MemorySegment state = states.asSlice(row * rowBytes, rowBytes);
+            rows.forEachSequence(i, sequence -> history.put(sequence, position, state));
+        }
+        if (decode(mirrored) != 0) {
+            // llama.cpp rejects a gap in a sequence, which a branch of an incomplete one may have.
+            for (int row = 0; row < rows.count(); row++) {
+                rows.forEachSequence(row, sequence -> abi.truncate(context, sequence, 0));
+            }
+            succeeded(decode(mirrored));
+        }
+    }
+
+    /** Replaces an id outside the vocabulary, such as the placeholder of an image row. */
+    private int known(int token) {
+        return token >= 0 && token < vocabulary ? token : 0;
+    }
+
+    /** See {@link coop.sahkar.worker.stage.Stage#predict}. */
+    MtpDrafts predict(int row, int token, int count) {
+        if (!active || row < 0 || row >= mirrored.count() || !live[row] || count < 1) {
+            return MtpDrafts.NONE;
+        }
+        int first = mirrored.position[row] + 1;
+        MemorySegment states = hiddenStates(trunk, row + 1);
+        MemorySegment state = states == null ? null : states.asSlice(row * rowBytes);
+        List<Integer> tokens = new ArrayList<>();
+        List<Integer> percents = new ArrayList<>();
+        abi.copy(context, mirrored.sequence[row], scratch, 0, first);
+        while (state != null && tokens.size() < Math.min(count, Limits.MAX_DRAFTS)) {
+            int input = tokens.isEmpty() ? known(token) : tokens.getLast();
+            draft.clear();
+            draft.hiddenOf(draft.add(input, first + tokens.size(), scratch, true)).copyFrom(state);
+            if (!succeeded(decode(draft))) {
+                break;
+            }
+            MemorySegment logits =
+                    calls.logits(context, 0).reinterpret((long) vocabulary * Float.BYTES);
+            tokens.add(argmax(logits));
+            percents.add(percent(logits, tokens.getLast()));
+            state = hiddenStates(context, 1);
+        }
+        abi.truncate(context, scratch, 0);
+        return active ? new MtpDrafts(tokens, percents) : MtpDrafts.NONE;
+    }
+
+    private int argmax(MemorySegment logits) {
+        int best = 0;
+        float max = Float.NEGATIVE_INFINITY;
+        for (int token = 0; token < vocabulary; token++) {
+            float logit = logits.getAtIndex(JAVA_FLOAT, token);
+            if (logit > max) {
+                max = logit;
+                best = token;
+            }
+        }
+        return best;
+    }
+
+    /** The probability of the most likely token; 0 if the logits are not finite. */
+    private int percent(MemorySegment logits, int best) {
+        float max = logits.getAtIndex(JAVA_FLOAT, best);
+        double sum = 0;
+        for (int token = 0; token < vocabulary; token++) {
+            float gap = max - logits.getAtIndex(JAVA_FLOAT, token);
+            if (gap < NEGLIGIBLE_LOGIT_GAP) {
+                sum += Math.exp(-gap);
+            }
+        }
+        return sum < 1 ? 0 : (int) Math.round(100 / sum);
+    }
+
+    /** Removes a sequence's positions from {@code length} on. */
+    void truncate(int sequence, int length) {
+        abi.truncate(context, sequence, length);
+        history.truncate(sequence, length);
+        for (int row = 0; row < mirrored.count(); row++) {
+            live[row] &= mirrored.sequence[row] != sequence || mirrored.position[row] < length;
+        }
+    }
+
+    /** Gives {@code to}, which holds {@code shared} positions, the later ones up to {@code end}. */
+    void branch(int from, int to, int shared, int end) {
+        abi.copy(context, from, to, shared, end);
+        history.copy(from, end, history, to);
+    }
+
+    /** The memory that {@link #save} allocates. */
+    long savedBytes(int sequence) {
+        return active ? calls.stateBytes(context, sequence) + history.bytesPerSequence() : 0;
+    }
+
+    /** Copies a sequence into memory from {@code arena}; null on failure. */
+    @Nullable Saved save(int sequence, Arena arena) {
+        if (!active) {
+            return null;
+        }
+        MemorySegment kv = arena.allocate(calls.stateBytes(context, sequence), Long.BYTES);
+        RecentHiddenStates states = new RecentHiddenStates(1, rowBytes, arena);
+        history.copy(sequence, Integer.MAX_VALUE, states, 0);
+        return calls.readState(context, kv, sequence) == kv.byteSize()
+                ? new Saved(kv, states)
+                : null;
+    }
+
+    /** Restores into an empty sequence; if its KV does not fit, the sequence continues without. */
+    void restore(Saved saved, int sequence) {
+        if (calls.writeState(context, saved.kv(), sequence) != saved.kv().byteSize()) {
+            abi.truncate(context, sequence, 0);
+        }
+        saved.history().copy(0, Integer.MAX_VALUE, history, sequence);
+    }
+
+    private int decode(BatchInput rows) {
+        return abi.decode(calls, context, batch.fillWithHiddenStates(rows));
+    }
+
+    private boolean succeeded(int code) {
+        if (code != 0) {
+            switchOff("llama.cpp did not compute the block (code %d)".formatted(code));
+        }
+        return code == 0;
+    }
+
+    private @Nullable MemorySegment hiddenStates(MemorySegment source, int rows) {
+        MemorySegment states = bindings.hiddenStates(source);
+        if (states.address() == 0) {
+            switchOff("llama.cpp did not output hidden states");
+            return null;
+        }
+        return states.reinterpret(rows * rowBytes);
+    }
+
+    private void switchOff(String reason) {
+        LOG.warn(
+                "Multi-token prediction is off for {} until it is loaded again: {}",
+                model.file(),
+                reason);
+        active = false;
+        bindings.setOutput(trunk, false, false);
+    }
+
+    @Override
+    public void close() {
+        calls.free(context);
+        model.onContextClosed();
+    }
+}

@@ -1,0 +1,360 @@
+package coop.sahkar.worker.llama;
+
+import static coop.sahkar.worker.llama.TestModels.token;
+import static java.lang.foreign.ValueLayout.JAVA_FLOAT;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.within;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+
+import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.LlamaRelease;
+import coop.sahkar.proto.Span;
+import coop.sahkar.worker.gguf.Architecture;
+import coop.sahkar.worker.gguf.GgufFile;
+import coop.sahkar.worker.gguf.ManifestBuilder;
+import coop.sahkar.worker.gguf.ModelManifest;
+import coop.sahkar.worker.gguf.ProgressListener;
+import coop.sahkar.worker.gguf.ShardAssembler;
+import coop.sahkar.worker.gguf.ShardPlan;
+import coop.sahkar.worker.gguf.TensorSource;
+import coop.sahkar.worker.gguf.TensorType;
+import coop.sahkar.worker.gguf.synthetic.RandomModel;
+import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.ImageSpan;
+import coop.sahkar.worker.stage.ImageTile;
+import coop.sahkar.worker.stage.MtpDrafts;
+import coop.sahkar.worker.stage.OffloadedKv;
+import coop.sahkar.worker.stage.StageException;
+import java.lang.foreign.Arena;
+import java.lang.foreign.MemorySegment;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Objects;
+import java.util.stream.Collectors;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.EnumSource;
+
+/** The drafts of a tail's multi-token prediction block, with random weights. */
+class MtpTest {
+    private static final int PROMPT = 24;
+    private static final int DRAFTS = 3;
+    private static final int MAX_ROWS = 64;
+    private static final int KV_CELLS = 256;
+
+    @TempDir private Path folder = Path.of("");
+    private final List<AutoCloseable> opened = new ArrayList<>();
+
+    @BeforeEach
+    void requireLibrary() {
+        assumeTrue(TestModels.preferred().isAtLeast(LlamaRelease.V0_9), "needs llama.cpp v0.9");
+    }
+
+    @AfterEach
+    void close() throws Exception {
+        for (AutoCloseable resource : opened.reversed()) {
+            resource.close();
+        }
+    }
+
+    /**
+     * The expected tokens are those of llama.cpp v1.0's own driver ({@code --spec-type draft-mtp})
+     * for the whole file: three drafts after each of 24, 25 and 40 positions.
+     */
+    @ParameterizedTest
+    @CsvSource({
+        "QWEN35, 241 375 461 182 73 494 242 339 96",
+        "QWEN35MOE, 428 501 230 356 310 342 432 386 406",
+        "QWEN3NEXT, 55 168 39 134 382 204 385 44 296",
+        "GLM4MOE, 366 376 231 143 419 89 155 5 451",
+        "DEEPSEEK2, 219 387 192 287 109 168 81 249 195",
+        "DEEPSEEK32, 206 54 346 307 426 103 241 272 396",
+        "GLM_DSA, 151 363 352 389 119 140 397 402 25",
+        "STEP35, 44 171 366 165 312 252 113 193 378",
+        "MIMO2, 132 110 469 186 325 245 111 139 144"
+    })
+    void draftsEqualThoseOfLlamaCpp(Architecture architecture, String expected) throws Exception {
+        Path model = write(architecture);
+        Chain unsplit = new Chain(model, false, true);
+        Chain split = new Chain(model, true, true);
+        List<Integer> tokens = new ArrayList<>();
+        int length = 0;
+        for (int end : new int[] {PROMPT, PROMPT + 1, 40}) {
+            MtpDrafts drafts = split.feed(0, length, end);
+
+            assertThat(drafts).isEqualTo(unsplit.feed(0, length, end));
+            assertThat(drafts.percents()).allMatch(percent -> percent > 0 && percent <= 100);
+            tokens.addAll(drafts.tokens());
+            length = end;
+        }
+        assertThat(tokens.stream().map(String::valueOf).collect(Collectors.joining(" ")))
+                .isEqualTo(expected);
+    }
+
+    /**
+     * For the block, the last layer also computes the rows that have no logits. In a batch with
+     * both kinds of rows, llama.cpp therefore uses another kernel, which rounds differently. No KV
+     * depends on that.
+     */
+    @ParameterizedTest
+    @EnumSource(names = {"QWEN35", "GLM4MOE", "GLM_DSA", "MIMO2"})
+    void theBlockChangesNoLogit(Architecture architecture) throws Exception {
+        Path model = write(architecture);
+        Chain with = new Chain(model, true, true);
+        Chain without = new Chain(model, true, false);
+        assertThat(with.feed(0, 0, PROMPT).tokens()).hasSize(DRAFTS);
+        assertThat(without.feed(0, 0, PROMPT)).isEqualTo(MtpDrafts.NONE);
+        assertThat(with.logits()).containsExactly(without.logits(), within(1e-4f));
+
+        int length = PROMPT;
+        for (int count : new int[] {1, 4, 1}) {
+            for (Chain chain : List.of(with, without)) {
+                chain.fill(0, length, length + count);
+                Arrays.fill(chain.rows.wantLogits, true);
+                chain.compute();
+                chain.predict(0);
+            }
+            length += count;
+            assertThat(with.logits()).isEqualTo(without.logits());
+        }
+        assertThat(without.tail().hasMtp()).isFalse();
+    }
+
+    @ParameterizedTest
+    @EnumSource(names = {"QWEN35", "GLM4MOE", "DEEPSEEK32", "STEP35"})
+    void draftsSurviveRollbackCopyAndOffload(Architecture architecture) throws Exception {
+        Chain chain = new Chain(write(architecture), true, true);
+        chain.feed(0, 0, PROMPT);
+        MtpDrafts expected = chain.feed(0, PROMPT, PROMPT + 1);
+        chain.truncate(0, PROMPT);
+
+        chain.rows.clear();
+        for (int i = 0; i <= Limits.MAX_DRAFTS; i++) {
+            chain.rows.add(token(PROMPT + 2 * i), PROMPT + i, 0, true);
+        }
+        chain.rows.markDecodeStep();
+        chain.compute();
+        assertClose(chain.predict(0), expected, "before rejected drafts");
+        chain.truncate(0, PROMPT);
+        assertThat(chain.predict(0)).as("after a removed row").isEqualTo(MtpDrafts.NONE);
+        assertClose(chain.feed(0, PROMPT, PROMPT + 1), expected, "after a rollback");
+
+        chain.truncate(0, PROMPT);
+        for (LlamaStage stage : chain.stages) {
+            assertThat(stage.copyPrefix(0, 1, PROMPT)).isTrue();
+            try (OffloadedKv kv = Objects.requireNonNull(stage.offload(0, Long.MAX_VALUE))) {
+                assertThat(kv.memoryBytes() > kv.bytes()).isEqualTo(stage.hasMtp());
+                assertThat(stage.restore(kv, 2)).isTrue();
+            }
+        }
+        assertClose(chain.feed(1, PROMPT, PROMPT + 1), expected, "a copy");
+        assertClose(chain.feed(2, PROMPT, PROMPT + 1), expected, "restored");
+    }
+
+    @Test
+    void eachBranchOfATreeHasItsOwnDrafts() throws Exception {
+        Chain chain = new Chain(write(Architecture.GLM4MOE), true, true);
+        chain.feed(0, 0, PROMPT);
+        chain.feed(0, PROMPT, PROMPT + 1);
+        MtpDrafts expected = chain.feed(0, PROMPT + 1, PROMPT + 2);
+        MtpDrafts next = chain.feed(0, PROMPT + 2, PROMPT + 3);
+        chain.truncate(0, PROMPT);
+
+        chain.stages.forEach(stage -> stage.branch(0, 1, 0, PROMPT));
+        chain.rows.clear();
+        chain.rows.sharedWith[chain.rows.add(token(PROMPT), PROMPT, 0, true)] = 1 << 1;
+        int wrong = chain.rows.add(token(0), PROMPT + 1, 0, true);
+        int right = chain.rows.add(token(PROMPT + 1), PROMPT + 1, 1, true);
+        chain.compute();
+
+        assertClose(chain.predict(right), expected, "the second branch");
+        assertThat(chain.predict(wrong).tokens()).isNotEqualTo(expected.tokens());
+        chain.stages.forEach(stage -> stage.branch(1, 0, PROMPT + 1, PROMPT + 2));
+        assertClose(chain.feed(0, PROMPT + 2, PROMPT + 3), next, "after it was accepted");
+    }
+
+    @Test
+    void aSequenceFromAnotherWorkerGetsDraftsToo() throws Exception {
+        Path model = write(Architecture.GLM4MOE);
+        Chain older = new Chain(model, false, false);
+        Chain chain = new Chain(model, false, true);
+        older.feed(0, 0, PROMPT);
+        try (OffloadedKv sent = Objects.requireNonNull(older.tail().offload(0, Long.MAX_VALUE));
+                OffloadedKv received =
+                        Objects.requireNonNull(
+                                chain.tail()
+                                        .importKv(
+                                                PROMPT,
+                                                List.of(sent.read(0, (int) sent.bytes()))))) {
+            assertThat(chain.tail().restore(received, 0)).isTrue();
+        }
+        assertThat(chain.feed(0, PROMPT, PROMPT + 1).tokens()).hasSize(DRAFTS);
+
+        // The block has the first 8 positions of one sequence, and none of the other's next 8.
+        chain.feed(1, 0, 8);
+        chain.tail().branch(0, 1, 8, 16);
+        assertThat(chain.feed(1, 16, 17).tokens()).hasSize(DRAFTS);
+    }
+
+    @Test
+    void aFullKvCacheStillHasRoomForDrafts() throws Exception {
+        Chain chain = new Chain(write(Architecture.GLM4MOE), false, true);
+        for (int length = 0; length < chain.tail().shape().kvCells(); length += MAX_ROWS) {
+            chain.feed(0, length, length + MAX_ROWS);
+        }
+
+        assertThat(chain.tail().predict(MAX_ROWS - 1, 1, Integer.MAX_VALUE).tokens())
+                .hasSize(Limits.MAX_DRAFTS);
+    }
+
+    @Test
+    void draftsContinueAfterAnImage() throws Exception {
+        Chain chain = new Chain(write(Architecture.QWEN35), true, true);
+        chain.feed(0, 0, PROMPT);
+        ImageSpan image = new ImageSpan(PROMPT, new ImageTile(12, 4, true));
+        chain.rows.clear();
+        for (int position = PROMPT; position < image.end(); position++) {
+            chain.rows.add(0, position, 0, false);
+        }
+        chain.rows.markImage(image);
+        chain.rows.setImageRows(
+                chain.rows.hidden.asSlice(
+                        0, image.tile().rows() * chain.rows.hiddenOf(0).byteSize()));
+        chain.compute();
+
+        assertThat(chain.feed(0, image.end(), image.end() + 2).tokens()).hasSize(DRAFTS);
+        chain.truncate(0, image.end());
+        assertThat(chain.feed(0, image.end(), image.end() + 1).tokens()).hasSize(DRAFTS);
+    }
+
+    @ParameterizedTest
+    @EnumSource(names = {"QWEN35", "GLM4MOE", "MIMO2"})
+    void aTailWithTheBlockGivesEmbeddings(Architecture architecture) throws Exception {
+        Path model = write(architecture);
+        List<float[]> embeddings = new ArrayList<>();
+        for (boolean mtp : new boolean[] {true, false}) {
+            Chain chain = new Chain(model, false, mtp);
+            chain.fill(0, 0, PROMPT);
+            chain.rows.requestEmbeddings();
+            chain.compute();
+            embeddings.add(chain.tail().embedding(PROMPT - 1).toArray(JAVA_FLOAT));
+        }
+
+        assertThat(embeddings.getFirst()).containsExactly(embeddings.getLast(), within(1e-4f));
+    }
+
+    /** Batches of other sizes, and cells in another order, round differently. */
+    private static void assertClose(MtpDrafts actual, MtpDrafts expected, String description) {
+        assertThat(actual.tokens()).as(description).hasSize(DRAFTS).isEqualTo(expected.tokens());
+        for (int i = 0; i < DRAFTS; i++) {
+            assertThat(actual.percents().get(i))
+                    .as(description)
+                    .isCloseTo(expected.percents().get(i), within(1));
+        }
+    }
+
+    private Path write(Architecture architecture) throws Exception {
+        Path path = folder.resolve("model.gguf");
+        RandomModel small = RandomModel.small(architecture, TensorType.F32, 1);
+        int blocks = Math.max(small.blocks() * 2 / 3, 2 * architecture.grain());
+        // With all experts in use, rounding changes no selection of experts or positions.
+        new RandomModel(
+                        architecture,
+                        blocks,
+                        64,
+                        2,
+                        1,
+                        32,
+                        64,
+                        small.vocabulary(),
+                        small.context(),
+                        small.experts(),
+                        small.experts(),
+                        TensorType.F32,
+                        false,
+                        1)
+                .write(path, ProgressListener.NONE);
+        return path;
+    }
+
+    /** The stages of a model, in one or two shards. */
+    private final class Chain {
+        final List<LlamaStage> stages = new ArrayList<>();
+        final BatchInput rows;
+
+        Chain(Path model, boolean split, boolean mtp) throws Exception {
+            try (GgufFile file = GgufFile.open(model)) {
+                ModelManifest manifest =
+                        ManifestBuilder.build(file, "random", 1, ProgressListener.NONE);
+                int blocks = manifest.blockCount();
+                int cut = manifest.splitPoints().starts().getLast();
+                for (Span span :
+                        split
+                                ? List.of(new Span(0, cut), new Span(cut, blocks))
+                                : List.of(new Span(0, blocks))) {
+                    Path path = folder.resolve(opened.size() + ".gguf");
+                    ShardAssembler.assemble(
+                            ShardPlan.of(manifest, span, file.metadata(), mtp),
+                            TensorSource.of(file),
+                            path,
+                            ProgressListener.NONE);
+                    LlamaModel shard =
+                            LlamaModel.load(
+                                    TestModels.preferred(), path, WeightPlacement.CPU, true);
+                    opened.add(shard);
+                    stages.add(
+                            shard.openStage(
+                                    span, blocks, TestModels.options(KV_CELLS, 3, MAX_ROWS)));
+                    opened.add(tail());
+                }
+            }
+            rows = new BatchInput(Arena.ofAuto(), MAX_ROWS, tail().shape().width());
+        }
+
+        LlamaStage tail() {
+            return stages.getLast();
+        }
+
+        /** Appends positions of the synthetic text, and drafts after its next token. */
+        MtpDrafts feed(int sequence, int from, int end) throws StageException {
+            fill(sequence, from, end);
+            compute();
+            return predict(rows.count() - 1);
+        }
+
+        void fill(int sequence, int from, int end) {
+            rows.clear();
+            for (int position = from; position < end; position++) {
+                rows.add(token(position), position, sequence, position == end - 1);
+            }
+        }
+
+        void compute() throws StageException {
+            for (LlamaStage stage : stages) {
+                stage.compute(rows);
+                if (!stage.shape().isTail()) {
+                    MemorySegment hidden = stage.hiddenStates();
+                    rows.hidden.copyFrom(hidden);
+                }
+            }
+        }
+
+        MtpDrafts predict(int row) {
+            return tail().predict(row, token(rows.position[row] + 1), DRAFTS);
+        }
+
+        float[] logits() {
+            return tail().logits(rows.count() - 1).toArray(JAVA_FLOAT);
+        }
+
+        void truncate(int sequence, int length) {
+            stages.forEach(stage -> assertThat(stage.truncate(sequence, length)).isEqualTo(length));
+        }
+    }
+}
