@@ -1,6 +1,5 @@
 package coop.sahkar.coordinator.placement;
 
-import java.util.TreeSet;
 import coop.sahkar.coordinator.routing.Coverage;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
@@ -10,6 +9,7 @@ import java.util.List;
 import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.TreeSet;
 
 /** The mutable state of one model during planning: which workers are assigned which spans. */
 final class ModelAllocation {

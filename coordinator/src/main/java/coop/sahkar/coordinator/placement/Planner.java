@@ -1,6 +1,5 @@
 package coop.sahkar.coordinator.placement;
 
-import java.util.Objects;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.proto.memory.KvMode;
 import java.util.ArrayList;
@@ -8,6 +7,7 @@ import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;

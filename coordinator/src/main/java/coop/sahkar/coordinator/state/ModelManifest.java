@@ -1,9 +1,9 @@
 package coop.sahkar.coordinator.state;
 
-import coop.sahkar.proto.memory.ProjectorProfile;
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.memory.MemoryProfile;
+import coop.sahkar.proto.memory.ProjectorProfile;
 import java.util.List;
 import java.util.Optional;
 

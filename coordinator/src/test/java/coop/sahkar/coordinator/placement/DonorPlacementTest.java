@@ -2,9 +2,6 @@ package coop.sahkar.coordinator.placement;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import org.junit.jupiter.params.provider.ValueSource;
-import org.junit.jupiter.params.ParameterizedTest;
-import coop.sahkar.proto.memory.ProjectorProfile;
 import coop.sahkar.coordinator.liveness.WorkerTraits;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Placement;
@@ -16,6 +13,7 @@ import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.LayerBytes;
 import coop.sahkar.proto.memory.MemoryProfile;
 import coop.sahkar.proto.memory.ModelFootprint;
+import coop.sahkar.proto.memory.ProjectorProfile;
 import java.util.List;
 import java.util.Map;
 import java.util.SortedSet;
@@ -23,6 +21,8 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests placement on donors' machines: their hours, their memory formula, and second replicas. */
 class DonorPlacementTest {

@@ -3,7 +3,6 @@ package coop.sahkar.deploy.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.proto.memory.ProjectorProfile;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.coordinator.BackupStore;
 import coop.sahkar.coordinator.Coordinator;
@@ -25,6 +24,7 @@ import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.proto.memory.MemoryProfile;
+import coop.sahkar.proto.memory.ProjectorProfile;
 import coop.sahkar.proto.tls.PrivateFiles;
 import coop.sahkar.testing.ManualTime;
 import coop.sahkar.testing.TestDefaults;

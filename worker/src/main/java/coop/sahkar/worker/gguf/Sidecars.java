@@ -1,9 +1,9 @@
 package coop.sahkar.worker.gguf;
 
-import java.util.Locale;
-import java.util.Comparator;
 import java.util.Collection;
+import java.util.Comparator;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.SortedSet;
 import java.util.TreeSet;
@@ -76,7 +76,7 @@ public final class Sidecars {
                 .filter(path -> folder(path).equals(folder) || folder(path).equals(parent))
                 .sorted(
                         Comparator.comparing((String path) -> !isNamedAfter(path, model))
-                                .thenComparing(path ->
+                                .thenComparingInt(path ->
                                         -PROJECTOR_PRECISIONS.indexOf(
                                                 GgufFileName.quantization(path)))
                                 .thenComparing(path -> path))

@@ -1,9 +1,7 @@
 package coop.sahkar.worker.hub;
 
-import coop.sahkar.worker.gguf.Sidecars;
-import java.util.TreeMap;
-import java.util.Map;
 import coop.sahkar.proto.time.Time;
+import coop.sahkar.worker.gguf.Sidecars;
 import coop.sahkar.worker.web.RetryAfter;
 import coop.sahkar.worker.web.WebClient;
 import java.io.IOException;
@@ -14,7 +12,9 @@ import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
+import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
 import java.util.regex.Pattern;
 import tools.jackson.core.JacksonException;

@@ -1,7 +1,5 @@
 package coop.sahkar.coordinator.gateway.core;
 
-import coop.sahkar.proto.v1.ChatImage;
-import java.util.stream.Stream;
 import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.proto.ExtendedSampling;
 import coop.sahkar.proto.Grammar;
@@ -10,6 +8,7 @@ import coop.sahkar.proto.LogitBias;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.ChatCall;
+import coop.sahkar.proto.v1.ChatImage;
 import coop.sahkar.proto.v1.ChatMessage;
 import coop.sahkar.proto.v1.ChatTool;
 import coop.sahkar.proto.v1.GenerateRequest;
@@ -18,6 +17,7 @@ import coop.sahkar.proto.v1.TextBatch;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**

@@ -1,8 +1,7 @@
 package coop.sahkar.coordinator.gateway.generation;
 
-import coop.sahkar.coordinator.gateway.core.RequestRules;
-import io.grpc.Context;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
+import coop.sahkar.coordinator.gateway.core.RequestRules;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.HeadGrpc;
@@ -12,6 +11,7 @@ import coop.sahkar.proto.v1.RunRequest;
 import coop.sahkar.proto.v1.SignedTicket;
 import coop.sahkar.proto.v1.StopReply;
 import coop.sahkar.proto.v1.StopRequest;
+import io.grpc.Context;
 import io.grpc.Deadline;
 import io.grpc.Status;
 import io.grpc.stub.ClientCallStreamObserver;

@@ -1,11 +1,9 @@
 package coop.sahkar.coordinator.gateway.generation;
 
-import coop.sahkar.coordinator.gateway.core.RequestRules;
-import coop.sahkar.proto.v1.ChatMessage;
-import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.Problems;
+import coop.sahkar.coordinator.gateway.core.RequestRules;
 import coop.sahkar.coordinator.gateway.generation.AdmissionQueue.Flow;
 import coop.sahkar.coordinator.limits.Workload;
 import coop.sahkar.coordinator.routing.RouteOutlook;
@@ -16,6 +14,8 @@ import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Wire;
+import coop.sahkar.proto.v1.Chat;
+import coop.sahkar.proto.v1.ChatMessage;
 import coop.sahkar.proto.v1.DetokenizeReply;
 import coop.sahkar.proto.v1.DetokenizeRequest;
 import coop.sahkar.proto.v1.HeadGrpc;

@@ -1,15 +1,15 @@
 package coop.sahkar.coordinator.gateway.prefix;
 
-import coop.sahkar.proto.v1.ImagePixels;
-import coop.sahkar.proto.v1.ChatImage;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.OutputParser;
 import coop.sahkar.proto.CallReader;
 import coop.sahkar.proto.CallRules;
 import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.ChatCall;
+import coop.sahkar.proto.v1.ChatImage;
 import coop.sahkar.proto.v1.ChatMessage;
 import coop.sahkar.proto.v1.ChatTool;
+import coop.sahkar.proto.v1.ImagePixels;
 import coop.sahkar.proto.v1.Started;
 import java.nio.ByteBuffer;
 import java.util.ArrayDeque;

@@ -3,7 +3,6 @@ package coop.sahkar.coordinator.gateway.generation;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIllegalStateException;
 
-import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
 import coop.sahkar.coordinator.gateway.core.Problems;
 import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.Action;
@@ -17,6 +16,7 @@ import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.Routing
 import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.State;
 import coop.sahkar.coordinator.routing.PreferredStage;
 import coop.sahkar.coordinator.routing.RouteOutlook;
+import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
 import coop.sahkar.coordinator.routing.SignedRoute;
 import coop.sahkar.proto.KvTerms;

@@ -3,12 +3,13 @@ package coop.sahkar.coordinator.gateway.generation;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.testing.TestDefaults;
-import coop.sahkar.proto.tls.Transport;
 import com.google.protobuf.UnsafeByteOperations;
+import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.HeadGrpc;
 import coop.sahkar.proto.v1.RunRequest;
+import coop.sahkar.testing.TestDefaults;
 import io.grpc.Server;
 import io.grpc.Status;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
@@ -19,7 +20,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
-import coop.sahkar.proto.Limits;
 import org.junit.jupiter.api.Test;
 
 class ImageUploadTest implements HeadCall.Receiver {

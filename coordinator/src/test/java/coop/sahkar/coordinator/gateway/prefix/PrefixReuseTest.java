@@ -2,13 +2,13 @@ package coop.sahkar.coordinator.gateway.prefix;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.proto.RgbImage;
 import coop.sahkar.coordinator.common.HmacSecret;
 import coop.sahkar.coordinator.gateway.GatewayFixture;
 import coop.sahkar.coordinator.gateway.ScriptedHead;
 import coop.sahkar.coordinator.gateway.ScriptedPool;
 import coop.sahkar.coordinator.routing.PreferredStage;
 import coop.sahkar.coordinator.routing.RouteQuery;
+import coop.sahkar.proto.RgbImage;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;

@@ -1,12 +1,12 @@
 package coop.sahkar.worker.agent.host;
 
-import coop.sahkar.worker.stage.ImageEncoder;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;
 import coop.sahkar.worker.draft.DraftModel;
 import coop.sahkar.worker.head.GenerationStart;
 import coop.sahkar.worker.headservice.HeadHost;
 import coop.sahkar.worker.prompt.ChatTemplate;
+import coop.sahkar.worker.stage.ImageEncoder;
 import coop.sahkar.worker.stage.Vocabulary;
 import coop.sahkar.worker.store.piece.ShardKey;
 import java.util.Optional;

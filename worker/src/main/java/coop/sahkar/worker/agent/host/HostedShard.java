@@ -1,9 +1,5 @@
 package coop.sahkar.worker.agent.host;
 
-import coop.sahkar.worker.stage.ImageEncoder;
-import org.slf4j.LoggerFactory;
-import org.slf4j.Logger;
-import java.util.Optional;
 import coop.sahkar.worker.agent.reconcile.DesiredShard;
 import coop.sahkar.worker.agent.reconcile.ShardPhase;
 import coop.sahkar.worker.agent.reconcile.ShardStatus;
@@ -11,10 +7,14 @@ import coop.sahkar.worker.draft.DraftModel;
 import coop.sahkar.worker.encoder.EncoderEngine;
 import coop.sahkar.worker.engine.StageEngine;
 import coop.sahkar.worker.engine.session.StageStats;
+import coop.sahkar.worker.stage.ImageEncoder;
 import coop.sahkar.worker.store.piece.Cancellation;
 import coop.sahkar.worker.store.piece.ShardKey;
+import java.util.Optional;
 import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /** A shard and its open resources. Modified only by the shard host's thread. */
 final class HostedShard {

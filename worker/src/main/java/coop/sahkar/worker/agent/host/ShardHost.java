@@ -1,6 +1,5 @@
 package coop.sahkar.worker.agent.host;
 
-import coop.sahkar.worker.store.disk.StoredFile;
 import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.proto.time.Time;
@@ -24,6 +23,7 @@ import coop.sahkar.worker.stage.LoadedStage;
 import coop.sahkar.worker.stage.StageException;
 import coop.sahkar.worker.stage.StageShape;
 import coop.sahkar.worker.stage.Vocabulary;
+import coop.sahkar.worker.store.disk.StoredFile;
 import coop.sahkar.worker.store.piece.ShardKey;
 import java.time.LocalDateTime;
 import java.time.ZoneOffset;

@@ -1,14 +1,14 @@
 package coop.sahkar.worker.agent.host;
 
-import coop.sahkar.worker.stage.ImageEncoder;
-import java.util.Optional;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.worker.encoder.Encoder;
 import coop.sahkar.worker.llama.StageOptions;
+import coop.sahkar.worker.stage.ImageEncoder;
 import coop.sahkar.worker.stage.LoadedStage;
 import coop.sahkar.worker.stage.StageException;
 import java.nio.file.Path;
+import java.util.Optional;
 
 /** Loads shards from files. Implemented with llama.cpp in production and with fakes in tests. */
 @FunctionalInterface

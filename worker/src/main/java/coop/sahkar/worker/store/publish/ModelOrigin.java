@@ -1,15 +1,15 @@
 package coop.sahkar.worker.store.publish;
 
-import coop.sahkar.worker.gguf.Projector;
-import java.util.Optional;
 import coop.sahkar.worker.gguf.GgufModel;
 import coop.sahkar.worker.gguf.ProgressListener;
+import coop.sahkar.worker.gguf.Projector;
 import coop.sahkar.worker.gguf.TensorSummary;
 import coop.sahkar.worker.store.piece.Piece;
 import coop.sahkar.worker.store.piece.StoreException;
 import coop.sahkar.worker.store.piece.TensorCatalog;
 import java.io.IOException;
 import java.util.List;
+import java.util.Optional;
 
 /** The location of a model that is to be published: a local file or a model hub. */
 public interface ModelOrigin extends AutoCloseable {

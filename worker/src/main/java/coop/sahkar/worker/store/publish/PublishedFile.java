@@ -1,8 +1,8 @@
 package coop.sahkar.worker.store.publish;
 
-import coop.sahkar.worker.store.piece.ShardKey;
 import coop.sahkar.worker.store.piece.FileRange;
 import coop.sahkar.worker.store.piece.Piece;
+import coop.sahkar.worker.store.piece.ShardKey;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;

@@ -1,6 +1,5 @@
 package coop.sahkar.worker.store.publish;
 
-import coop.sahkar.worker.gguf.Projector;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.v1.Manifest;
 import coop.sahkar.proto.v1.PublishReply;
@@ -8,6 +7,7 @@ import coop.sahkar.proto.v1.PublishRequest;
 import coop.sahkar.worker.gguf.ManifestBuilder;
 import coop.sahkar.worker.gguf.ModelManifest;
 import coop.sahkar.worker.gguf.ProgressListener;
+import coop.sahkar.worker.gguf.Projector;
 import coop.sahkar.worker.gguf.TensorSummary;
 import coop.sahkar.worker.gguf.ZeroCheck;
 import coop.sahkar.worker.store.ModelsClient;

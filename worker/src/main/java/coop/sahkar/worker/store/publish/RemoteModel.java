@@ -1,6 +1,5 @@
 package coop.sahkar.worker.store.publish;
 
-import java.util.Optional;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.gguf.DefaultName;
 import coop.sahkar.worker.gguf.GgufModel;
@@ -26,6 +25,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**

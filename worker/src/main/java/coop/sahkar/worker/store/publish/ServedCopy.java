@@ -1,29 +1,29 @@
 package coop.sahkar.worker.store.publish;
 
-import coop.sahkar.worker.store.fetch.LocalSource;
-import coop.sahkar.worker.store.piece.TensorCatalog;
-import coop.sahkar.worker.store.piece.ShardKey;
-import coop.sahkar.worker.gguf.Projector;
-import java.util.Collection;
-import java.util.ArrayList;
-import java.net.URI;
-import java.io.File;
 import coop.sahkar.worker.gguf.ModelManifest;
+import coop.sahkar.worker.gguf.Projector;
 import coop.sahkar.worker.store.ShardStore;
 import coop.sahkar.worker.store.disk.ShardLayout;
 import coop.sahkar.worker.store.disk.StoredFile;
 import coop.sahkar.worker.store.disk.StoredKey;
 import coop.sahkar.worker.store.disk.TensorStore;
+import coop.sahkar.worker.store.fetch.LocalSource;
 import coop.sahkar.worker.store.fetch.PieceFetcher;
 import coop.sahkar.worker.store.fetch.Sources;
 import coop.sahkar.worker.store.piece.Cancellation;
 import coop.sahkar.worker.store.piece.FetchPolicy;
 import coop.sahkar.worker.store.piece.FetchProgress;
 import coop.sahkar.worker.store.piece.Piece;
+import coop.sahkar.worker.store.piece.ShardKey;
 import coop.sahkar.worker.store.piece.Source;
 import coop.sahkar.worker.store.piece.StoreException;
+import coop.sahkar.worker.store.piece.TensorCatalog;
+import java.io.File;
 import java.io.IOException;
+import java.net.URI;
 import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Collection;
 import java.util.List;
 import java.util.Optional;
 

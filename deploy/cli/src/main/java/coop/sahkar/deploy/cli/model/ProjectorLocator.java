@@ -1,6 +1,5 @@
 package coop.sahkar.deploy.cli.model;
 
-import java.io.UncheckedIOException;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.worker.folder.OllamaStore;
 import coop.sahkar.worker.gguf.Projector;
@@ -13,6 +12,7 @@ import coop.sahkar.worker.store.publish.ModelWithProjector;
 import coop.sahkar.worker.store.publish.RemoteModel;
 import coop.sahkar.worker.web.WebClient;
 import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;

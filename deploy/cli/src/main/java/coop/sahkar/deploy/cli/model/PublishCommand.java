@@ -1,7 +1,5 @@
 package coop.sahkar.deploy.cli.model;
 
-import coop.sahkar.worker.store.publish.ModelWithProjector;
-import java.io.IOException;
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.deploy.cli.connect.ExposeOption;
@@ -20,9 +18,11 @@ import coop.sahkar.worker.store.ModelsClient;
 import coop.sahkar.worker.store.piece.StoreException;
 import coop.sahkar.worker.store.publish.ChatTemplateOverride;
 import coop.sahkar.worker.store.publish.ModelOrigin;
+import coop.sahkar.worker.store.publish.ModelWithProjector;
 import coop.sahkar.worker.store.publish.Publication;
 import coop.sahkar.worker.store.publish.PublishOptions;
 import coop.sahkar.worker.store.publish.Publisher;
+import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
