@@ -41,6 +41,8 @@ record LlamaVision(Path folder) {
                         "--min-stages",
                         String.valueOf(stages))) {
             publisher.awaitOutput("the model reads images");
+            await("the publisher to exit").until(() -> !publisher.alive());
+            assertThat(publisher.exitCode()).as(publisher::output).isZero();
             awaitServed(pool, id);
         }
     }

@@ -40,6 +40,9 @@ enum RandomVisionModel {
     private static final String TEMPLATE =
             "{% for m in messages %}{{ m['role'] }}: {{ m['content'] }};{% endfor %}assistant:";
 
+    /** Their logits are zero, so that completions are ASCII and do not end early. */
+    private static final int SPECIAL_AND_BYTE_TOKENS = 3 + 256;
+
     private static final int CONTEXT = 4096;
     private static final int LAYERS = 18;
     private static final int WIDTH = 32;
@@ -98,6 +101,11 @@ enum RandomVisionModel {
                                 file.data(file.tensors().get(index))
                                         .asSlice(offset, to.remaining())
                                         .asByteBuffer());
+                        if (offset == 0 && specs.get(index).name().equals("output.weight")) {
+                            to.put(
+                                    0,
+                                    new byte[SPECIAL_AND_BYTE_TOKENS * text.width() * Short.BYTES]);
+                        }
                         return true;
                     },
                     model,
