@@ -24,6 +24,7 @@ import coop.sahkar.deploy.lab.speed.ColdStartBench;
 import coop.sahkar.deploy.lab.speed.DraftBench;
 import coop.sahkar.deploy.lab.speed.EmbeddingBench;
 import coop.sahkar.deploy.lab.speed.HttpServerBench;
+import coop.sahkar.deploy.lab.speed.ImageBench;
 import coop.sahkar.deploy.lab.speed.MechanismBench;
 import coop.sahkar.deploy.lab.speed.RoundingBench;
 import coop.sahkar.deploy.lab.speed.SharedLoadBench;
@@ -79,6 +80,7 @@ import picocli.CommandLine.Option;
             "  sahkar bench --model other.gguf --llama-server /opt/llama.cpp/bin/llama-server",
             "  sahkar bench --shared-load --model other.gguf --llama-server /opt/llama.cpp/bin/llama-server",
             "  sahkar bench --embeddings --model encoder.gguf --llama-server /opt/llama.cpp/bin/llama-server",
+            "  sahkar bench --mmproj mmproj.gguf --model other.gguf --llama-server /opt/llama.cpp/bin/llama-server",
             "  sahkar bench --cold-start --model other.gguf --llama-server /opt/llama.cpp/bin/llama-server",
             "  sahkar bench --rounding --model other.gguf",
             "  sahkar bench --gateway",
@@ -214,6 +216,7 @@ final class BenchCommand extends Subcommand {
 
     @Mixin private ColdStartBenchOptions coldStart = new ColdStartBenchOptions();
     @Mixin private EmbeddingBenchOptions embeddings = new EmbeddingBenchOptions();
+    @Mixin private ImageBenchOptions images = new ImageBenchOptions();
     @Mixin private RoundingBenchOptions rounding = new RoundingBenchOptions();
 
     @Mixin private SharedPrefixBenchOptions shared = new SharedPrefixBenchOptions();
@@ -233,6 +236,9 @@ final class BenchCommand extends Subcommand {
         }
         if (embeddings.enabled()) {
             return benchEmbeddings();
+        }
+        if (images.enabled()) {
+            return benchImages();
         }
         if (coldStart.enabled()) {
             return benchColdStart();
@@ -320,12 +326,7 @@ final class BenchCommand extends Subcommand {
                         drafts.draftModel(file == null), tokens, delayMillis, rounds);
         Map<String, DraftBench.Result> results =
                 drafts.measure(trainedModel(), workerConfig(), workload, this::reportStep);
-        writeJson(results);
-        if (!"-".equals(json)) {
-            out().print(DraftBenchOptions.table(results));
-            out().flush();
-        }
-        return ExitCode.OK;
+        return print(results, DraftBenchOptions.table(results));
     }
 
     private int benchEmbeddings() throws IOException, InterruptedException {
@@ -333,9 +334,20 @@ final class BenchCommand extends Subcommand {
         Map<String, EmbeddingBench.Result> results =
                 EmbeddingBenchOptions.measure(
                         file, served.llamaServer(), worker, sessions, rounds, this::reportStep);
-        writeJson(results);
+        return print(results, EmbeddingBenchOptions.table(results));
+    }
+
+    private int benchImages() throws IOException, InterruptedException {
+        ImageBench.Result result =
+                images.measure(
+                        file, served.llamaServer(), workerConfig(), rounds, this::reportStep);
+        return print(result, ImageBenchOptions.table(result));
+    }
+
+    private int print(Object values, String table) throws IOException {
+        writeJson(values);
         if (!"-".equals(json)) {
-            out().print(EmbeddingBenchOptions.table(results));
+            out().print(table);
             out().flush();
         }
         return ExitCode.OK;
@@ -349,12 +361,7 @@ final class BenchCommand extends Subcommand {
                         workerConfig(),
                         rounds,
                         this::reportStep);
-        writeJson(result);
-        if (!"-".equals(json)) {
-            out().print(ColdStartBenchOptions.table(result));
-            out().flush();
-        }
-        return ExitCode.OK;
+        return print(result, ColdStartBenchOptions.table(result));
     }
 
     private int benchDistance() throws IOException, InterruptedException {
@@ -375,12 +382,7 @@ final class BenchCommand extends Subcommand {
                                 rounds),
                         served,
                         this::reportStep);
-        writeJson(report);
-        if (!"-".equals(json)) {
-            out().print(report.text());
-            out().flush();
-        }
-        return ExitCode.OK;
+        return print(report, report.text());
     }
 
     private int benchSharedPrefix() throws IOException, InterruptedException {
@@ -388,12 +390,7 @@ final class BenchCommand extends Subcommand {
         int sharedTokens = orElse(promptTokens, PROMPT_TOKENS / 2);
         Map<String, SharedPrefixBench.Result> figures =
                 shared.measure(model, workerConfig(), sharedTokens, served, this::reportStep);
-        writeJson(figures);
-        if (!"-".equals(json)) {
-            out().print(SharedPrefixBenchOptions.table(figures));
-            out().flush();
-        }
-        return ExitCode.OK;
+        return print(figures, SharedPrefixBenchOptions.table(figures));
     }
 
     private int benchSharedLoad() throws IOException, InterruptedException {
@@ -405,12 +402,7 @@ final class BenchCommand extends Subcommand {
                         promptTokens,
                         served,
                         this::reportStep);
-        writeJson(figures);
-        if (!"-".equals(json)) {
-            out().print(SharedLoadBenchOptions.table(figures));
-            out().flush();
-        }
-        return ExitCode.OK;
+        return print(figures, SharedLoadBenchOptions.table(figures));
     }
 
     private int benchServers() throws IOException, InterruptedException {
@@ -424,12 +416,7 @@ final class BenchCommand extends Subcommand {
                                 sessions,
                                 rounds),
                         this::reportStep);
-        writeJson(figures);
-        if (!"-".equals(json)) {
-            out().print(ServerComparisonOptions.table(figures));
-            out().flush();
-        }
-        return ExitCode.OK;
+        return print(figures, ServerComparisonOptions.table(figures));
     }
 
     /** A model with trained weights: the given file or the bundled one. */
@@ -439,12 +426,7 @@ final class BenchCommand extends Subcommand {
 
     private int benchLog() throws IOException {
         LogReport figures = log.measure(this::reportStep);
-        writeJson(figures);
-        if (!"-".equals(json)) {
-            out().print(figures.table());
-            out().flush();
-        }
-        return ExitCode.OK;
+        return print(figures, figures.table());
     }
 
     private int benchRecord() throws IOException, InterruptedException {

@@ -30,7 +30,25 @@ public final class EmbeddingBench {
     private record Workload(int texts, int words) {}
 
     /** A server with OpenAI's API; the key may be empty. */
-    public record Server(String url, String key, String model) {}
+    public record Server(String url, String key, String model) {
+        /** Sends JSON, and returns the body of a successful response. */
+        String post(HttpClient client, String path, String body)
+                throws IOException, InterruptedException {
+            HttpRequest.Builder request =
+                    HttpRequest.newBuilder(URI.create(url + path))
+                            .header("content-type", "application/json")
+                            .POST(HttpRequest.BodyPublishers.ofString(body));
+            if (!key.isEmpty()) {
+                request.header("authorization", "Bearer " + key);
+            }
+            HttpResponse<String> response =
+                    client.send(request.build(), HttpResponse.BodyHandlers.ofString());
+            if (response.statusCode() != HttpURLConnection.HTTP_OK) {
+                throw new BenchException(url + path + " failed: " + response.body());
+            }
+            return response.body();
+        }
+    }
 
     /**
      * The medians of one workload. The component names are JSON keys.
@@ -105,19 +123,8 @@ public final class EmbeddingBench {
                                 texts,
                                 "encoding_format",
                                 "base64"));
-        HttpRequest.Builder request =
-                HttpRequest.newBuilder(URI.create(server.url + "/v1/embeddings"))
-                        .header("content-type", "application/json")
-                        .POST(HttpRequest.BodyPublishers.ofString(body));
-        if (!server.key.isEmpty()) {
-            request.header("authorization", "Bearer " + server.key);
-        }
         long startNanos = System.nanoTime();
-        HttpResponse<String> response =
-                client.send(request.build(), HttpResponse.BodyHandlers.ofString());
-        if (response.statusCode() != HttpURLConnection.HTTP_OK) {
-            throw new BenchException(server.url + " returned no embeddings: " + response.body());
-        }
+        var _ = server.post(client, "/v1/embeddings", body);
         return texts.size() * 1e9 / (System.nanoTime() - startNanos);
     }
 }

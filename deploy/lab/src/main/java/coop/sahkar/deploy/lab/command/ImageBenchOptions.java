@@ -1,0 +1,84 @@
+package coop.sahkar.deploy.lab.command;
+
+import coop.sahkar.coordinator.accounts.HostKey;
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.deploy.cli.support.ResourceScope;
+import coop.sahkar.deploy.cli.support.SahkarHome;
+import coop.sahkar.deploy.demo.DemoException;
+import coop.sahkar.deploy.demo.DemoPool;
+import coop.sahkar.deploy.lab.common.BenchException;
+import coop.sahkar.deploy.lab.speed.EmbeddingBench.Server;
+import coop.sahkar.deploy.lab.speed.ImageBench;
+import coop.sahkar.deploy.lab.speed.LlamaServer;
+import coop.sahkar.deploy.terminal.Table;
+import coop.sahkar.governance.Policy;
+import coop.sahkar.worker.store.piece.StoreException;
+import coop.sahkar.worker.store.publish.LocalModel;
+import coop.sahkar.worker.store.publish.ModelWithProjector;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Locale;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Option;
+
+/** The option and runner of {@code sahkar bench --mmproj}. */
+final class ImageBenchOptions {
+    /** llama-server's context, which holds any one image. */
+    private static final int KV_CELLS = 4096;
+
+    @Option(
+            names = "--mmproj",
+            paramLabel = "FILE.gguf",
+            description =
+                    "With --model and --llama-server: compare the time to the first token for an image with llama-server's, using this projector. The workers need the llama.cpp of 'sahkar llama'.")
+    private @Nullable Path projector;
+
+    boolean enabled() {
+        return projector != null;
+    }
+
+    ImageBench.Result measure(
+            @Nullable Path model,
+            @Nullable Path llamaServer,
+            DemoPool.WorkerConfig workers,
+            int rounds,
+            Consumer<String> steps)
+            throws IOException, InterruptedException {
+        if (model == null || projector == null || llamaServer == null) {
+            throw new CommandFailure(
+                    ExitCode.USAGE, "--mmproj requires --model and --llama-server.");
+        }
+        try (ResourceScope lifetime = new ResourceScope()) {
+            ModelWithProjector both =
+                    ModelWithProjector.of(LocalModel.open(model), LocalModel.open(projector));
+            DemoPool pool = lifetime.add(DemoPool.start(Policy.DEFAULT));
+            pool.serve(SahkarHome.launcher(), both, workers, workers.workers(), steps);
+            pool.awaitStablePlacement();
+            List<String> options = List.of("--mmproj", projector.toString());
+            LlamaServer.Setup setup =
+                    new LlamaServer.Setup(llamaServer, workers.threads(), 1, KV_CELLS, options);
+            LlamaServer peer = lifetime.add(LlamaServer.start(setup, model));
+            String key = HostKey.read(pool.folder().resolve("coordinator")).orElse("");
+            return ImageBench.run(
+                    new Server("http://" + pool.address(), key, pool.modelId()),
+                    new Server(peer.url(), "", ServerComparisonOptions.ANY_MODEL),
+                    rounds,
+                    steps);
+        } catch (DemoException | BenchException | StoreException e) {
+            throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
+        }
+    }
+
+    static String table(ImageBench.Result result) {
+        Table table = new Table("seconds to the first token", "pool", "llama-server", "ratio");
+        table.row(
+                "an image and a question, %d tokens".formatted(result.promptTokens()),
+                String.format(Locale.ROOT, "%.2f", result.poolSeconds()),
+                String.format(Locale.ROOT, "%.2f", result.llamaServerSeconds()),
+                String.format(Locale.ROOT, "%.2f", result.ratio()));
+        return table.toString();
+    }
+}
