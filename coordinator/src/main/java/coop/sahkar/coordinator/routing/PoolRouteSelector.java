@@ -104,7 +104,7 @@ public final class PoolRouteSelector implements RouteSelector {
                 RouteCriteria.of(
                                 positions,
                                 request.prefer(),
-                                RouteQuery.AFFINITY_BONUS_MICROS,
+                                request.affinityBonusMicros(),
                                 id.low())
                         .withMultiStage(multiStage);
         long now = liveness.clockMillis();

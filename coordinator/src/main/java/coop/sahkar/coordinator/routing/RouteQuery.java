@@ -44,6 +44,9 @@ public record RouteQuery(
      */
     static final long AFFINITY_BONUS_MICROS = 50_000;
 
+    /** Encoding an image again and computing its rows takes seconds. */
+    private static final long IMAGE_AFFINITY_BONUS_MICROS = 1_000_000;
+
     public RouteQuery {
         avoid = Set.copyOf(avoid);
         prefer = List.copyOf(prefer);
@@ -173,6 +176,10 @@ public record RouteQuery(
                 accounts,
                 kv,
                 images);
+    }
+
+    long affinityBonusMicros() {
+        return images ? IMAGE_AFFINITY_BONUS_MICROS : AFFINITY_BONUS_MICROS;
     }
 
     public RouteQuery withImages(boolean newImages) {

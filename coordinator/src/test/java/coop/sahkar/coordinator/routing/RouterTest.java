@@ -216,4 +216,19 @@ class RouterTest {
         return route.map(r -> String.join(" ", r.stream().map(StageOffer::workerId).toList()))
                 .orElse("none");
     }
+
+    @Test
+    void aChatWithImagesStaysWithItsCacheBehindAQueueThatMovesText() {
+        Span span = new Span(0, 1);
+        StageOffer cached = new StageOffer("cached", "a:1", span, 20_000, 64, 64, 1, 512);
+        StageOffer idle = new StageOffer("idle", "b:1", span, 20_000, 64, 64, 0, 0);
+
+        for (boolean images : List.of(false, true)) {
+            long bonus = RouteQuery.newSession("m", 1).withImages(images).affinityBonusMicros();
+            RouteCriteria terms =
+                    RouteCriteria.of(1, List.of(new PreferredStage("cached", span)), bonus, 1);
+            assertThat(StageCost.micros(cached, terms) < StageCost.micros(idle, terms))
+                    .isEqualTo(images);
+        }
+    }
 }
