@@ -12,6 +12,7 @@ import coop.sahkar.proto.v1.ImagePixels;
 import java.time.Duration;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
 
 /** Recently decoded images, since an agent resends all its screenshots each turn. Thread-safe. */
@@ -30,16 +31,18 @@ final class ImageCache {
     }
 
     private final Cache<Key, ImagePixels> entries;
+    private final ScheduledExecutorService timer;
+    private final AtomicBoolean cleanUpScheduled = new AtomicBoolean();
 
     ImageCache(Time time, ScheduledExecutorService timer) {
-        long ttlMillis = GatewayLimits.IMAGE_CACHE_TTL_MILLIS;
+        this.timer = timer;
         entries =
                 CacheBuilder.newBuilder()
                         .concurrencyLevel(1)
                         .maximumWeight(GatewayLimits.MAX_IMAGE_CACHE_BYTES)
                         .weigher((Key _, ImagePixels pixels) ->
                                 ENTRY_BYTES + pixels.getData().size())
-                        .expireAfterAccess(Duration.ofMillis(ttlMillis))
+                        .expireAfterAccess(Duration.ofMillis(GatewayLimits.IMAGE_CACHE_TTL_MILLIS))
                         .ticker(
                                 new Ticker() {
                                     @Override
@@ -48,10 +51,23 @@ final class ImageCache {
                                     }
                                 })
                         .build();
-        // An idle cache would keep expired entries.
-        var _ =
-                timer.scheduleWithFixedDelay(
-                        entries::cleanUp, ttlMillis, ttlMillis, TimeUnit.MILLISECONDS);
+    }
+
+    /** An idle cache would keep expired entries. An empty one needs no timer. */
+    private void scheduleCleanUp() {
+        if (entries.size() > 0 && cleanUpScheduled.compareAndSet(false, true)) {
+            var _ =
+                    timer.schedule(
+                            this::cleanUp,
+                            GatewayLimits.IMAGE_CACHE_TTL_MILLIS,
+                            TimeUnit.MILLISECONDS);
+        }
+    }
+
+    private void cleanUp() {
+        entries.cleanUp();
+        cleanUpScheduled.set(false);
+        scheduleCleanUp();
     }
 
     @Nullable ImagePixels find(Key key) {
@@ -60,5 +76,6 @@ final class ImageCache {
 
     void put(Key key, ImagePixels pixels) {
         entries.put(key, pixels);
+        scheduleCleanUp();
     }
 }
