@@ -39,6 +39,7 @@ import org.junit.jupiter.api.io.TempDir;
  */
 @SystemStage
 @ChangesHostNetwork
+@UsesBrowser
 class SmolVlmIT {
     private static final int STAGES = 3;
     private static final int MAX_TOKENS = 32;

@@ -25,6 +25,9 @@ import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.gguf.TensorType;
 import coop.sahkar.worker.gguf.synthetic.RandomModel;
+import coop.sahkar.worker.stage.ImageSpan;
+import coop.sahkar.worker.stage.ImageSpans;
+import coop.sahkar.worker.stage.ImageTile;
 import java.lang.reflect.Constructor;
 import java.lang.reflect.Field;
 import java.lang.reflect.InvocationTargetException;
@@ -85,6 +88,11 @@ class CopyMethodsTest {
             Map.of(
                     "Cuts",
                     random -> new Cuts(2 + random.number() % 100, 1),
+                    "ImageSpans",
+                    random ->
+                            ImageSpans.NONE.append(
+                                    new ImageSpan(
+                                            random.number() % 1000, new ImageTile(1, 0, true))),
                     "LayerBytes",
                     random -> LayerBytes.uniform(2, random.number()),
                     "Layout",

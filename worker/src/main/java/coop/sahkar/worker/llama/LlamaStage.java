@@ -236,7 +236,7 @@ public final class LlamaStage implements Stage {
             throw new StageException(
                     "images with M-RoPE are not supported for a model with a sliding window");
         }
-        images[sequence] = images[sequence].with(image);
+        images[sequence] = images[sequence].append(image);
         library.contexts().setCausal(context, image.tile().causal());
         try {
             compute(rows, shape.isHead() ? rows.imageRows() : rows.hidden);

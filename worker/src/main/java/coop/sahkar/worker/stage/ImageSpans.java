@@ -98,7 +98,7 @@ public record ImageSpans(List<ImageSpan> spans) {
     }
 
     /** Appends a span, unless it is the last one already. */
-    public ImageSpans with(ImageSpan span) {
+    public ImageSpans append(ImageSpan span) {
         return !spans.isEmpty() && spans.getLast().equals(span)
                 ? this
                 : new ImageSpans(Stream.concat(spans.stream(), Stream.of(span)).toList());

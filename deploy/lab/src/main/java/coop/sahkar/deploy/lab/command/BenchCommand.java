@@ -259,10 +259,7 @@ final class BenchCommand extends Subcommand {
             return benchDrafts();
         }
         if (rounding.enabled()) {
-            for (String model : models(BUNDLED)) {
-                measureRounding(model);
-            }
-            return ExitCode.OK;
+            return benchRounding();
         }
         if (shared.enabled()) {
             return benchSharedPrefix();
@@ -276,6 +273,17 @@ final class BenchCommand extends Subcommand {
         if (turns.enabled()) {
             return benchSecondTurns();
         }
+        return benchPipeline();
+    }
+
+    private int benchRounding() throws IOException, InterruptedException {
+        for (String model : models(BUNDLED)) {
+            measureRounding(model);
+        }
+        return ExitCode.OK;
+    }
+
+    private int benchPipeline() throws IOException, InterruptedException {
         List<BenchReport> reports = new ArrayList<>();
         for (String model : models("160M")) {
             BenchReport report = measure(model);
