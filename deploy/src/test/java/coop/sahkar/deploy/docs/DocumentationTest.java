@@ -40,6 +40,7 @@ class DocumentationTest {
     /** Options of other programs that the documentation mentions. */
     private static final Set<String> FOREIGN_OPTIONS =
             Set.of(
+                    "--server",
                     "--build-arg",
                     "--download-java",
                     "--no-start",
