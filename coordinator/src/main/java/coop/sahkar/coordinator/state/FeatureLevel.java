@@ -71,8 +71,14 @@ public final class FeatureLevel {
     /** Adds shards that start at a manifest's irregular split points. */
     public static final int SPLIT_POINTS = 17;
 
+    /**
+     * Adds sealed record segments, entries for every operator action, and key replacements that
+     * members approve.
+     */
+    public static final int MEMBER_RIGHTS = 18;
+
     /** The highest level that this release supports. */
-    public static final int SUPPORTED = SPLIT_POINTS;
+    public static final int SUPPORTED = MEMBER_RIGHTS;
 
     /** The longest prefix cache lifetime that releases before {@link #SHARING} can read. */
     private static final int SHORT_PREFIX_CACHE_MILLIS = 10 * 60 * 1000;
