@@ -49,6 +49,18 @@ class MerkleLogTest {
     }
 
     @ParameterizedTest
+    @MethodSource("sizes")
+    void aFrontierHasTheRootOfTheDefinition(int size) {
+        List<String> entries = randomEntries(size);
+        MerkleFrontier frontier = MerkleFrontier.EMPTY;
+        for (String entry : entries) {
+            frontier = frontier.append(Merkle.leafHash(entry.getBytes(StandardCharsets.UTF_8)));
+        }
+
+        assertThat(HEX.formatHex(frontier.rootHash())).isEqualTo(treeHash(entries));
+    }
+
+    @ParameterizedTest
     @ValueSource(ints = {1, 2, 3, 7, 8, 9, 45, 64})
     void forksAndDamagedProofsAreRejected(int size) {
         Random random = new Random(size);
