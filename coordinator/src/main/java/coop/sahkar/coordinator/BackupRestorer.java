@@ -10,6 +10,7 @@ import coop.sahkar.coordinator.raft.RatisLog;
 import coop.sahkar.coordinator.state.Cluster;
 import coop.sahkar.coordinator.state.CommandId;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.Restore;
 import coop.sahkar.coordinator.state.command.LogBrokenException;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.coordinator.state.rules.RecordRules;
@@ -42,16 +43,24 @@ public final class BackupRestorer {
      * @param id the new coordinator's id
      * @param backup the content of the old pool's backup file
      * @param files the files to write besides the log, by name
+     * @return the period whose changes are lost
      * @throws CoordinatorException with a user-facing message, if the restore fails
      */
-    public static void restore(
+    public static Restore restore(
             Path target, String id, byte[] backup, Map<String, String> files, Time time) {
         RaftNodeResolver.checkId(id);
         Path staging = target.resolveSibling(target.getFileName() + ".restoring");
         try {
+            PoolState old = PoolBackup.read(backup);
+            long madeAt = PoolBackup.madeAtMillis(backup);
+            Restore restore =
+                    new Restore(
+                            madeAt == 0 ? RecordRules.lastEntryAtMillis(old) : madeAt,
+                            madeAt == 0,
+                            time.unixMillis());
             PoolState state =
                     RecordRules.restored(
-                            withoutCoordinators(PoolBackup.read(backup)), time.unixMillis());
+                            withoutCoordinators(old, restore), restore.restoredAtMillis());
             requireEmpty(target);
             FileTrees.delete(staging);
             populateOrCleanUp(staging, id, state, time);
@@ -62,6 +71,7 @@ public final class BackupRestorer {
             }
             Files.deleteIfExists(target);
             Files.move(staging, target, StandardCopyOption.ATOMIC_MOVE);
+            return restore;
         } catch (IOException e) {
             throw new CoordinatorException(
                     "the pool cannot be restored to %s: %s".formatted(target, e), e);
@@ -76,7 +86,7 @@ public final class BackupRestorer {
     }
 
     /** Removes the old coordinators, which are not members of the new pool. */
-    private static PoolState withoutCoordinators(PoolState old) {
+    private static PoolState withoutCoordinators(PoolState old, Restore restore) {
         return new PoolState(
                 old.policy(),
                 old.workers(),
@@ -85,7 +95,7 @@ public final class BackupRestorer {
                 old.ticketKeys(),
                 old.accounts(),
                 old.ledger(),
-                new Cluster(new TreeMap<>(), old.cluster().level()),
+                new Cluster(new TreeMap<>(), old.cluster().level(), restore),
                 old.members().without(Role.COORDINATOR),
                 old.assembly(),
                 old.governance(),

@@ -189,7 +189,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         this.withdrawals = new WithdrawalLoop(log, liveness, unixMillis, time);
         this.votes = new VoteLoop(log, unixMillis, time);
         this.publicRecord = new RecordService(log, signer);
-        this.cluster = new ClusterService(id, log, leases::attached);
+        this.cluster = new ClusterService(id, log, leases::attached, time);
         this.leaderMonitor =
                 new LeaderTransferMonitor(id, log, identity.transport(), leases::attached, time);
         this.ticketKeyId = signer.publicKey().keyId();

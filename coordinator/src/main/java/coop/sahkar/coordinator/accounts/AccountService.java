@@ -488,7 +488,7 @@ public final class AccountService extends AdminServiceBase {
     /** Serializes the replicated state as a backup file, which contains no secrets. */
     public byte[] backup(Caller caller) {
         requireOperator(caller, "takes a backup");
-        return PoolBackup.write(log.latest());
+        return PoolBackup.write(log.latest(), unixMillis.getAsLong());
     }
 
     /** Returns this coordinator's copy of the replicated state, which may be stale. */

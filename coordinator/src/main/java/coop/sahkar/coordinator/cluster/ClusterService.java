@@ -8,6 +8,7 @@ import coop.sahkar.coordinator.raft.RatisLog;
 import coop.sahkar.coordinator.state.Cluster;
 import coop.sahkar.coordinator.state.CoordinatorRecord;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.BackupPart;
 import coop.sahkar.proto.v1.BackupRequest;
 import coop.sahkar.proto.v1.ClusterGrpc;
@@ -40,6 +41,7 @@ public final class ClusterService extends ClusterGrpc.ClusterImplBase implements
     private final String coordinatorId;
     private final RatisLog log;
     private final IntSupplier attachedWorkers;
+    private final Time time;
     private final ExecutorService executor = Executors.newVirtualThreadPerTaskExecutor();
 
     /**
@@ -47,7 +49,9 @@ public final class ClusterService extends ClusterGrpc.ClusterImplBase implements
      *
      * @param attachedWorkers supplies the number of workers attached to this coordinator
      */
-    public ClusterService(String coordinatorId, RatisLog log, IntSupplier attachedWorkers) {
+    public ClusterService(
+            String coordinatorId, RatisLog log, IntSupplier attachedWorkers, Time time) {
+        this.time = time;
         this.coordinatorId = coordinatorId;
         this.log = log;
         this.attachedWorkers = attachedWorkers;
@@ -129,7 +133,7 @@ public final class ClusterService extends ClusterGrpc.ClusterImplBase implements
         runAsync(
                 out,
                 () -> {
-                    byte[] file = PoolBackup.write(log.latest());
+                    byte[] file = PoolBackup.write(log.latest(), time.unixMillis());
                     for (int offset = 0;
                             offset < file.length && !out.isCancelled();
                             offset += BACKUP_CHUNK_BYTES) {

@@ -21,6 +21,7 @@ import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.Restore;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.proto.Wire;
@@ -32,6 +33,7 @@ import coop.sahkar.proto.v1.ModelState;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.ReachState;
+import coop.sahkar.proto.v1.RestoreStatus;
 import coop.sahkar.proto.v1.WorkerStatus;
 import java.util.List;
 import java.util.Map;
@@ -128,6 +130,9 @@ public final class PoolStatusView {
                         .setAudits(auditsStatus())
                         .addAllAliases(state.accounts().access().models().aliases().keySet())
                         .setSoftware(softwareVersion);
+        if (!state.cluster().restore().equals(Restore.NONE)) {
+            status.setRestore(toWire(state.cluster().restore()));
+        }
         AssignmentBuilder assignments = new AssignmentBuilder(state, presence);
         for (WorkerRecord worker : state.workers().values()) {
             status.addWorkers(workerStatus(state, presence, assignments, worker));
@@ -142,6 +147,14 @@ public final class PoolStatusView {
                             .setMemoryBytes(memory.getOrDefault(model.id(), 0L)));
         }
         return status.build();
+    }
+
+    public static RestoreStatus toWire(Restore restore) {
+        return RestoreStatus.newBuilder()
+                .setBackupAtMillis(restore.backupAtMillis())
+                .setEstimated(restore.estimated())
+                .setRestoredAtMillis(restore.restoredAtMillis())
+                .build();
     }
 
     private AuditsStatus auditsStatus() {

@@ -1,16 +1,20 @@
 package coop.sahkar.coordinator.log;
 
+import com.google.protobuf.CodedInputStream;
+import com.google.protobuf.WireFormat;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.proto.Sha256;
+import coop.sahkar.proto.v1.PoolSnapshot;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.security.MessageDigest;
 import java.util.Arrays;
 
 /**
  * The backup file format for the replicated state: a magic line, a line with the SHA-256 checksum
- * of the rest, and a snapshot.
+ * of the rest, and a snapshot with the time of the backup.
  */
 public final class PoolBackup {
     private static final String FIRST_LINE = "sahkar pool backup 1\n";
@@ -20,12 +24,27 @@ public final class PoolBackup {
     private PoolBackup() {}
 
     /** Returns the contents of a backup file for the state. */
-    public static byte[] write(PoolState state) {
+    public static byte[] write(PoolState state, long nowMillis) {
+        // Concatenated protobuf messages parse as one.
+        byte[] time = PoolSnapshot.newBuilder().setBackupAtMillis(nowMillis).build().toByteArray();
         byte[] snapshot = SnapshotCodec.write(state);
-        byte[] header = header(snapshot, 0);
-        byte[] file = Arrays.copyOf(header, header.length + snapshot.length);
-        System.arraycopy(snapshot, 0, file, header.length, snapshot.length);
+        byte[] file = new byte[HEADER_BYTES + time.length + snapshot.length];
+        ByteBuffer.wrap(file)
+                .position(HEADER_BYTES)
+                .put(time)
+                .put(snapshot)
+                .put(0, header(file, HEADER_BYTES));
         return file;
+    }
+
+    /** Returns when a file that {@link #read} accepts was made; 0 if an older release made it. */
+    public static long madeAtMillis(byte[] file) throws IOException {
+        CodedInputStream in =
+                CodedInputStream.newInstance(file, HEADER_BYTES, file.length - HEADER_BYTES);
+        return WireFormat.getTagFieldNumber(in.readTag())
+                        == PoolSnapshot.BACKUP_AT_MILLIS_FIELD_NUMBER
+                ? in.readUInt64()
+                : 0;
     }
 
     /**

@@ -10,6 +10,7 @@ import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.ModelUsage;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.PublicationPhase;
+import coop.sahkar.coordinator.state.Restore;
 import coop.sahkar.coordinator.state.TicketKeyRecord;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.coordinator.state.command.Command.PublishModel;
@@ -18,6 +19,7 @@ import coop.sahkar.proto.Sha256;
 import coop.sahkar.proto.v1.AppliedEntry;
 import coop.sahkar.proto.v1.PoolSnapshot;
 import coop.sahkar.proto.v1.PublishEntry;
+import coop.sahkar.proto.v1.RestoreEntry;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;
@@ -62,6 +64,13 @@ public final class SnapshotCodec {
                 .values()
                 .forEach(c -> snapshot.addCoordinators(EntryAdapter.write(c)));
         snapshot.setLevel(state.cluster().level());
+        Restore restore = state.cluster().restore();
+        if (!restore.equals(Restore.NONE)) {
+            snapshot.getRestoreBuilder()
+                    .setBackupAtMillis(restore.backupAtMillis())
+                    .setEstimated(restore.estimated())
+                    .setRestoredAtMillis(restore.restoredAtMillis());
+        }
         return snapshot.build();
     }
 
@@ -125,7 +134,14 @@ public final class SnapshotCodec {
     private static Cluster cluster(PoolSnapshot snapshot) {
         SortedMap<String, CoordinatorRecord> all = new TreeMap<>();
         snapshot.getCoordinatorsList().forEach(c -> all.put(c.getId(), EntryAdapter.read(c)));
-        return new Cluster(all, snapshot.getLevel());
+        RestoreEntry restore = snapshot.getRestore();
+        return new Cluster(
+                all,
+                snapshot.getLevel(),
+                new Restore(
+                        restore.getBackupAtMillis(),
+                        restore.getEstimated(),
+                        restore.getRestoredAtMillis()));
     }
 
     private static PublishEntry write(ModelRecord model) {

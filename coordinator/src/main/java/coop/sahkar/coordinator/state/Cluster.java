@@ -11,10 +11,13 @@ import java.util.TreeMap;
  *
  * @param coordinators by id
  * @param level the {@link FeatureLevel} that log entries may require
+ * @param restore the most recent restore from a backup
  */
-public record Cluster(SortedMap<String, CoordinatorRecord> coordinators, int level) {
+public record Cluster(
+        SortedMap<String, CoordinatorRecord> coordinators, int level, Restore restore) {
     /** The value for a new pool. */
-    public static final Cluster EMPTY = new Cluster(new TreeMap<>(), FeatureLevel.NONE);
+    public static final Cluster EMPTY =
+            new Cluster(new TreeMap<>(), FeatureLevel.NONE, Restore.NONE);
 
     public Cluster {
         coordinators = Collections.unmodifiableSortedMap(new TreeMap<>(coordinators));

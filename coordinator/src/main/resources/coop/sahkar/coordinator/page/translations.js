@@ -1147,6 +1147,14 @@ export const TEXTS = {
   remedy_worker_version: ["", "उन पर नया संस्करण लगाएँ, एक के बाद एक"],
   finding_backup_old: ["", "सबसे नया बैकअप {day} का है।"],
   remedy_backup_old: ["", "sahkar coordinator backup FILE; हर दिन एक के लिए --backup देखें"],
+  finding_backup_restored: [
+    "",
+    "पूल {restored_at} को बैकअप से बहाल हुआ। बैकअप के बाद के सभी बदलाव खो गए हैं, और उस बीच जो रद्द हुआ था वह फिर मान्य है: {period}।",
+  ],
+  remedy_backup_restored: [
+    "",
+    "उस समय के रद्दीकरण दोहराएँ: sahkar keys revoke, sahkar identity revoke, sahkar workers exclude, sahkar invite revoke, sahkar vote propose --recall, sahkar member remove-device; फिर sahkar doctor --acknowledge-restore चलाएँ",
+  ],
   finding_backup_missing: ["", "कोई बैकअप नहीं है।"],
   remedy_backup_missing: ["", "sahkar coordinator backup FILE; हर दिन एक के लिए --backup देखें"],
 

@@ -13,11 +13,13 @@ import coop.sahkar.coordinator.accounts.AccountService;
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.common.CoordinatorException;
+import coop.sahkar.coordinator.control.PoolStatusView;
 import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.state.CoordinatorRecord;
 import coop.sahkar.coordinator.state.FeatureLevel;
+import coop.sahkar.coordinator.state.Restore;
 import coop.sahkar.coordinator.state.command.RemovedException;
 import coop.sahkar.governance.Role;
 import coop.sahkar.governance.Tier;
@@ -175,9 +177,10 @@ class GroupTest {
     }
 
     private void assertBackupRestores(String source) throws IOException {
-        byte[] backup = PoolBackup.write(node(source).coordinator().pool().state());
+        byte[] backup = PoolBackup.write(node(source).coordinator().pool().state(), 1_000);
         Path target = directory.resolve("restored");
-        BackupRestorer.restore(target, "r", backup, Map.of(), time);
+        Restore restore = BackupRestorer.restore(target, "r", backup, Map.of(), time);
+        assertThat(restore.backupAtMillis()).isEqualTo(1_000);
         assertThatThrownBy(() -> BackupRestorer.restore(target, "r", backup, Map.of(), time))
                 .hasMessageContaining("is not empty");
         byte[] corrupt = backup.clone();
@@ -193,6 +196,8 @@ class GroupTest {
             var after = restored.coordinator().pool().state();
             assertThat(after.ticketKeys()).containsAllEntriesOf(before.ticketKeys());
             try (Node second = open("s", directory.resolve("second"), restored.address())) {
+                assertThat(second.coordinator().status().getRestore())
+                        .isEqualTo(PoolStatusView.toWire(restore));
                 assertThat(second.coordinator().pool().state().ticketKeys())
                         .containsAllEntriesOf(before.ticketKeys());
                 assertThat(

@@ -62,7 +62,7 @@ final class CoordinatorScenarios {
                     FileSteps.attempt(number);
                     AtomicFiles.write(
                             Path.of(args[0]).resolve(BACKUP),
-                            PoolBackup.write(stateWithWorkers(number)));
+                            PoolBackup.write(stateWithWorkers(number), 1));
                     FileSteps.acknowledge(number);
                 }
             });
@@ -73,7 +73,7 @@ final class CoordinatorScenarios {
         BackupRestorer.restore(
                 folder.resolve("data"),
                 "c1",
-                PoolBackup.write(stateWithWorkers(2)),
+                PoolBackup.write(stateWithWorkers(2), 1),
                 Map.of(),
                 TestDefaults.TIME);
     }

@@ -64,7 +64,7 @@ class InvitationRoutesTest {
                                 .booleanValue())
                 .isTrue();
 
-        byte[] backup = PoolBackup.write(fixture.pool.log.state());
+        byte[] backup = PoolBackup.write(fixture.pool.log.state(), 1);
         assertThat(PoolBackup.read(backup)).isEqualTo(fixture.pool.log.state());
         assertThat(new String(backup, StandardCharsets.ISO_8859_1))
                 .doesNotContain(secret, text(account, "key"));

@@ -400,7 +400,7 @@ class OperatorAbuseTest {
         assertThat(ok(send("GET", "/v1/account/signing-keys", key("asha"))).get("devices"))
                 .map(JsonNode::stringValue)
                 .containsExactly(laptop.id());
-        assertThat(PoolBackup.read(PoolBackup.write(state()))).isEqualTo(state());
+        assertThat(PoolBackup.read(PoolBackup.write(state(), 1))).isEqualTo(state());
     }
 
     @Test

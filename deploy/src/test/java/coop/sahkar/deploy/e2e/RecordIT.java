@@ -44,7 +44,9 @@ class RecordIT {
             Files.move(
                     scratch.resolve(Pool.COORDINATOR).resolve("coordinator"),
                     scratch.resolve("lost"));
-            Pool.succeeded(pool.asDonor(Pool.COORDINATOR, "coordinator", "restore", backup));
+            var restored = pool.asDonor(Pool.COORDINATOR, "coordinator", "restore", backup);
+            Pool.succeeded(restored);
+            assertThat(restored.err()).contains("since the backup of 20", "sahkar keys revoke");
             pool.startCoordinator();
 
             worker.awaitOutput(ALARM);
@@ -56,7 +58,7 @@ class RecordIT {
             assertThat(pool.fails("record", "verify", "--json", "--key", key))
                     .contains("\"entry\" : " + firstLost);
             worker.kill();
-            assertThat(doctor(pool)).contains(ALARM, "sahkar record accept");
+            assertThat(doctor(pool)).contains(ALARM, "sahkar record accept", "is valid again");
             pool.startWorker(DONOR);
 
             pool.publish(Distribution.bundledModel(), 1);

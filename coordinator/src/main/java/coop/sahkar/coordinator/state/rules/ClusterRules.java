@@ -44,7 +44,9 @@ final class ClusterRules {
                     "the pool knows %s coordinators already".formatted(MAX_COORDINATORS));
         }
         return RuleResult.accept(
-                StateChange.withCluster(state, new Cluster(all, state.cluster().level())));
+                StateChange.withCluster(
+                        state,
+                        new Cluster(all, state.cluster().level(), state.cluster().restore())));
     }
 
     static RuleResult forget(PoolState state, String id) {
@@ -53,7 +55,9 @@ final class ClusterRules {
             return RuleResult.refuse(state, Reason.NOT_FOUND, "no coordinator is called " + id);
         }
         return RuleResult.accept(
-                StateChange.withCluster(state, new Cluster(all, state.cluster().level())));
+                StateChange.withCluster(
+                        state,
+                        new Cluster(all, state.cluster().level(), state.cluster().restore())));
     }
 
     static RuleResult raise(PoolState state, int level) {
@@ -71,6 +75,7 @@ final class ClusterRules {
                     "not every coordinator knows feature level %s".formatted(level));
         }
         return RuleResult.accept(
-                StateChange.withCluster(state, new Cluster(cluster.coordinators(), level)));
+                StateChange.withCluster(
+                        state, new Cluster(cluster.coordinators(), level, cluster.restore())));
     }
 }

@@ -93,6 +93,12 @@ public final class RecordRules {
                 : state;
     }
 
+    /** The time of the record's last entry; 0 without a record. */
+    public static long lastEntryAtMillis(PoolState state) {
+        int size = state.governance().record().size();
+        return size == 0 ? 0 : RecordEntry.read(state, size - 1).path("at").asLong();
+    }
+
     /** Whether {@link Command.AdvanceRecord} has something to do. */
     public static boolean isDue(PoolState state, long nowMillis) {
         return state.governance().hasRecord()

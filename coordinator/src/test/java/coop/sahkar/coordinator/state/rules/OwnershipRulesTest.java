@@ -50,7 +50,7 @@ class OwnershipRulesTest {
         assertThat(log.state().accountOf("w1")).isEqualTo("asha");
         assertThat(log.state().accountOf("w2")).isEqualTo("bela");
         assertThat(log.state().verifiedOwner("w2")).isEmpty();
-        assertThat(PoolBackup.read(PoolBackup.write(log.state()))).isEqualTo(log.state());
+        assertThat(PoolBackup.read(PoolBackup.write(log.state(), 1))).isEqualTo(log.state());
     }
 
     @Test

@@ -20,6 +20,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.function.Consumer;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 
 /** Diagnoses pools that have one fault each. The first finding must name the cause. */
 class DiagnosisTest {
@@ -41,6 +42,29 @@ class DiagnosisTest {
     private boolean refused;
     private String connectionError = "";
     private Map<String, Optional<PoolStatus>> others = Map.of();
+    @TempDir private Path data;
+
+    @Test
+    void aRestoreIsReportedUntilItIsAcknowledged() {
+        pool.getRestoreBuilder()
+                .setBackupAtMillis(NOW.minus(Duration.ofDays(3)).toEpochMilli())
+                .setRestoredAtMillis(NOW.toEpochMilli());
+        assertFirst(Urgency.SOON, "backup of 2026-02-26T12:00:00Z (3 days before the restore)");
+        assertThat(findings().getFirst().remedy()).contains("keys revoke", "identity revoke");
+        RestoreWarning.acknowledge(pool.getRestore(), data);
+        assertThat(findings()).isEmpty();
+        pool.getRestoreBuilder().setRestoredAtMillis(NOW.toEpochMilli() + 1).setEstimated(true);
+        assertFirst(Urgency.SOON, "its last record entry is from 2026-02-26T12:00:00Z");
+    }
+
+    @Test
+    void aRestoreAgesOut() {
+        long oldest = NOW.minus(RestoreWarning.MAX_AGE).toEpochMilli();
+        pool.getRestoreBuilder().setRestoredAtMillis(oldest);
+        assertFirst(Urgency.SOON, "which has no date");
+        pool.getRestoreBuilder().setRestoredAtMillis(oldest - 1);
+        assertThat(findings()).isEmpty();
+    }
 
     @Test
     void libraryMessagesFromOlderNodesAreRewritten() {
@@ -247,6 +271,7 @@ class DiagnosisTest {
     private List<Finding> findings() {
         return Diagnosis.of(
                 new HealthSnapshot(
+                        RestoreWarning.acknowledgedMillis(data),
                         NOW,
                         "1.0",
                         List.of(new HealthSnapshot.Disk(Path.of("/data/worker"), freeBytes)),

@@ -493,7 +493,10 @@ public final class CoordinatorRunner {
                 new BackupLoop(
                         store,
                         backupCommand,
-                        () -> PoolBackup.write(coordinator.pool().state()),
+                        () ->
+                                PoolBackup.write(
+                                        coordinator.pool().state(),
+                                        coordinator.time().unixMillis()),
                         coordinator.time());
         var _ = lifetime.add(loop.start());
     }

@@ -2,8 +2,11 @@ package coop.sahkar.deploy.cli.coordinator;
 
 import coop.sahkar.coordinator.BackupRestorer;
 import coop.sahkar.coordinator.common.CoordinatorException;
+import coop.sahkar.coordinator.control.PoolStatusView;
 import coop.sahkar.coordinator.log.LogFormatException;
 import coop.sahkar.coordinator.log.PoolBackup;
+import coop.sahkar.coordinator.state.Restore;
+import coop.sahkar.deploy.cli.doctor.RestoreWarning;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.DataOptions;
 import coop.sahkar.deploy.cli.support.ExitCode;
@@ -24,7 +27,7 @@ import picocli.CommandLine.Parameters;
         description = {
             "Restore a backup into a new coordinator's data folder.",
             "",
-            "Use this when all coordinators are lost, to move to another server, or to test a copy of a pool. The backup's public name, addresses and certificate options become the defaults. The old coordinators are not members of the restored pool: run this one with 'sahkar coordinator', then join others. Workers that find it at the old address reconnect with their shards.",
+            "Use this when all coordinators are lost, to move to another server, or to test a copy of a pool. The backup's public name, addresses and certificate options become the defaults. The old coordinators are not members of the restored pool: run this one with 'sahkar coordinator', then join others. Workers that find it at the old address reconnect with their shards. Changes made after the backup are lost, so later revocations must be repeated.",
             ""
         },
         footer = {"", "Examples:", "  sahkar coordinator restore pool.backup --data /srv/new"})
@@ -44,14 +47,16 @@ final class RestoreCommand extends Subcommand {
     @Override
     public Integer call() {
         Path folder = data.createFolder("coordinator");
+        Restore restore;
         try {
             byte[] backup = Files.readAllBytes(file);
-            BackupRestorer.restore(
-                    folder,
-                    id,
-                    backup,
-                    SavedSettings.inBackup(PoolBackup.read(backup), id),
-                    Time.system());
+            restore =
+                    BackupRestorer.restore(
+                            folder,
+                            id,
+                            backup,
+                            SavedSettings.inBackup(PoolBackup.read(backup), id),
+                            Time.system());
             SavedSettings.adapt(folder).forEach(this::note);
         } catch (CoordinatorException | LogFormatException e) {
             throw new CommandFailure(ExitCode.FAILED, e.getMessage() + ".", e);
@@ -65,6 +70,7 @@ final class RestoreCommand extends Subcommand {
                         "Restored to %s; run 'sahkar coordinator' with the same --data to start it"
                                 .formatted(folder));
         out().flush();
+        note(RestoreWarning.text(PoolStatusView.toWire(restore)));
         return ExitCode.OK;
     }
 }

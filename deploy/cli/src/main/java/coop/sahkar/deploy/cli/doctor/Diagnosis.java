@@ -65,6 +65,7 @@ public final class Diagnosis {
         snapshot.coordinators().forEach(diagnosis::checkCoordinatorVersion);
         snapshot.pool().ifPresent(diagnosis::checkWorkerVersions);
         diagnosis.checkBackups();
+        snapshot.pool().ifPresent(diagnosis::checkRestore);
         return diagnosis.findings.stream().sorted(Comparator.comparing(Finding::urgency)).toList();
     }
 
@@ -316,6 +317,12 @@ public final class Diagnosis {
                     FindingType.MEMORY_PROMISED,
                     Map.of("promised_bytes", offeredBytes, "memory_bytes", physicalBytes));
         }
+    }
+
+    private void checkRestore(PoolStatus pool) {
+        RestoreWarning.finding(
+                        pool.getRestore(), snapshot.now(), snapshot.acknowledgedRestoreMillis())
+                .ifPresent(findings::add);
     }
 
     private void checkBackups() {

@@ -51,7 +51,7 @@ import picocli.CommandLine.Option;
         description = {
             "Diagnose this machine and its pool, and suggest fixes.",
             "",
-            "Checks disks, clocks, certificates, memory, versions, backups, whether other nodes can reach this machine, and whether models have missing layers or depend on a single worker. For a pool with a public name, also checks its DNS record, port and certificate, and the addresses that workers are given. Lists the most urgent problems first and changes nothing. Exit code 1 means that requests are failing or are about to.",
+            "Checks disks, clocks, certificates, memory, versions, backups, recent restores, whether other nodes can reach this machine, and whether models have missing layers or depend on a single worker. For a pool with a public name, also checks its DNS record, port and certificate, and the addresses that workers are given. Lists the most urgent problems first and changes nothing. Exit code 1 means that requests are failing or are about to.",
             ""
         },
         footer = {"", "Examples:", "  sahkar doctor", "  sahkar doctor --data /srv/sahkar --json"})
@@ -81,6 +81,12 @@ public final class DoctorCommand extends Subcommand {
             description =
                     "Measure with the llama.cpp release in this folder instead of the bundled one.")
     private @Nullable Path llama;
+
+    @Option(
+            names = "--acknowledge-restore",
+            description =
+                    "Stop reporting the pool's last restore on this machine, once the lost revocations have been repeated.")
+    private boolean acknowledgeRestore;
 
     @Mixin private OutputOption output = new OutputOption();
 
@@ -248,6 +254,14 @@ public final class DoctorCommand extends Subcommand {
             status = Optional.of(new MemberAccess(pool, key.value()).status());
         } catch (CommandFailure unreachable) {
             connectionError = String.valueOf(unreachable.getMessage());
+        }
+        if (acknowledgeRestore) {
+            status.filter(PoolStatus::hasRestore)
+                    .ifPresentOrElse(
+                            restored -> RestoreWarning.acknowledge(restored.getRestore(), data),
+                            () ->
+                                    note(
+                                            "No coordinator reports a restore, so none was acknowledged."));
         }
         return HealthSnapshot.collect(
                 data,

@@ -79,6 +79,9 @@ public enum FindingType {
             "install the newer version there, one node at a time"),
     BACKUP_OLD("The newest backup is from {day}", Advice.BACK_UP.text()),
     BACKUP_MISSING("There is no backup", BACKUP_OLD.remedy),
+    BACKUP_RESTORED(
+            "The pool was restored at {restored_at}: every change {period} is lost, and whatever was revoked in that time is valid again",
+            RestoreWarning.remedy()),
     PUBLIC_NAME_UNRESOLVED(
             Scope.NETWORK,
             "The public name {name} does not resolve on this machine",

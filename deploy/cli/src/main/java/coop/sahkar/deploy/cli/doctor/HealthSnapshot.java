@@ -23,6 +23,8 @@ import java.util.stream.Stream;
 /**
  * The observed state of a machine and its pool, from which {@link Diagnosis} derives findings.
  *
+ * @param acknowledgedRestoreMillis the time of the restore that was acknowledged on this machine; 0
+ *     for none
  * @param now the time by this machine's clock
  * @param software the version of this command
  * @param disks the disks that hold the local nodes' data
@@ -38,6 +40,7 @@ import java.util.stream.Stream;
  *     respond
  */
 public record HealthSnapshot(
+        long acknowledgedRestoreMillis,
         Instant now,
         String software,
         List<Disk> disks,
@@ -98,6 +101,7 @@ public record HealthSnapshot(
         Instant now = Instant.now();
         List<Certificate> certificates = certificates(data);
         return new HealthSnapshot(
+                RestoreWarning.acknowledgedMillis(data),
                 now,
                 software,
                 disks(data),

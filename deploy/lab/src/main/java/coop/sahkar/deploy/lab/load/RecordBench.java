@@ -154,7 +154,7 @@ public final class RecordBench {
         long start = begin("snapshot");
         figures.put("snapshot_bytes", (long) SnapshotCodec.write(state).length);
         end("snapshot", start);
-        return PoolBackup.write(state);
+        return PoolBackup.write(state, System.currentTimeMillis());
     }
 
     private void command(String name, String key, String... arguments)
