@@ -50,6 +50,7 @@ import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.coordinator.state.PoolView;
+import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.coordinator.usage.UsageService;
 import coop.sahkar.governance.record.MerkleLog;
@@ -486,15 +487,15 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
 
     /** Creates a single-line token with which one worker can join the co-operative. */
     @Override
-    public String createJoinToken(int minutes) {
+    public String createJoinToken(Actor issuer, int minutes) {
         return transport().tls().isPresent()
-                ? members.createJoinToken(minutes)
-                : GatewayPool.super.createJoinToken(minutes);
+                ? members.createJoinToken(issuer, Role.WORKER, "", minutes)
+                : GatewayPool.super.createJoinToken(issuer, minutes);
     }
 
     @Override
-    public String createAccountToken(Role role, String accountId, int minutes) {
-        return members.createJoinToken(role, accountId, minutes);
+    public String createAccountToken(Actor owner, Role role, int minutes) {
+        return members.createJoinToken(owner, role, owner.account(), minutes);
     }
 
     /** Returns the authentication and rate limiting for API requests. */

@@ -9,6 +9,7 @@ import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.identity.CaBootstrap;
 import coop.sahkar.coordinator.identity.CoordinatorIdentity;
+import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.tls.Credentials;
 import coop.sahkar.proto.tls.IdentityException;
@@ -127,7 +128,7 @@ class IdentityTest extends TlsCoordinatorTest {
     @Test
     void invitationAdmitsOneWorker() throws Exception {
         coordinator.announce("127.0.0.1:" + gateway.port());
-        JoinToken invitation = JoinToken.parse(coordinator.createJoinToken(1));
+        JoinToken invitation = JoinToken.parse(coordinator.createJoinToken(Actor.system(0), 1));
         assertThat(joining("a").join(invitation, "w1", List.of()).name().role())
                 .isEqualTo(Role.WORKER);
         assertThatThrownBy(() -> joining("b").join(invitation, "w2", List.of()))

@@ -1,10 +1,8 @@
 package coop.sahkar.coordinator.accounts;
 
 import coop.sahkar.coordinator.state.Refusal;
-import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
-import coop.sahkar.governance.ApiKey;
 import java.util.HexFormat;
 import java.util.Optional;
 import java.util.function.LongSupplier;
@@ -66,14 +64,7 @@ public abstract sealed class AdminServiceBase
 
     /** Proposes a command in the caller's name, for the public record. */
     final void act(Caller caller, Command command) {
-        propose(
-                new Actor(
-                                caller.account(),
-                                caller.reason(),
-                                "",
-                                unixMillis.getAsLong(),
-                                caller.key().map(ApiKey::issuedBy).orElse(""))
-                        .attribute(command, log.state()));
+        propose(caller.actor(unixMillis.getAsLong()).attribute(command, log.state()));
     }
 
     /** Returns sixteen random hex digits. */

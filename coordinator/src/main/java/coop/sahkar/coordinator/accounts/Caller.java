@@ -62,6 +62,11 @@ public record Caller(
         return new Caller(account, name, authenticated, role, tier, key, text.strip(), servedBy);
     }
 
+    /** Identifies this caller in the public record. */
+    public Actor actor(long atMillis) {
+        return new Actor(account, reason, "", atMillis, key.map(ApiKey::issuedBy).orElse(""));
+    }
+
     Caller withServedBy(List<String> accounts) {
         return new Caller(account, name, authenticated, role, tier, key, reason, accounts);
     }

@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.accounts;
 import coop.sahkar.coordinator.accounts.AccountService.Reason;
 import coop.sahkar.coordinator.accounts.AccountService.RefusedException;
 import coop.sahkar.coordinator.state.FeatureLevel;
+import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.state.command.Command.CreateInvitation;
 import coop.sahkar.coordinator.state.command.Command.RevokeInvitation;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
@@ -84,6 +85,7 @@ public final class InvitationService extends AdminServiceBase {
             AccountService.requireOperator(caller, "invites operators");
         }
         return add(
+                caller.actor(unixMillis.getAsLong()),
                 caller.isHost() ? Invitation.BY_HOST : caller.account(),
                 baseUrl,
                 granted,
@@ -104,7 +106,13 @@ public final class InvitationService extends AdminServiceBase {
                 return Optional.empty();
             }
             return Optional.of(
-                    add(Invitation.BY_FOUNDING, baseUrl, Role.OPERATOR, DEFAULT_DAYS, 1)
+                    add(
+                                    Actor.system(unixMillis.getAsLong()),
+                                    Invitation.BY_FOUNDING,
+                                    baseUrl,
+                                    Role.OPERATOR,
+                                    DEFAULT_DAYS,
+                                    1)
                             .link()
                             .text());
         } catch (RefusedException | LogUnavailableException e) {
@@ -132,7 +140,8 @@ public final class InvitationService extends AdminServiceBase {
         return reached.await(alone ? time.stretch(LEVEL_TIMEOUT_MILLIS) : 0, TimeUnit.MILLISECONDS);
     }
 
-    private Created add(String creator, String baseUrl, Role role, int days, int uses) {
+    private Created add(
+            Actor actor, String creator, String baseUrl, Role role, int days, int uses) {
         requireFeatureLevel(FeatureLevel.SIGNUP);
         X509Certificate authority =
                 transport.tls().map(tls -> tls.credentials().authority()).orElse(null);
@@ -148,7 +157,7 @@ public final class InvitationService extends AdminServiceBase {
                         now,
                         now + TimeUnit.DAYS.toMillis(days),
                         false);
-        propose(new CreateInvitation(invitation));
+        propose(actor.attribute(new CreateInvitation(invitation), log.state()));
         return new Created(link, Listing.of(invitation, log.state().accounts(), now));
     }
 
@@ -176,7 +185,7 @@ public final class InvitationService extends AdminServiceBase {
                                 new RefusedException(
                                         Reason.INVALID,
                                         "There is no such invitation; 'sahkar invite list' shows the ids."));
-        propose(new RevokeInvitation(id));
+        act(caller, new RevokeInvitation(id));
         return Listing.of(invitation.asRevoked(), log.state().accounts(), unixMillis.getAsLong());
     }
 

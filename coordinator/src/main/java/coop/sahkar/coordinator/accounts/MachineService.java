@@ -5,6 +5,7 @@ import coop.sahkar.coordinator.accounts.AccountService.RefusedException;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.NodeRecord;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.state.command.Command.ClaimCredits;
 import coop.sahkar.coordinator.state.command.Command.RevokeNode;
 import coop.sahkar.coordinator.state.rules.ClaimRules;
@@ -35,7 +36,7 @@ public final class MachineService extends AdminServiceBase {
     /** Issues single-use join tokens that are bound to an account. */
     @FunctionalInterface
     public interface TokenIssuer {
-        String issue(Role role, String accountId, int minutes);
+        String issue(Actor owner, Role role, int minutes);
     }
 
     /** A join token as a line of text, and its expiry in Unix time. */
@@ -87,7 +88,10 @@ public final class MachineService extends AdminServiceBase {
         tokens.acquire(caller.account());
         long expiresAt = unixMillis.getAsLong() + TOKEN_LIFETIME.toMillis();
         return new Token(
-                issuer.issue(role, caller.account(), Math.toIntExact(TOKEN_LIFETIME.toMinutes())),
+                issuer.issue(
+                        caller.actor(unixMillis.getAsLong()),
+                        role,
+                        Math.toIntExact(TOKEN_LIFETIME.toMinutes())),
                 expiresAt);
     }
 

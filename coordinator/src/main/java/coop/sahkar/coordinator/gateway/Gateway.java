@@ -443,7 +443,13 @@ public final class Gateway implements AutoCloseable {
             OperatorTools tools,
             VisibilityPolicy visibility) {
         AccountService accounts = pool.accessControl().accounts();
-        new AssemblyRoutes(accounts, pool::createJoinToken).services().forEach(builder::service);
+        new AssemblyRoutes(
+                        accounts,
+                        (caller, minutes) ->
+                                pool.createJoinToken(
+                                        caller.actor(pool.time().unixMillis()), minutes))
+                .services()
+                .forEach(builder::service);
         new MemberRoutes(accounts).services().forEach(builder::service);
         new OperatorRoutes(accounts, pool::status).services().forEach(builder::service);
         new InvitationRoutes(pool, options).services().forEach(builder::service);

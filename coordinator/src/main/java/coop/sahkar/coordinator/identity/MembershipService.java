@@ -255,24 +255,19 @@ public final class MembershipService extends IdentityGrpc.IdentityImplBase {
         return key;
     }
 
-    /** Creates a one-line join token for a single worker. */
-    public String createJoinToken(int minutes) {
-        return createJoinToken(Role.WORKER, "", minutes);
-    }
-
     /**
      * Creates a one-line join token for a single node.
      *
      * @param owner the id of the account that the node will belong to; empty for none
      */
-    public String createJoinToken(Role role, String owner, int minutes) {
+    public String createJoinToken(Actor issuer, Role role, String owner, int minutes) {
         X509Certificate authority = authority().certificate();
-        byte[] secret = issueSecret(role, owner, 1, minutes);
+        byte[] secret = issueSecret(issuer, role, owner, 1, minutes);
         return JoinToken.of(coordinators.get(), authority, secret, role).text();
     }
 
     /** Records a join token in the log and returns its secret. */
-    private byte[] issueSecret(Role role, String owner, int uses, int minutes) {
+    private byte[] issueSecret(Actor issuer, Role role, String owner, int uses, int minutes) {
         if (minutes < 1 || minutes > MAX_TOKEN_MINUTES) {
             throw statusError(
                     Status.INVALID_ARGUMENT,
@@ -281,7 +276,7 @@ public final class MembershipService extends IdentityGrpc.IdentityImplBase {
         byte[] secret = new byte[JoinToken.SECRET_BYTES];
         random.nextBytes(secret);
         long now = unixMillis.getAsLong();
-        propose(
+        IssueToken issue =
                 new IssueToken(
                         new JoinTokenRecord(
                                 HexFormat.of().formatHex(JoinToken.hash(secret)),
@@ -289,7 +284,8 @@ public final class MembershipService extends IdentityGrpc.IdentityImplBase {
                                 uses,
                                 now + TimeUnit.MINUTES.toMillis(minutes),
                                 owner),
-                        now));
+                        now);
+        propose(issuer.attribute(issue, log.state()));
         return secret;
     }
 
@@ -302,6 +298,7 @@ public final class MembershipService extends IdentityGrpc.IdentityImplBase {
                     // redeemed
                     byte[] secret =
                             issueSecret(
+                                    new Actor(Actor.HOST, "", "", unixMillis.getAsLong()),
                                     Role.fromWire(request.getRole()),
                                     "",
                                     request.getUses(),

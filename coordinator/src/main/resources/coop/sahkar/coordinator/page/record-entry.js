@@ -45,8 +45,8 @@ function summarize(entry) {
       typeof value === "string" ? bidiIsolate(value) : value,
     ]),
   );
-  if (entry.effective_at) {
-    values.when = formatTime(entry.effective_at / 1000);
+  if (entry.effective_at || entry.expires_at) {
+    values.when = formatTime((entry.effective_at || entry.expires_at) / 1000);
   }
   switch (entry.type) {
     case "start":
@@ -87,6 +87,9 @@ export function RecordEntry({ index, entry }) {
     ...Object.entries(entry.changes ?? {}).map(([name, value]) =>
       describeChange(name, value, entry.before?.[name] || null),
     ),
+    entry.min_stages > 0 && t("entryMinStages", { count: entry.min_stages }),
+    entry.owner && t("entryOwner", { who: bidiIsolate(entry.owner) }),
+    entry.invitation && t("entryInvitation", { id: bidiIsolate(entry.invitation) }),
     entry.overrides?.length > 0 && t("entryOverrides", { proposals: formatList(entry.overrides) }),
     entry.reason && t("entryReason", { reason: bidiIsolate(entry.reason) }),
     entry.problem,

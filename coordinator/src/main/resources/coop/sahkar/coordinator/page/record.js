@@ -17,6 +17,7 @@ const REVERSIBLE_ACTIONS = [
   "cancel_withdrawal",
   "change_tier",
   "context_length",
+  "create_invitation",
   "draft_model",
   "exclude_worker",
   "issue_key",

@@ -801,6 +801,9 @@ export const TEXTS = {
   entryByVote: ["by the vote on {proposal}", "{proposal} पर मतदान से"],
   entryIssuedKey: ["with an API key that {who} issued", "{who} की जारी की हुई API कुंजी से"],
   entryReason: ["Reason: {reason}", "कारण: {reason}"],
+  entryMinStages: ["Minimum number of stages: {count}", "चरणों की न्यूनतम संख्या: {count}"],
+  entryOwner: ["Owner: {who}", "मालिक: {who}"],
+  entryInvitation: ["Invitation: {id}", "निमंत्रण: {id}"],
   entryOverrides: [
     "This overrides the vote on {proposals}.",
     "इससे {proposals} पर मतदान का निर्णय बदल गया।",
@@ -936,6 +939,33 @@ export const TEXTS = {
     "पूल बैकअप से बहाल किया गया। उस बैकअप के बाद बनी प्रविष्टियाँ इसमें नहीं हैं।",
   ],
   action_overturn: ["Entry #{subject} was overturned.", "प्रविष्टि #{subject} पलटी गई।"],
+  action_republish: [
+    "The model {subject} was published again. Download sources: {sources_added} added, {sources_removed} removed.",
+    "मॉडल {subject} फिर से प्रकाशित हुआ। डाउनलोड के स्रोत: {sources_added} जोड़े गए, {sources_removed} हटाए गए।",
+  ],
+  action_issue_token: [
+    "A join token ({role}) was created. It expires on {when}. Uses: {uses}.",
+    "जुड़ने का टोकन ({role}) बनाया गया। यह {when} तक मान्य है। उपयोग: {uses}।",
+  ],
+  action_enrol_node: ["The machine {subject} ({role}) joined.", "मशीन {subject} ({role}) जुड़ी।"],
+  action_remove_node: [
+    "The machine {subject} was removed by its owner.",
+    "मशीन {subject} को उसके मालिक ने हटाया।",
+  ],
+  action_create_invitation: [
+    "The invitation {subject} ({role}) was created. It expires on {when}. Uses: {uses}.",
+    "निमंत्रण {subject} ({role}) बनाया गया। यह {when} तक मान्य है। उपयोग: {uses}।",
+  ],
+  action_revoke_invitation: ["The invitation {subject} was revoked.", "निमंत्रण {subject} रद्द हुआ।"],
+  action_sign_up: ["{subject} signed up ({role}).", "{subject} ने खाता बनाया ({role})।"],
+  action_change_role: [
+    "The role of {subject} was changed from {before} to {value}.",
+    "{subject} की भूमिका {before} से {value} की गई।",
+  ],
+  action_raise_level: [
+    "All coordinators were upgraded, and the pool moved to feature level {subject}.",
+    "सभी समन्वयक अपग्रेड हुए, और पूल फ़ीचर स्तर {subject} पर पहुँचा।",
+  ],
   action_claim_credits: [
     "{by} claimed the credits that the machine {subject} earned before it had an owner.",
     "{by} ने वे क्रेडिट लिए जो मशीन {subject} ने मालिक तय होने से पहले कमाए थे।",

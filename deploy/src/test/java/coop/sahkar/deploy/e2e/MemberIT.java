@@ -9,6 +9,7 @@ import coop.sahkar.coordinator.CoordinatorOptions;
 import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.state.command.Command.PostUsage;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.deploy.cli.InProcessCli;
@@ -180,7 +181,10 @@ class MemberIT {
     private void enrol(String person, String workerId) throws Exception {
         Path folder = Files.createDirectories(scratch.resolve(person).resolve("worker"));
         new Joining(NodeFolder.in(folder), TestDefaults.TIME)
-                .join(JoinToken.parse(coordinator.createJoinToken(60)), workerId, List.of());
+                .join(
+                        JoinToken.parse(coordinator.createJoinToken(Actor.system(0), 60)),
+                        workerId,
+                        List.of());
     }
 
     private void earn(String workerId) {

@@ -18,6 +18,7 @@ import coop.sahkar.coordinator.routing.RepairQuery;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
 import coop.sahkar.coordinator.state.FeatureLevel;
+import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.deploy.cli.InProcessCli;
 import coop.sahkar.deploy.cli.connect.PoolCalls;
 import coop.sahkar.deploy.demo.Distribution;
@@ -113,8 +114,9 @@ class ServedByIT {
             startWorker(
                     name,
                     name.equals("chen")
-                            ? coordinator.createJoinToken(60)
-                            : coordinator.createAccountToken(Role.WORKER, id, 60));
+                            ? coordinator.createJoinToken(Actor.system(0), 60)
+                            : coordinator.createAccountToken(
+                                    new Actor(id, "", "", 0), Role.WORKER, 60));
         }
         PublishOptions options =
                 PublishOptions.local(List.of(address), TestDefaults.TIME)

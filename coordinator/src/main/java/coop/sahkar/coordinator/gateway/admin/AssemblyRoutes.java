@@ -18,7 +18,7 @@ import coop.sahkar.proto.v1.ProposalMessage;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.function.IntFunction;
+import java.util.function.BiFunction;
 import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
@@ -27,14 +27,14 @@ public final class AssemblyRoutes {
     private static final int JOIN_TOKEN_TTL_MINUTES = 60;
 
     private final AccountService accounts;
-    private final IntFunction<String> joinTokens;
+    private final BiFunction<Caller, Integer, String> joinTokens;
 
     /**
      * Creates the endpoints.
      *
      * @param joinTokens creates a join token for one worker, valid for the given minutes
      */
-    public AssemblyRoutes(AccountService accounts, IntFunction<String> joinTokens) {
+    public AssemblyRoutes(AccountService accounts, BiFunction<Caller, Integer, String> joinTokens) {
         this.accounts = accounts;
         this.joinTokens = joinTokens;
     }
@@ -72,7 +72,7 @@ public final class AssemblyRoutes {
     private HttpResponse invite(AdminRequest request) {
         accounts.requireMayInvite(request.caller());
         ObjectNode json = Json.object().put("object", "join_token");
-        json.put("token", joinTokens.apply(JOIN_TOKEN_TTL_MINUTES));
+        json.put("token", joinTokens.apply(request.caller(), JOIN_TOKEN_TTL_MINUTES));
         return Json.response(200, json.put("minutes", JOIN_TOKEN_TTL_MINUTES));
     }
 

@@ -10,6 +10,7 @@ import coop.sahkar.coordinator.routing.RouteRepairer;
 import coop.sahkar.coordinator.routing.RouteSelector;
 import coop.sahkar.coordinator.state.ModelNames;
 import coop.sahkar.coordinator.state.ModelTask;
+import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.usage.UsageService;
 import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.proto.SealedTicket;
@@ -121,7 +122,7 @@ public interface GatewayPool {
      *
      * @throws IllegalArgumentException if the pool needs no join tokens
      */
-    default String createJoinToken(int minutes) {
+    default String createJoinToken(Actor issuer, int minutes) {
         throw new IllegalArgumentException(
                 "This pool has no certificates: a machine joins it without a token.");
     }
@@ -131,7 +132,7 @@ public interface GatewayPool {
      *
      * @throws IllegalArgumentException if the pool needs no join tokens
      */
-    default String createAccountToken(Role role, String accountId, int minutes) {
+    default String createAccountToken(Actor owner, Role role, int minutes) {
         throw new IllegalArgumentException("This pool issues no join tokens.");
     }
 

@@ -1,9 +1,13 @@
 package coop.sahkar.coordinator.state.rules;
 
+import coop.sahkar.coordinator.state.Exclusion;
+import coop.sahkar.coordinator.state.FeatureLevel;
+import coop.sahkar.coordinator.state.JoinTokenRecord;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.NodeRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.PublicationPhase;
+import coop.sahkar.coordinator.state.TicketKeyRecord;
 import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.AddKey;
@@ -31,7 +35,9 @@ import coop.sahkar.coordinator.state.command.Command.SignUp;
 import coop.sahkar.coordinator.state.command.Command.WithdrawModel;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ApiKey;
+import coop.sahkar.governance.Invitation;
 import coop.sahkar.governance.vote.SigningKey;
+import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
@@ -43,7 +49,7 @@ import java.util.function.Function;
 
 /**
  * Writes administrative actions into the public record, with what it takes to undo them; a pure
- * part of {@link Transition}. What an account does to its own keys and machines is not recorded.
+ * part of {@link Transition}. What an account does to its own API keys is not recorded.
  */
 final class ActionRecorder {
     private final PoolState before;
@@ -56,63 +62,143 @@ final class ActionRecorder {
         this.actor = actor;
     }
 
-    /** Returns the state after an accepted command, with the entries that describe it. */
+    /**
+     * Returns the state after an accepted command, with the entries that describe it. The switch
+     * has no default, so that every new command needs a decision. docs/internals/record.md lists
+     * the unrecorded commands with their reasons, and {@code RecordEntryTest} checks that list.
+     */
     PoolState record(Command command) {
         return switch (command) {
             case ChangePolicy _, SetPolicy _, SetAccess _ -> policy(command);
             case PublishModel publish -> publication(publish.manifest().id());
-            case ScheduleWithdrawal notice ->
-                    notice.withdrawnAtMillis() == 0
-                            ? append(action("cancel_withdrawal", notice.modelId()))
-                            : append(
-                                    action("withdraw", notice.modelId())
-                                            .put("effective_at", notice.withdrawnAtMillis()));
+            case ScheduleWithdrawal notice -> withdrawal(notice);
             case WithdrawModel withdraw -> append(action("remove_model", withdraw.modelId()));
             case SetDraftModel set ->
                     modelSetting("draft_model", set.modelId(), ModelRecord::draftModelId);
             case SetContextLength set ->
-                    modelSetting(
-                            "context_length",
-                            set.modelId(),
-                            model ->
-                                    model.contextTokens() == 0
-                                            ? ""
-                                            : Integer.toString(model.contextTokens()));
+                    modelSetting("context_length", set.modelId(), ActionRecorder::contextLength);
             case SetPinned set ->
                     modelSetting("pinned", set.modelId(), model -> model.pinned() ? "on" : "off");
-            case CompletePublication complete when isReplacing(before, complete.modelId()) ->
-                    append(action("move_name", complete.modelId()));
-            case ExcludeWorker exclude ->
-                    append(
-                            action("exclude_worker", exclude.exclusion().workerId())
-                                    .put("reason", exclude.exclusion().reason()));
+            case CompletePublication done ->
+                    appendIf(isReplacing(before, done.modelId()), "move_name", done.modelId());
+            case ExcludeWorker exclude -> exclusion(exclude.exclusion());
             case ReadmitWorker readmit -> append(action("readmit_worker", readmit.workerId()));
             case Command.ClaimCredits claim -> append(action("claim_credits", claim.workerId()));
-            case ForgetWorker forget when !actor.account().isEmpty() ->
-                    append(action("forget_worker", forget.workerId()));
-            case RevokeNode revoke ->
-                    foreignNode(before, revoke, actor).map(this::revocation).orElse(after);
+            case ForgetWorker forget ->
+                    appendIf(!actor.account().isEmpty(), "forget_worker", forget.workerId());
+            case Command.IssueToken issue -> joinToken(issue.token());
+            case Command.EnrolNode enrol -> enrolment(enrol.node().key());
+            case RevokeNode revoke -> revocation(revoke);
             case AddKey add -> operators(key("issue_key", add.key()));
-            case RevokeKey revoke ->
-                    operators(
-                            before.accounts()
-                                    .findKey(revoke.keyId())
-                                    .filter(ApiKey::isActive)
-                                    .map(key -> key("revoke_key", key))
-                                    .orElse(after));
+            case RevokeKey revoke -> operators(keyRevocation(revoke.keyId()));
             case ChangeAccount change -> operators(account(change.name()));
             case PutAccount put -> operators(account(put.account().name()));
-            case SignUp _ -> operators(after);
-            case AddTicketKey add when !before.ticketKeys().containsKey(add.key().keyId()) ->
-                    RecordRules.addCoordinatorKey(after, add.key(), actor.atMillis());
-            case AnnounceCoordinator announce
-                    when !before.cluster()
-                            .coordinators()
-                            .containsKey(announce.coordinator().id()) ->
-                    append(action("add_coordinator", announce.coordinator().id()));
+            case Command.CreateInvitation create -> invitation(create.invitation());
+            case Command.RevokeInvitation revoke -> invitationRevocation(revoke.id());
+            case SignUp signUp -> operators(signUp(signUp));
+            case AddTicketKey add -> coordinatorKey(add.key());
+            case AnnounceCoordinator announce -> announcement(announce.coordinator().id());
             case ForgetCoordinator forget -> append(action("remove_coordinator", forget.id()));
-            default -> after;
+            case Command.RaiseLevel raise ->
+                    appendIf(recordsAll(), "raise_level", Integer.toString(raise.level()));
+            // Recovering an API key may displace an operator key that another account issued.
+            case Command.SubmitStatement _ -> recordsAll() ? operators(after) : after;
+            // Their own rules write the entries.
+            case Command.OpenProposal _,
+                    Command.CastVote _,
+                    Command.CloseProposal _,
+                    Command.RegisterSigningKey _,
+                    Command.AdvanceRecord _ ->
+                    after;
+            // Unrecorded: no person decides these. An Act is recorded as the command in it.
+            case Command.RegisterWorker _,
+                    Command.AdoptPlacement _,
+                    Command.UseModel _,
+                    Command.PostUsage _,
+                    Command.RecordDayUsage _,
+                    Command.Barrier _,
+                    Command.Act _ ->
+                    after;
         };
+    }
+
+    /** Older coordinators write fewer entries, and all coordinators must write the same. */
+    private boolean recordsAll() {
+        return after.cluster().level() >= FeatureLevel.MEMBER_RIGHTS;
+    }
+
+    private PoolState withdrawal(ScheduleWithdrawal notice) {
+        return append(
+                notice.withdrawnAtMillis() == 0
+                        ? action("cancel_withdrawal", notice.modelId())
+                        : action("withdraw", notice.modelId())
+                                .put("effective_at", notice.withdrawnAtMillis()));
+    }
+
+    private static String contextLength(ModelRecord model) {
+        return model.contextTokens() == 0 ? "" : Integer.toString(model.contextTokens());
+    }
+
+    private PoolState exclusion(Exclusion exclusion) {
+        return append(
+                action("exclude_worker", exclusion.workerId()).put("reason", exclusion.reason()));
+    }
+
+    private PoolState coordinatorKey(TicketKeyRecord key) {
+        return before.ticketKeys().containsKey(key.keyId())
+                ? after
+                : RecordRules.addCoordinatorKey(after, key, actor.atMillis());
+    }
+
+    private PoolState announcement(String id) {
+        return appendIf(!before.cluster().coordinators().containsKey(id), "add_coordinator", id);
+    }
+
+    private PoolState joinToken(JoinTokenRecord token) {
+        return recordsAll()
+                ? append(
+                        action("issue_token", "")
+                                .put("role", token.role().word())
+                                .put("owner", after.accounts().nameOf(token.owner()))
+                                .put("uses", token.usesLeft())
+                                .put("expires_at", token.expiresAtMillis()))
+                : after;
+    }
+
+    private PoolState enrolment(String nodeKey) {
+        NodeRecord node = Objects.requireNonNull(after.members().nodes().get(nodeKey));
+        return recordsAll() && !node.equals(before.members().nodes().get(nodeKey))
+                ? append(node("enrol_node", node))
+                : after;
+    }
+
+    private PoolState invitation(Invitation invitation) {
+        return recordsAll()
+                ? append(
+                        action("create_invitation", invitation.id())
+                                .put("role", invitation.role().label())
+                                .put("uses", invitation.usesLeft())
+                                .put("expires_at", invitation.expiresAtMillis()))
+                : after;
+    }
+
+    private PoolState invitationRevocation(String id) {
+        boolean repeated = before.accounts().findInvitation(id).orElseThrow().revoked();
+        return appendIf(recordsAll() && !repeated, "revoke_invitation", id);
+    }
+
+    private PoolState signUp(SignUp signUp) {
+        if (!recordsAll()) {
+            return after;
+        }
+        Account account =
+                Objects.requireNonNull(after.accounts().accounts().get(signUp.accountId()));
+        Invitation invitation = after.accounts().invitations().get(signUp.invitationHash());
+        Actor self = new Actor(account.id(), "", "", signUp.atMillis());
+        return append(
+                RecordEntry.action("sign_up", account.name(), after, self)
+                        .put("role", account.role().label())
+                        .put("invitation", invitation == null ? "" : invitation.id()));
     }
 
     private PoolState modelSetting(
@@ -179,10 +265,26 @@ final class ActionRecorder {
         approved.values().removeIf(id -> id.equals(proposalId) || id.equals(actor.proposalId()));
         PoolState state =
                 StateChange.withGovernance(after, after.governance().withApprovedModels(approved));
-        return before.models().containsKey(modelId)
-                        && (isReplacing(before, modelId) || !isReplacing(after, modelId))
-                ? state
-                : action("publish", modelId).put("proposal", proposalId).appendTo(state);
+        ModelRecord known = before.models().get(modelId);
+        if (known == null
+                || (isReplacing(after, modelId) && !isReplacing(before, modelId))
+                || (recordsAll() && !proposalId.isEmpty())) {
+            return action("publish", modelId).put("proposal", proposalId).appendTo(state);
+        }
+        return recordsAll() ? republication(known).appendTo(state) : state;
+    }
+
+    /** Sources are only counted, because they may hold credentials or a machine's address. */
+    private RecordEntry republication(ModelRecord old) {
+        ModelRecord model = Objects.requireNonNull(after.models().get(old.id()));
+        return action("republish", old.id())
+                .put("sources_added", countMissing(model.sources(), old.sources()))
+                .put("sources_removed", countMissing(old.sources(), model.sources()))
+                .put("min_stages", model.minStages());
+    }
+
+    private static long countMissing(List<String> sources, List<String> from) {
+        return sources.stream().filter(source -> !from.contains(source)).count();
     }
 
     /** Returns the node that a command revokes, unless it is the actor's own. */
@@ -192,15 +294,33 @@ final class ActionRecorder {
                 .filter(node -> !actor.isHolderOf(node.owner()));
     }
 
-    private PoolState revocation(NodeRecord node) {
+    private PoolState revocation(RevokeNode revoke) {
+        NodeRecord node =
+                Objects.requireNonNull(
+                        before.members().nodes().get(NodeRecord.key(revoke.role(), revoke.id())));
+        if (actor.isHolderOf(node.owner())) {
+            return recordsAll() ? append(node("remove_node", node)) : after;
+        }
         return append(
-                action("revoke_node", node.id())
-                        .put("role", node.role().word())
-                        .put("owner", before.accounts().nameOf(node.owner()))
+                node("revoke_node", node)
                         .put("number", Long.toString(node.number()))
                         .put("public_key", SigningKey.encode(node.nodeKey().bytes()))
                         .put("joined_at", node.joinedAtMillis())
                         .put("foreign_micros", node.foreignMicros()));
+    }
+
+    private RecordEntry node(String action, NodeRecord node) {
+        return action(action, node.id())
+                .put("role", node.role().word())
+                .put("owner", before.accounts().nameOf(node.owner()));
+    }
+
+    private PoolState keyRevocation(String keyId) {
+        return before.accounts()
+                .findKey(keyId)
+                .filter(ApiKey::isActive)
+                .map(key -> key("revoke_key", key))
+                .orElse(after);
     }
 
     private PoolState key(String action, ApiKey key) {
@@ -222,12 +342,19 @@ final class ActionRecorder {
                             .put("role", account.role().label())
                             .put("tier", account.tier()));
         }
-        return old.tier().equals(account.tier())
-                ? after
-                : append(
-                        action("change_tier", name)
-                                .put("value", account.tier())
-                                .put("before", old.tier()));
+        PoolState state =
+                old.tier().equals(account.tier())
+                        ? after
+                        : append(
+                                action("change_tier", name)
+                                        .put("value", account.tier())
+                                        .put("before", old.tier()));
+        return recordsAll() && old.role() != account.role()
+                ? action("change_role", name)
+                        .put("value", account.role().label())
+                        .put("before", old.role().label())
+                        .appendTo(state)
+                : state;
     }
 
     /** Records who has gained or lost the operator role. */
@@ -256,6 +383,10 @@ final class ActionRecorder {
 
     private PoolState append(RecordEntry entry) {
         return entry.appendTo(after);
+    }
+
+    private PoolState appendIf(boolean condition, String action, String subject) {
+        return condition ? append(action(action, subject)) : after;
     }
 
     static boolean isReplacing(PoolState state, String modelId) {

@@ -94,12 +94,40 @@ final class OverturnRules {
                             actor);
             case "revoke_node" -> restoreNode(state, json);
             case "appoint" -> MotionRules.recall(state, subject, actor);
-            default ->
-                    RuleResult.refuse(
-                            state,
-                            Reason.INVALID,
-                            "this entry is not an operator's action that a vote can undo; propose the change itself");
+            case "create_invitation" -> revokeInvitation(state, subject, now);
+            default -> RuleResult.refuse(state, Reason.INVALID, whyIrreversible(json));
         };
+    }
+
+    private static String whyIrreversible(JsonNode json) {
+        return switch (text(json, "action")) {
+            case "republish" ->
+                    "the record does not hold a model's earlier sources; ask an operator to publish it again, or propose to withdraw it";
+            case "issue_token", "enrol_node" ->
+                    "a vote cannot undo a join token or its use; ask an operator to revoke the machine's certificate";
+            case "remove_node" -> "its owner removed this machine, and can add it again";
+            case "revoke_invitation" -> "a revoked invitation stays revoked; create a new one";
+            case "sign_up", "change_role" ->
+                    "a vote cannot undo this change of an account; propose to admit, expel, appoint or recall its holder";
+            default ->
+                    "this entry is not an operator's action that a vote can undo; propose the change itself";
+        };
+    }
+
+    /** Only the overturn is recorded: older verifiers reject effects that they do not know. */
+    private static RuleResult revokeInvitation(PoolState state, String id, long nowMillis) {
+        return state.accounts()
+                        .findInvitation(id)
+                        .filter(found ->
+                                !found.revoked()
+                                        && found.usesLeft() > 0
+                                        && nowMillis < found.expiresAtMillis())
+                        .isPresent()
+                ? SignupRules.revoke(state, id)
+                : RuleResult.refuse(
+                        state,
+                        Reason.STALE,
+                        "invitation %s is used up, revoked or expired".formatted(id));
     }
 
     /** A tier that did not exist before is removed. */

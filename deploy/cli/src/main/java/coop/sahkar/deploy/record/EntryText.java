@@ -93,6 +93,12 @@ public final class EntryText {
                                     ? ""
                                     : ", overriding {overrides}");
             case "publish" -> "published {subject}";
+            case "republish" ->
+                    "published {subject} again (sources: {sources_added} added, {sources_removed} removed%s)"
+                            .formatted(
+                                    entry.number("min_stages") > 0
+                                            ? "; minimum stages: {min_stages}"
+                                            : "");
             case "withdraw" -> "withdrew {subject}, effective {effective_at}";
             case "cancel_withdrawal" -> "cancelled the withdrawal of {subject}";
             case "remove_model" -> "removed model {subject}";
@@ -109,6 +115,19 @@ public final class EntryText {
             case "readmit_worker" -> "readmitted worker {subject}";
             case "forget_worker" -> "removed worker {subject}";
             case "revoke_node" -> "revoked the certificate of {role} {subject}";
+            case "issue_token" ->
+                    "created a {role} join token (uses: {uses}; expires {expires_at})";
+            case "enrol_node" ->
+                    "enrolled {role} {subject}" + (entry.has("owner") ? " for {owner}" : "");
+            case "remove_node" -> "removed their own {role} {subject}";
+            case "create_invitation" ->
+                    "created the {role} invitation {subject} (uses: {uses}; expires {expires_at})";
+            case "revoke_invitation" -> "revoked invitation {subject}";
+            case "sign_up" ->
+                    "signed up with the {role} role"
+                            + (entry.has("invitation") ? ", using invitation {invitation}" : "");
+            case "change_role" -> "changed the role of {subject} from {before} to {value}";
+            case "raise_level" -> "moved to feature level {subject} after an upgrade";
             case "issue_key" -> "issued the {role} API key {key} for {subject}";
             case "revoke_key" -> "revoked the API key {key} of {subject}";
             case "create_account" -> "created the {role} account {subject}";
@@ -136,8 +155,9 @@ public final class EntryText {
                             .map(change -> change.getKey() + "=" + change.getValue())
                             .collect(Collectors.joining(", "));
             case "overrides" -> String.join(", ", entry.texts(field));
-            case "effective_at" -> HumanFormat.timestamp(entry.number(field));
-            case "yes", "no", "members" -> Long.toString(entry.number(field));
+            case "effective_at", "expires_at" -> HumanFormat.timestamp(entry.number(field));
+            case "yes", "no", "members", "uses", "sources_added", "sources_removed", "min_stages" ->
+                    Long.toString(entry.number(field));
             case "earned" ->
                     BigDecimal.valueOf(LedgerReplay.sum(entry.amounts(field)), 6).toPlainString();
             default -> entry.text(field);
