@@ -22,6 +22,11 @@ public final class ComputeFaults {
         return new Problem(Problem.Kind.INTERNAL, message, FIELD, 0);
     }
 
+    /** A compute fault whose message names workers. */
+    public static Problem of(MarkedText message) {
+        return new Problem(Problem.Kind.INTERNAL, message, FIELD, 0);
+    }
+
     /** A compute fault in a peer's frame. Its kind makes older gateways try another route. */
     public static Problem inFrame(String message) {
         return new Problem(Problem.Kind.PROTOCOL, message, FIELD, 0);

@@ -1,5 +1,7 @@
 package coop.sahkar.proto;
 
+import java.util.List;
+
 /**
  * An expected failure or rejection, passed as a value.
  *
@@ -7,8 +9,20 @@ package coop.sahkar.proto;
  * @param message one or two sentences: what failed, where, and what to do next
  * @param field the invalid request field; empty if there is none
  * @param retryAfterMillis how long to wait before retrying; 0 if unknown
+ * @param mentions the parts of the message that identify a machine, in order
  */
-public record Problem(Kind kind, String message, String field, int retryAfterMillis) {
+public record Problem(
+        Kind kind, String message, String field, int retryAfterMillis, List<Mention> mentions) {
+    /**
+     * A part of a message that callers without an API key may not be allowed to see: a worker's id,
+     * or its own report, which may hold addresses.
+     *
+     * @param start the index of the first character
+     * @param end the index after the last character
+     * @param workerId the worker that the part names or comes from
+     * @param substitute what those callers see instead; {@code %s} stands for the worker's label
+     */
+    public record Mention(int start, int end, String workerId, String substitute) {}
 
     /** Kinds of failure. */
     public enum Kind {
@@ -57,9 +71,32 @@ public record Problem(Kind kind, String message, String field, int retryAfterMil
     }
 
     public Problem {
-        if (message.length() > Limits.MAX_ERROR_CHARS) {
-            message = message.substring(0, Limits.MAX_ERROR_CHARS);
-        }
+        MarkedText bounded = new MarkedText(message, mentions).prefix(Limits.MAX_ERROR_CHARS);
+        message = bounded.text();
+        mentions = bounded.mentions();
+    }
+
+    /** Creates a problem whose message identifies no machine. */
+    public Problem(Kind kind, String message, String field, int retryAfterMillis) {
+        this(kind, message, field, retryAfterMillis, List.of());
+    }
+
+    /** Creates a problem whose message may identify machines. */
+    @Internal
+    public Problem(Kind kind, MarkedText message, String field, int retryAfterMillis) {
+        this(kind, message.text(), field, retryAfterMillis, message.mentions());
+    }
+
+    /** Returns the message with its marks. */
+    @Internal
+    public MarkedText marked() {
+        return new MarkedText(message, mentions);
+    }
+
+    /** Returns the same problem in other words. */
+    @Internal
+    public Problem reworded(MarkedText text) {
+        return new Problem(kind, text, field, retryAfterMillis);
     }
 
     /**
@@ -69,10 +106,10 @@ public record Problem(Kind kind, String message, String field, int retryAfterMil
     public Problem withoutRoute(Problem cause) {
         String separator = " No other route was found: ";
         int index = message.indexOf(separator);
-        String loss = index < 0 ? message : message.substring(0, index);
+        MarkedText loss = marked().prefix(index < 0 ? message.length() : index);
         return new Problem(
                 kind,
-                loss + separator + cause.message,
+                MarkedText.join(separator, List.of(loss, cause.marked())),
                 field,
                 Math.max(retryAfterMillis, cause.retryAfterMillis));
     }

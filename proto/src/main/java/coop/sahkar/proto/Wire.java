@@ -1,9 +1,11 @@
 package coop.sahkar.proto;
 
 import coop.sahkar.proto.v1.HiddenCodecMessage;
+import coop.sahkar.proto.v1.Mention;
 import coop.sahkar.proto.v1.ProblemCode;
 import coop.sahkar.proto.v1.RouteStageMessage;
 import coop.sahkar.proto.v1.SpanMessage;
+import java.util.List;
 import java.util.Optional;
 
 /**
@@ -66,7 +68,33 @@ public final class Wire {
                 .setMessage(problem.message())
                 .setField(problem.field())
                 .setRetryAfterMillis(problem.retryAfterMillis())
+                .addAllMentions(mentions(problem.marked()))
                 .build();
+    }
+
+    public static List<Mention> mentions(MarkedText text) {
+        return text.mentions().stream()
+                .map(mention ->
+                        Mention.newBuilder()
+                                .setStart(mention.start())
+                                .setEnd(mention.end())
+                                .setWorkerId(mention.workerId())
+                                .setSubstitute(mention.substitute())
+                                .build())
+                .toList();
+    }
+
+    public static MarkedText fromWire(String text, List<Mention> mentions) {
+        return new MarkedText(
+                text,
+                mentions.stream()
+                        .map(mention ->
+                                new Problem.Mention(
+                                        mention.getStart(),
+                                        mention.getEnd(),
+                                        mention.getWorkerId(),
+                                        mention.getSubstitute()))
+                        .toList());
     }
 
     /** Never fails: an unknown code from a newer peer maps to {@code INTERNAL}. */
@@ -74,7 +102,7 @@ public final class Wire {
         String field = problem.getField();
         return new Problem(
                 fromWire(problem.getCode()),
-                problem.getMessage(),
+                fromWire(problem.getMessage(), problem.getMentionsList()),
                 field.substring(0, Math.min(field.length(), Limits.MAX_ERROR_CHARS)),
                 Math.max(0, problem.getRetryAfterMillis()));
     }

@@ -23,6 +23,8 @@ import java.util.Optional;
  * @param reason why the caller makes this request, for the public record; may be empty
  * @param servedBy the names of the accounts whose workers may serve this request: the key's list,
  *     narrowed by the request; empty for any worker
+ * @param node whether a caller without a key is one of the pool's nodes, which see the names of
+ *     machines
  */
 public record Caller(
         String account,
@@ -32,7 +34,8 @@ public record Caller(
         Tier tier,
         Optional<ApiKey> key,
         String reason,
-        List<String> servedBy) {
+        List<String> servedBy,
+        boolean node) {
 
     /**
      * The pseudo-account of a caller with the {@link HostKey} from the coordinator's data
@@ -42,7 +45,7 @@ public record Caller(
 
     /** Creates a caller without a stored API key. */
     public Caller(String account, String name, boolean authenticated, Role role, Tier tier) {
-        this(account, name, authenticated, role, tier, Optional.empty(), "", List.of());
+        this(account, name, authenticated, role, tier, Optional.empty(), "", List.of(), false);
     }
 
     static Caller of(Account account, ApiKey key, Tier tier) {
@@ -54,12 +57,14 @@ public record Caller(
                 tier,
                 Optional.of(key),
                 "",
-                key.servedBy());
+                key.servedBy(),
+                false);
     }
 
     /** Returns this caller with the reason that the public record will show for its action. */
     public Caller withReason(String text) {
-        return new Caller(account, name, authenticated, role, tier, key, text.strip(), servedBy);
+        return new Caller(
+                account, name, authenticated, role, tier, key, text.strip(), servedBy, node);
     }
 
     /** Identifies this caller in the public record. */
@@ -68,7 +73,12 @@ public record Caller(
     }
 
     Caller withServedBy(List<String> accounts) {
-        return new Caller(account, name, authenticated, role, tier, key, reason, accounts);
+        return new Caller(account, name, authenticated, role, tier, key, reason, accounts, node);
+    }
+
+    /** Returns this caller as one of the pool's nodes. */
+    public Caller asNode() {
+        return new Caller(account, name, authenticated, role, tier, key, reason, servedBy, true);
     }
 
     static Caller anonymous(String address, Tier tier) {

@@ -150,21 +150,20 @@ public final class AlertTracker {
     }
 
     private String outage(PoolStatus status, ModelCoverage model) {
-        String down =
-                "%s is down. %s"
-                        .formatted(
-                                ModelNames.of(model.getModelId()),
-                                model.getFault().isEmpty()
-                                        ? model.getExplanation()
-                                        : "It fails on every route.");
-        Set<String> workers =
-                status.getWorkersList().stream()
-                        .map(worker -> worker.getHello().getWorkerId())
-                        .collect(Collectors.toSet());
+
         return switch (visibility) {
-            case NAMES -> down + Outages.absences(status, true);
-            case POOL -> pseudonyms.redact(down, workers) + Outages.absences(status, false);
+            case NAMES -> down(model) + Outages.absences(status, true);
+            case POOL -> down(pseudonyms.redact(model)) + Outages.absences(status, false);
             case NOTHING -> "A model is down; members can see why at /pool.";
         };
+    }
+
+    private static String down(ModelCoverage model) {
+        return "%s is down. %s"
+                .formatted(
+                        ModelNames.of(model.getModelId()),
+                        model.getFault().isEmpty()
+                                ? model.getExplanation()
+                                : "It fails on every route.");
     }
 }

@@ -24,6 +24,7 @@ import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Restore;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
+import coop.sahkar.proto.MarkedText;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.AuditsStatus;
 import coop.sahkar.proto.v1.DonorTerms;
@@ -279,7 +280,8 @@ public final class PoolStatusView {
         return coverage.setModelId(model.id())
                 .setBlockCount(model.manifest().blockCount())
                 .addAllMissing(readiness.missing().stream().map(Wire::toWire).toList())
-                .setExplanation(readiness.explanation())
+                .setExplanation(readiness.explanation().text())
+                .addAllExplanationMentions(Wire.mentions(readiness.explanation()))
                 .setFault(modelFaults.cause(model.id()))
                 .setState(state(model, availability))
                 .setPinned(model.pinned())
@@ -293,6 +295,7 @@ public final class PoolStatusView {
     private ModelStatus modelStatus(PoolState state, ModelRecord model, Availability availability) {
         Readiness readiness = availability.readiness();
         boolean failing = isFailing(model, availability);
+        MarkedText explanation = failing ? MarkedText.of(FAILING) : readiness.explanation();
         ModelManifest manifest = model.manifest();
         return ModelStatus.newBuilder()
                 .setModelId(model.id())
@@ -305,7 +308,8 @@ public final class PoolStatusView {
                 .setReady(readiness.ready() && !failing)
                 .setHolders(readiness.holders())
                 .addAllMissing(readiness.missing().stream().map(Wire::toWire).toList())
-                .setExplanation(failing ? FAILING : readiness.explanation())
+                .setExplanation(explanation.text())
+                .addAllExplanationMentions(Wire.mentions(explanation))
                 .setPublishedAtMillis(model.publishedAtMillis())
                 .addAllSources(model.sources())
                 .setGoneAtMillis(model.withdrawnAtMillis())

@@ -15,7 +15,6 @@ import com.linecorp.armeria.server.grpc.GrpcServiceBuilder;
 import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.accounts.AccountService;
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
-import coop.sahkar.coordinator.common.HmacSecret;
 import coop.sahkar.coordinator.gateway.admin.AccountRoutes;
 import coop.sahkar.coordinator.gateway.admin.AccountsGrpcService;
 import coop.sahkar.coordinator.gateway.admin.AssemblyRoutes;
@@ -161,7 +160,7 @@ public final class Gateway implements AutoCloseable {
                         new ModelResolver(pool, options.aliases()),
                         options.visitorVisibility());
         GatewayMetrics metrics = new GatewayMetrics(pool, runner);
-        WorkerPseudonyms names = new WorkerPseudonyms(HmacSecret.generate(new SecureRandom()));
+        WorkerPseudonyms names = runner.pseudonyms();
         PoolMonitor poolMonitor = new PoolMonitor(pool, runner, metrics, names);
         VisibilityPolicy visibility =
                 new VisibilityPolicy(
@@ -364,8 +363,11 @@ public final class Gateway implements AutoCloseable {
                 builder,
                 "/v1/embeddings",
                 new EmbeddingService(inference, EmbeddingService.Format.OPENAI));
-        get(builder, "/v1/models", (_, _) -> pages.models());
-        get(builder, "/v1/models/{id}", (c, _) -> pages.model(String.valueOf(c.pathParam("id"))));
+        get(builder, "/v1/models", (context, _) -> pages.models(context));
+        get(
+                builder,
+                "/v1/models/{id}",
+                (c, _) -> pages.model(c, String.valueOf(c.pathParam("id"))));
         mountLlama(builder, pool, inference, heads);
         PolicyPage policy = new PolicyPage(pool);
         get(builder, "/v1/policy", (_, _) -> policy.policy());

@@ -3,7 +3,6 @@ package coop.sahkar.coordinator.gateway;
 import coop.sahkar.coordinator.gateway.core.GatewayPool;
 import coop.sahkar.coordinator.gateway.generation.HiddenRoutes;
 import coop.sahkar.coordinator.page.WorkerPseudonyms;
-import coop.sahkar.proto.v1.CountTokensReply;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.ListModelsReply;
 import coop.sahkar.proto.v1.PoolStatus;
@@ -17,33 +16,18 @@ record GrpcRedactor(GatewayPool pool, WorkerPseudonyms names) {
     Object redact(Object message) {
         return switch (message) {
             case GenerationEvent event when !event.hasDelta() -> redactEvent(event.toBuilder());
-            case ListModelsReply reply -> {
-                var visible = reply.toBuilder();
-                visible.getModelsBuilderList()
-                        .forEach(model ->
-                                model.clearSources()
-                                        .setExplanation(redactText(model.getExplanation())));
-                yield visible.build();
-            }
-            case CountTokensReply reply when reply.hasProblem() -> {
-                var visible = reply.toBuilder();
-                visible.getProblemBuilder().setMessage(redactText(reply.getProblem().getMessage()));
-                yield visible.build();
-            }
+            case ListModelsReply reply ->
+                    reply.toBuilder()
+                            .clearModels()
+                            .addAllModels(
+                                    reply.getModelsList().stream().map(names::redact).toList())
+                            .build();
             default -> message;
         };
     }
 
     PoolStatus redactStatus(PoolStatus status) {
-        PoolStatus.Builder visible = names.redact(status).toBuilder();
-        for (var model : visible.getModelsBuilderList()) {
-            model.setExplanation(redactText(model.getExplanation()))
-                    .setFault(redactText(model.getFault()));
-        }
-        for (var worker : visible.getWorkersBuilderList()) {
-            worker.setExcluded(redactText(worker.getExcluded()));
-        }
-        return visible.build();
+        return names.redact(status);
     }
 
     private GenerationEvent redactEvent(GenerationEvent.Builder event) {
@@ -61,7 +45,7 @@ record GrpcRedactor(GatewayPool pool, WorkerPseudonyms names) {
             }
         } else if (event.hasFailed()) {
             var failed = event.getFailedBuilder();
-            failed.getProblemBuilder().setMessage(redactText(failed.getProblem().getMessage()));
+
             if (!failed.getWorkerId().isEmpty()) {
                 failed.setWorkerId(names.pseudonym(failed.getWorkerId()));
             }
@@ -73,9 +57,5 @@ record GrpcRedactor(GatewayPool pool, WorkerPseudonyms names) {
         route.forEach(stage ->
                 stage.setWorkerId(names.pseudonym(stage.getWorkerId()))
                         .setEndpoint(HiddenRoutes.ENDPOINT));
-    }
-
-    private String redactText(String text) {
-        return names.redact(text, pool.accessControl().accounts().localState().workers().keySet());
     }
 }

@@ -16,7 +16,6 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
-import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
@@ -85,8 +84,7 @@ public final class PoolSummary {
     }
 
     /** Returns every model with the number of workers that serve each layer. */
-    public static List<Map<String, Object>> models(
-            PoolStatus status, List<ModelStatus> models, UnaryOperator<String> redact) {
+    public static List<Map<String, Object>> models(PoolStatus status, List<ModelStatus> models) {
         Map<String, int[]> deltas = new TreeMap<>();
         models.forEach(model -> deltas.put(model.getModelId(), new int[model.getBlockCount() + 1]));
         for (WorkerStatus worker : status.getWorkersList()) {
@@ -98,7 +96,7 @@ public final class PoolSummary {
         List<Map<String, Object>> result = new ArrayList<>();
         for (ModelStatus model : models) {
             int[] modelDeltas = deltas.getOrDefault(model.getModelId(), new int[1]);
-            result.add(modelJson(model, modelDeltas, redact));
+            result.add(modelJson(model, modelDeltas));
         }
         return result;
     }
@@ -121,8 +119,7 @@ public final class PoolSummary {
         }
     }
 
-    private static Map<String, Object> modelJson(
-            ModelStatus model, int[] deltas, UnaryOperator<String> redact) {
+    private static Map<String, Object> modelJson(ModelStatus model, int[] deltas) {
         Map<String, Object> fields = new LinkedHashMap<>();
         fields.put("id", model.getModelId());
         fields.put("name", model.getName());
@@ -138,7 +135,7 @@ public final class PoolSummary {
         fields.put("context_length", model.getContextLength());
         fields.put("block_count", model.getBlockCount());
         fields.put("holders", coverageRuns(deltas));
-        fields.put("explanation", redact.apply(model.getExplanation()));
+        fields.put("explanation", model.getExplanation());
         fields.put("withdrawn_at", model.getGoneAtMillis() / 1_000);
         return fields;
     }

@@ -1,13 +1,15 @@
 package coop.sahkar.coordinator.page;
 
 import coop.sahkar.coordinator.common.HmacSecret;
+import coop.sahkar.proto.MarkedText;
+import coop.sahkar.proto.Wire;
+import coop.sahkar.proto.v1.ModelCoverage;
+import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.RepairStatus;
 import coop.sahkar.proto.v1.WorkerStatus;
 import java.nio.charset.StandardCharsets;
 import java.util.HexFormat;
-import java.util.Set;
-import java.util.regex.Pattern;
 
 /**
  * Replaces worker names with opaque pseudonyms. A pseudonym is stable while this coordinator runs,
@@ -16,10 +18,7 @@ import java.util.regex.Pattern;
 public final class WorkerPseudonyms {
     private static final int PSEUDONYM_BYTES = 4;
 
-    private static final Pattern ADDRESS =
-            Pattern.compile(
-                    "\\b\\w+://\\S*[\\w/]|(?:\\b[\\w.-]+|\\[[\\w:.%]+]):\\d{2,5}\\b(?! UTC)");
-    private static final Pattern WORD = Pattern.compile("[\\w.-]*[\\w-]");
+    private static final String FOR_MEMBERS = "members can see the reason";
 
     private final HmacSecret secret;
 
@@ -43,11 +42,39 @@ public final class WorkerPseudonyms {
         return visibility == PageVisibility.NAMES ? workerId : pseudonym(workerId);
     }
 
-    /** Returns a message without addresses and without the ids of these workers. */
-    public String redact(String text, Set<String> workerIds) {
-        return WORD.matcher(ADDRESS.matcher(text).replaceAll("(address hidden)"))
-                .replaceAll(word ->
-                        workerIds.contains(word.group()) ? pseudonym(word.group()) : word.group());
+    /** Returns a message with labels instead of worker ids, and without workers' own reports. */
+    public String redact(MarkedText text) {
+        return text.anonymized(this::pseudonym);
+    }
+
+    /** Returns a model's status without worker names and sources. */
+    public ModelStatus redact(ModelStatus model) {
+        return model.toBuilder()
+                .setExplanation(
+                        redact(
+                                Wire.fromWire(
+                                        model.getExplanation(),
+                                        model.getExplanationMentionsList())))
+                .clearExplanationMentions()
+                .clearSources()
+                .build();
+    }
+
+    /** Returns a model's coverage without worker names, or messages that may contain them. */
+    public ModelCoverage redact(ModelCoverage model) {
+        ModelCoverage.Builder redacted =
+                model.toBuilder()
+                        .setExplanation(
+                                redact(
+                                        Wire.fromWire(
+                                                model.getExplanation(),
+                                                model.getExplanationMentionsList())))
+                        .clearExplanationMentions()
+                        .setFault(model.getFault().isEmpty() ? "" : FOR_MEMBERS);
+        if (!model.getCopy().getProblem().isEmpty()) {
+            redacted.getCopyBuilder().setProblem("the coordinator's log has the reason");
+        }
+        return redacted.build();
     }
 
     /** Returns the status without worker names, addresses, or messages that may contain them. */
@@ -59,7 +86,7 @@ public final class WorkerPseudonyms {
                     .clearEndpoint()
                     .clearOwner()
                     .clearName();
-            worker.clearTerms();
+            worker.clearTerms().setExcluded(worker.getExcluded().isEmpty() ? "" : FOR_MEMBERS);
             worker.getLatenciesBuilderList()
                     .forEach(peer -> peer.setWorkerId(pseudonym(peer.getWorkerId())));
             worker.getShardsBuilderList()
@@ -76,11 +103,8 @@ public final class WorkerPseudonyms {
             var lost = repair.getLostWorkersList().stream().map(this::pseudonym).toList();
             repair.clearLostWorkers().addAllLostWorkers(lost).clearCause();
         }
-        for (var model : redacted.getModelsBuilderList()) {
-            if (!model.getCopy().getProblem().isEmpty()) {
-                model.getCopyBuilder().setProblem("the coordinator's log has the reason");
-            }
-        }
+        redacted.clearModels()
+                .addAllModels(status.getModelsList().stream().map(this::redact).toList());
         redacted.getAuditsBuilder().clearLastOpen();
         return redacted.build();
     }

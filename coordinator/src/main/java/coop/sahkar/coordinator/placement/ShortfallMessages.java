@@ -10,11 +10,9 @@ import java.util.List;
 import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
-import java.util.stream.Collectors;
 
 /** Explains why a model cannot be placed, in messages that name a remedy. */
 final class ShortfallMessages {
-    private static final int MAX_LISTED_WORKERS = 3;
 
     private static final String UNPIN_HINT =
             " Or let a pinned model give way, with \"sahkar models unpin NAME\".";
@@ -139,22 +137,16 @@ final class ShortfallMessages {
         long needed = neededBytes(model);
         long free = workers.stream().mapToLong(worker -> availableBytes(worker, draft)).sum();
         long weights = draft.costs().weightBytes(new Span(0, draft.blockCount()));
-        List<WorkerAllocation> lowOnDisk =
-                workers.stream().filter(worker -> worker.freeDiskBytes() < weights).toList();
-        if (lowOnDisk.size() == workers.size()) {
-            return "%s needs %s of disk space: %s. Make room there, or lend more with --disk."
+        if (workers.stream().allMatch(worker -> worker.freeDiskBytes() < weights)) {
+            return "%s needs %s of disk space, and no worker can take more than %s. Make room on one, or lend more with --disk."
                     .formatted(
                             model.name(),
                             ByteSizes.formatRoundedUp(weights),
-                            lowOnDisk.stream()
-                                    .limit(MAX_LISTED_WORKERS)
-                                    .map(worker ->
-                                            "%s can take %s"
-                                                    .formatted(
-                                                            worker.id(),
-                                                            ByteSizes.format(
-                                                                    worker.freeDiskBytes())))
-                                    .collect(Collectors.joining(", ")));
+                            ByteSizes.format(
+                                    workers.stream()
+                                            .mapToLong(WorkerAllocation::freeDiskBytes)
+                                            .max()
+                                            .orElse(0)));
         }
         long largest =
                 workers.stream().mapToLong(worker -> availableBytes(worker, draft)).max().orElse(0);

@@ -5,6 +5,7 @@ import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.proto.MarkedText;
 import coop.sahkar.proto.v1.ModelState;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -69,7 +70,7 @@ public record Availability(ModelState state, int loadPercent, Readiness readines
                                 false,
                                 0,
                                 List.of(),
-                                "%s is not loaded; a request loads it.".formatted(name)));
+                                MarkedText.format("%s is not loaded; a request loads it.", name)));
     }
 
     private static boolean isUnreachable(WorkerPresence worker, ModelRecord model) {
@@ -86,7 +87,8 @@ public record Availability(ModelState state, int loadPercent, Readiness readines
                         false,
                         0,
                         List.of(),
-                        "%s is waiting for memory that another model uses.".formatted(name)));
+                        MarkedText.format(
+                                "%s is waiting for memory that another model uses.", name)));
     }
 
     /** Returns the report of each assigned shard; empty for one that is not reported yet. */

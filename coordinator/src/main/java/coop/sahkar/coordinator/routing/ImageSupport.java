@@ -4,10 +4,10 @@ import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
+import coop.sahkar.proto.MarkedText;
 import coop.sahkar.proto.Span;
 import java.util.List;
 import java.util.Optional;
-import java.util.stream.Collectors;
 
 /**
  * Selects the stages that can serve a request with images: every worker must compute image rows,
@@ -31,19 +31,24 @@ record ImageSupport(Liveness liveness, String modelId, boolean required) {
     }
 
     /** Names some of the offers that do not qualify, each with its remedy; empty if all do. */
-    String advice(List<StageOffer> offers) {
-        return offers.stream()
-                .flatMap(offer ->
-                        problem(offer.workerId(), offer.span())
-                                .map(problem ->
-                                        " Worker %s: %s.".formatted(offer.workerId(), problem))
-                                .stream())
-                .distinct()
-                .limit(MAX_NAMED)
-                .collect(Collectors.joining());
+    MarkedText advice(List<StageOffer> offers) {
+        return MarkedText.join(
+                "",
+                offers.stream()
+                        .flatMap(offer ->
+                                problem(offer.workerId(), offer.span())
+                                        .map(problem ->
+                                                MarkedText.format(
+                                                        " Worker %s: %s.",
+                                                        MarkedText.worker(offer.workerId()),
+                                                        problem))
+                                        .stream())
+                        .distinct()
+                        .limit(MAX_NAMED)
+                        .toList());
     }
 
-    private Optional<String> problem(String workerId, Span span) {
+    private Optional<MarkedText> problem(String workerId, Span span) {
         if (!required) {
             return Optional.empty();
         }
@@ -53,7 +58,8 @@ record ImageSupport(Liveness liveness, String modelId, boolean required) {
         }
         if (!worker.traits().imageRows()) {
             return Optional.of(
-                    "it is too old for images; upgrade it, and run 'sahkar llama' there");
+                    MarkedText.of(
+                            "it is too old for images; upgrade it, and run 'sahkar llama' there"));
         }
         ShardStatus.Projector projector =
                 worker.shards().stream()
@@ -67,7 +73,10 @@ record ImageSupport(Liveness liveness, String modelId, boolean required) {
         }
         return Optional.of(
                 projector.problem().isEmpty()
-                        ? "it has not loaded the projector; restart it"
-                        : projector.problem());
+                        ? MarkedText.of("it has not loaded the projector; restart it")
+                        : MarkedText.from(
+                                workerId,
+                                projector.problem(),
+                                "it cannot load the projector; its donor can see why"));
     }
 }

@@ -5,6 +5,7 @@ import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.proto.MarkedText;
 import coop.sahkar.proto.Span;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -25,7 +26,7 @@ final class NotReadyReasons {
      * @param holders at least the connected workers that serve or are preparing a shard of it
      * @param missing the layers that are not served; empty if the spans merely do not line up
      */
-    static String explain(
+    static MarkedText explain(
             PoolState state,
             ModelRecord model,
             Collection<WorkerPresence> holders,
@@ -35,7 +36,7 @@ final class NotReadyReasons {
                         .filter(WorkerPresence::isReporting)
                         .map(WorkerPresence::workerId)
                         .collect(Collectors.toSet());
-        List<String> reasons = new ArrayList<>();
+        List<MarkedText> reasons = new ArrayList<>();
         for (Map.Entry<String, List<AssignedShard>> assigned :
                 state.placement().assignments().entrySet()) {
             List<Span> awaited =
@@ -46,8 +47,9 @@ final class NotReadyReasons {
                             .toList();
             if (!awaited.isEmpty() && !connected.contains(assigned.getKey())) {
                 reasons.add(
-                        "Worker %s, which is assigned %s, is offline."
-                                .formatted(assigned.getKey(), Coverage.describe(awaited)));
+                        MarkedText.format(
+                                "Worker %s, which is assigned %s, is offline.",
+                                MarkedText.worker(assigned.getKey()), Coverage.describe(awaited)));
             }
         }
         for (WorkerPresence worker : holders) {
@@ -58,21 +60,26 @@ final class NotReadyReasons {
             }
         }
         if (reasons.isEmpty()) {
-            return "Workers are about to be told to fetch them; try again in a moment.";
+            return MarkedText.of(
+                    "Workers are about to be told to fetch them; try again in a moment.");
         }
-        return String.join(" ", reasons.subList(0, Math.min(MAX_REASONS, reasons.size())));
+        return MarkedText.join(" ", reasons.subList(0, Math.min(MAX_REASONS, reasons.size())));
     }
 
-    private static String describeShard(String workerId, ShardStatus shard) {
+    private static MarkedText describeShard(String workerId, ShardStatus shard) {
+        MarkedText worker = MarkedText.worker(workerId);
         String layers = Coverage.describe(List.of(shard.span()));
         return switch (shard.phase()) {
             case FETCHING ->
-                    "Worker %s is fetching %s (%d %%).".formatted(workerId, layers, percent(shard));
-            case LOADING -> "Worker %s is loading %s.".formatted(workerId, layers);
-            case DRAINING -> "Worker %s is draining %s.".formatted(workerId, layers);
+                    MarkedText.format(
+                            "Worker %s is fetching %s (%s %).", worker, layers, percent(shard));
+            case LOADING -> MarkedText.format("Worker %s is loading %s.", worker, layers);
+            case DRAINING -> MarkedText.format("Worker %s is draining %s.", worker, layers);
             case FAILED ->
-                    "Worker %s failed with %s: %s".formatted(workerId, layers, shard.failure());
-            case SERVING -> "";
+                    MarkedText.format(
+                            "Worker %s failed with %s%s",
+                            worker, layers, MarkedText.from(workerId, ": " + shard.failure(), "."));
+            case SERVING -> MarkedText.EMPTY;
         };
     }
 

@@ -1,11 +1,11 @@
 package coop.sahkar.coordinator.routing;
 
 import coop.sahkar.coordinator.liveness.Liveness;
+import coop.sahkar.proto.MarkedText;
 import coop.sahkar.proto.Problem;
 import java.util.Collections;
 import java.util.List;
 import java.util.SortedSet;
-import java.util.stream.Collectors;
 
 /** The workers of a model that a request cannot use because they lack extended sampling. */
 record OutdatedWorkers(SortedSet<String> ids) {
@@ -32,17 +32,14 @@ record OutdatedWorkers(SortedSet<String> ids) {
     Problem explain(Problem problem) {
         return ids.isEmpty()
                 ? problem
-                : new Problem(
-                        problem.kind(),
-                        problem.message() + " " + advice(),
-                        problem.field(),
-                        problem.retryAfterMillis());
+                : problem.reworded(MarkedText.format("%s %s", problem.marked(), advice()));
     }
 
     /** Returns upgrade advice for error messages. */
-    String advice() {
-        String named = ids.stream().limit(MAX_NAMED).collect(Collectors.joining(", "));
-        return "These workers are too old for the request's samplers and need an upgrade: %s%s."
-                .formatted(named, ids.size() > MAX_NAMED ? " and others" : "");
+    MarkedText advice() {
+        return MarkedText.format(
+                "These workers are too old for the request's samplers and need an upgrade: %s%s.",
+                MarkedText.workers(ids.stream().limit(MAX_NAMED).toList()),
+                ids.size() > MAX_NAMED ? " and others" : "");
     }
 }

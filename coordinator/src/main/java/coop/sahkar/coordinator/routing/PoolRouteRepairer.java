@@ -10,6 +10,7 @@ import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.PoolView;
 import coop.sahkar.coordinator.state.WorkerRecord;
+import coop.sahkar.proto.MarkedText;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.Span;
@@ -92,11 +93,9 @@ public final class PoolRouteRepairer implements RouteRepairer {
         Problem problem =
                 outdated(current).explain(explainNoRoute(state, model, surviving, offers, current));
         return new RouteResult.NoRoute(
-                new Problem(
-                        problem.kind(),
-                        problem.message() + images(current).advice(forText),
-                        problem.field(),
-                        problem.retryAfterMillis()),
+                problem.reworded(
+                        MarkedText.format(
+                                "%s%s", problem.marked(), images(current).advice(forText))),
                 outlook(state, request, surviving, all));
     }
 
@@ -306,18 +305,18 @@ public final class PoolRouteRepairer implements RouteRepairer {
         }
         if (!missing.isEmpty()) {
             String shortfall = shortfalls.apply(model.id());
-            String message =
-                    "No other worker serves %s of %s now. %s"
-                            .formatted(
-                                    Coverage.describe(missing),
-                                    name,
-                                    shortfall.isEmpty()
-                                            ? NotReadyReasons.explain(
-                                                    state,
-                                                    model,
-                                                    liveness.holders(model.id()).values(),
-                                                    missing)
-                                            : shortfall);
+            MarkedText message =
+                    MarkedText.format(
+                            "No other worker serves %s of %s now. %s",
+                            Coverage.describe(missing),
+                            name,
+                            shortfall.isEmpty()
+                                    ? NotReadyReasons.explain(
+                                            state,
+                                            model,
+                                            liveness.holders(model.id()).values(),
+                                            missing)
+                                    : shortfall);
             return new Problem(Problem.Kind.MODEL_INCOMPLETE, message, "", RETRY_MILLIS);
         }
         List<StageOffer> largeEnough =

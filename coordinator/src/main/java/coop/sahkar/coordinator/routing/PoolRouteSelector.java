@@ -8,6 +8,7 @@ import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.PoolView;
+import coop.sahkar.proto.MarkedText;
 import coop.sahkar.proto.PoolClock;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
@@ -254,19 +255,23 @@ public final class PoolRouteSelector implements RouteSelector {
         Readiness readiness =
                 Readiness.of(
                         state, model, liveness.holders(model.id()), shortfalls.apply(model.id()));
-        String message =
+        MarkedText message =
                 readiness.ready()
-                        ? "No chain of workers is left for %s once the failed ones are left out."
-                                .formatted(model.manifest().name())
+                        ? MarkedText.format(
+                                "No chain of workers is left for %s once the failed ones are left out.",
+                                model.manifest().name())
                         : readiness.explanation();
         return new Problem(Problem.Kind.MODEL_INCOMPLETE, message, "", RETRY_MILLIS);
     }
 
     private static Problem unsupported(List<String> parameters, OutdatedWorkers outdated) {
-        return Problem.inField(
+        return new Problem(
+                Problem.Kind.INVALID_REQUEST,
+                MarkedText.format(
+                        "No route supports this use of %s. %s Until then, leave that out.",
+                        String.join(", ", parameters), outdated.advice()),
                 parameters.getFirst(),
-                "No route supports this use of %s. %s Until then, leave that out."
-                        .formatted(String.join(", ", parameters), outdated.advice()));
+                0);
     }
 
     private static Problem textOnly(ModelRecord model) {
@@ -276,11 +281,12 @@ public final class PoolRouteSelector implements RouteSelector {
                         .formatted(model.manifest().name()));
     }
 
-    private static Problem noRouteForImages(ModelRecord model, String advice) {
+    private static Problem noRouteForImages(ModelRecord model, MarkedText advice) {
         return new Problem(
                 Problem.Kind.MODEL_INCOMPLETE,
-                "The workers of %s serve only text now.%s"
-                        .formatted(model.manifest().name(), advice),
+                MarkedText.format(
+                        "The workers of %s serve only text now.%s",
+                        model.manifest().name(), advice),
                 "",
                 RETRY_MILLIS);
     }

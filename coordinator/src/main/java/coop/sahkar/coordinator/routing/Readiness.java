@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.routing;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.proto.MarkedText;
 import coop.sahkar.proto.Span;
 import java.util.List;
 import java.util.SortedMap;
@@ -16,7 +17,7 @@ import java.util.stream.IntStream;
  * @param missing layers that no worker serves
  * @param explanation why it is not ready and what would help; empty if ready
  */
-public record Readiness(boolean ready, int holders, List<Span> missing, String explanation) {
+public record Readiness(boolean ready, int holders, List<Span> missing, MarkedText explanation) {
     public Readiness {
         missing = List.copyOf(missing);
     }
@@ -37,7 +38,7 @@ public record Readiness(boolean ready, int holders, List<Span> missing, String e
                 RouteCriteria.capacityOnly(0)
                         .withMultiStage(StageOffers.multiStageWorkers(state, presence));
         if (Router.route(blocks, offers, anyCapacity, LinkCosts.NONE).isPresent()) {
-            return new Readiness(true, minReplicas(blocks, offers), List.of(), "");
+            return new Readiness(true, minReplicas(blocks, offers), List.of(), MarkedText.EMPTY);
         }
         List<Span> missing =
                 Coverage.missing(blocks, offers.stream().map(StageOffer::span).toList());
@@ -47,11 +48,11 @@ public record Readiness(boolean ready, int holders, List<Span> missing, String e
                         ? "%s is being rearranged among the workers.".formatted(name)
                         : "No worker serves %s of %s (%d in all)."
                                 .formatted(Coverage.describe(missing), name, blocks);
-        String reason =
+        MarkedText reason =
                 shortfall.isEmpty()
                         ? NotReadyReasons.explain(state, model, presence.values(), missing)
-                        : shortfall;
-        return new Readiness(false, 0, missing, (summary + " " + reason).strip());
+                        : MarkedText.of(shortfall);
+        return new Readiness(false, 0, missing, MarkedText.format("%s %s", summary, reason));
     }
 
     private static int minReplicas(int blocks, List<StageOffer> offers) {

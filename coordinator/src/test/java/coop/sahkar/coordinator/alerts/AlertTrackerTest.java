@@ -3,6 +3,8 @@ package coop.sahkar.coordinator.alerts;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.page.PageVisibility;
+import coop.sahkar.proto.MarkedText;
+import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.ModelState;
 import coop.sahkar.proto.v1.PoolStatus;
 import java.time.Duration;
@@ -19,11 +21,13 @@ class AlertTrackerTest {
     private long now = START;
 
     private static PoolStatus status(ModelState state) {
+        MarkedText failure = MarkedText.format("Worker %s failed.", MarkedText.worker("w-1"));
         PoolStatus.Builder status = PoolStatus.newBuilder();
         status.addModelsBuilder()
                 .setModelId("tiny@1")
                 .setState(state)
-                .setExplanation("Worker w-1 failed.");
+                .setExplanation(failure.text())
+                .addAllExplanationMentions(Wire.mentions(failure));
         status.addWorkersBuilder()
                 .setPaused(true)
                 .setResumesAtMillis(START + 540 * MINUTE)

@@ -7,6 +7,7 @@ import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.ResumeP
 import coop.sahkar.coordinator.routing.RouteOutlook;
 import coop.sahkar.proto.ComputeFaults;
 import coop.sahkar.proto.Problem;
+import java.net.http.HttpRequest;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -45,7 +46,13 @@ class ComputeFaultTest {
     }
 
     private Caller.Reply chat() {
-        return fixture.caller.chat(GatewayFixture.chat(""));
+        return fixture.caller.send(
+                HttpRequest.newBuilder(
+                                fixture.caller.postRequest(
+                                        "/v1/chat/completions", GatewayFixture.chat("")),
+                                (_, _) -> true)
+                        .header("authorization", "Bearer " + ScriptedPool.HOST_KEY)
+                        .build());
     }
 
     @ParameterizedTest

@@ -115,9 +115,7 @@ class PoolSummaryTest {
     }
 
     private static Object coverage(PoolStatus status) {
-        return PoolSummary.models(status, List.of(MODEL), text -> text)
-                .getFirst()
-                .getOrDefault("holders", "");
+        return PoolSummary.models(status, List.of(MODEL)).getFirst().getOrDefault("holders", "");
     }
 
     private static WorkerStatus worker(String id, int first, int end, ShardState state) {

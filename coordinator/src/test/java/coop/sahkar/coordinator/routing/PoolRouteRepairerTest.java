@@ -265,6 +265,21 @@ class PoolRouteRepairerTest {
     }
 
     @Test
+    void everyWorkerInAnErrorIsMarked() {
+        AssignedShard lost = new AssignedShard(model.id(), new Span(3, 6), 512);
+        placement = new Placement(1, 0, new TreeMap<>(Map.of("b", List.of(lost))));
+        leases.onStreamClosed("b", tailAttachment, NOW);
+        addImageWorker("no-mtmd", new Span(0, 3), new ShardStatus.Projector(false, "see /home/x"));
+        images = true;
+
+        var none = (RouteResult.NoRoute) repair(Set.of("b"), RepairQuery.HeadPolicy.MAY_REPLACE);
+
+        assertThat(none.problem().message()).contains("Worker b, ", "no-mtmd", "/home/x");
+        assertThat(none.problem().marked().anonymized(_ -> "label"))
+                .doesNotContainPattern("Worker (?!label)|/home/x");
+    }
+
+    @Test
     void theErrorSaysThatTheRemainingKvCacheIsTooSmall() {
         addWorker("c", new Span(3, 6), 64);
         assertThat(errorMessage(repair(Set.of("b"), RepairQuery.HeadPolicy.MAY_REPLACE)))

@@ -41,7 +41,8 @@ class DiskFullErrorsIT {
             pool.startWorker("worker-1");
             pool.awaitPresent(1);
             try (Publication model = publish(pool, "tiny")) {
-                await().until(() -> explanation(pool).contains("disk space: worker-1 can take"));
+                await().until(() ->
+                        explanation(pool).contains("disk space, and no worker can take"));
 
                 disk.grow(AMPLE_KILOBYTES);
 

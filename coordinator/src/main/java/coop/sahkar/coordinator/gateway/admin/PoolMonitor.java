@@ -286,8 +286,9 @@ public final class PoolMonitor implements AutoCloseable {
                 "models",
                 PoolSummary.models(
                         status,
-                        pool.models(),
-                        text -> named ? text : names.redact(text, workers.keySet())));
+                        pool.models().stream()
+                                .map(model -> named ? model : names.redact(model))
+                                .toList()));
         fields.put("owners", named ? PoolSummary.owners(status) : null);
         fields.put("absent", PoolSummary.absentWorkers(status, named));
         List<Map<String, Object>> events = new ArrayList<>();

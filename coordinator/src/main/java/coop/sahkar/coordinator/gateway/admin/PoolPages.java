@@ -36,20 +36,22 @@ public final class PoolPages {
     }
 
     /** {@code GET /v1/models}. */
-    public HttpResponse models() {
+    public HttpResponse models(ServiceRequestContext context) {
         ObjectNode list = Json.object();
         list.put("object", "list");
         list.put("has_more", false); // Anthropic's clients expect this field
         ArrayNode data = list.putArray("data");
         pool.models().stream()
                 .filter(model -> !Sunset.isPast(model, pool.time().unixMillis()))
-                .forEach(model -> data.add(json(model)));
+                .forEach(model -> data.add(json(context, model)));
         pool.aliases()
                 .forEach((alias, models) ->
                         finder.choose(alias)
                                 .ifPresent(model -> {
                                     ObjectNode entry =
-                                            json(model).put("id", alias).put("display_name", alias);
+                                            json(context, model)
+                                                    .put("id", alias)
+                                                    .put("display_name", alias);
                                     models.forEach(entry.putArray("alias_for")::add);
                                     data.add(entry);
                                 }));
@@ -57,13 +59,13 @@ public final class PoolPages {
     }
 
     /** {@code GET /v1/models/{id}}: by id or unambiguous name. */
-    public HttpResponse model(String name) {
+    public HttpResponse model(ServiceRequestContext context, String name) {
         List<ModelStatus> found =
                 finder.find(name).stream()
                         .filter(model -> !Sunset.isPast(model, pool.time().unixMillis()))
                         .toList();
         if (found.size() == 1) {
-            return Json.response(200, json(found.getFirst()));
+            return Json.response(200, json(context, found.getFirst()));
         }
         String message =
                 found.isEmpty()
@@ -72,7 +74,11 @@ public final class PoolPages {
         return OpenAiErrors.response(Problem.of(Problem.Kind.MODEL_NOT_FOUND, message));
     }
 
-    private ObjectNode json(ModelStatus model) {
+    private ObjectNode json(ServiceRequestContext context, ModelStatus named) {
+        ModelStatus model =
+                visibilityRules.visibility(context) == PageVisibility.NAMES
+                        ? named
+                        : visibilityRules.names().redact(named);
         ObjectNode json = Json.object();
         json.put("id", finder.shortId(model));
         json.put("full_id", model.getModelId());

@@ -4,6 +4,7 @@ import com.linecorp.armeria.common.HttpResponse;
 import coop.sahkar.coordinator.gateway.core.Problems;
 import coop.sahkar.coordinator.gateway.generation.GenerationListener;
 import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.MarkedText;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.Delta;
@@ -240,7 +241,11 @@ public final class EmbeddingBatch {
                             ? "query"
                             : "%s[%d]".formatted(extractor.field(), index);
             String verdict = tooLong ? " is too long. " : " is invalid. ";
-            return new Problem(problem.kind(), field + verdict + problem.message(), field, 0);
+            return new Problem(
+                    problem.kind(),
+                    MarkedText.format("%s%s%s", field, verdict, problem.marked()),
+                    field,
+                    0);
         }
     }
 

@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.gateway.core;
 import coop.sahkar.coordinator.limits.LimitDecision;
 import coop.sahkar.governance.Tier;
 import coop.sahkar.proto.ComputeFaults;
+import coop.sahkar.proto.MarkedText;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SpokenStatus;
 import coop.sahkar.proto.SpokenTime;
@@ -11,6 +12,7 @@ import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.GenerationFailed;
 import io.grpc.Status;
 import java.util.Locale;
+import java.util.regex.Pattern;
 
 /** Creates the gateway's {@link Problem}s, and converts from gRPC statuses and to wire events. */
 public final class Problems {
@@ -40,15 +42,20 @@ public final class Problems {
      * compute fault keeps its cause.
      */
     public static Problem fromHead(Problem reported, String worker) {
+
         if (ComputeFaults.matches(reported)) {
-            return ComputeFaults.of(reported.message());
+            return ComputeFaults.of(
+                    MarkedText.from(
+                            worker, reported.message(), "Worker %s could not compute the model."));
         }
         return switch (reported.kind()) {
             case UNAUTHORIZED, PROTOCOL, NOT_LEADER, MODEL_NOT_FOUND, CANCELLED, RATE_LIMITED ->
-                    Problem.of(
-                            Problem.Kind.WORKER_LOST,
-                            "Worker %s did not serve the request: %s"
-                                    .formatted(worker, reported.message()));
+                    workerLost(
+                            MarkedText.from(
+                                    worker,
+                                    "Worker %s did not serve the request: %s"
+                                            .formatted(worker, reported.message()),
+                                    "Worker %s did not serve the request. Try again."));
             case INVALID_REQUEST,
                     CONTEXT_LENGTH_EXCEEDED,
                     OVERLOADED,
@@ -56,19 +63,64 @@ public final class Problems {
                     WORKER_LOST,
                     DEADLINE_EXCEEDED,
                     INTERNAL ->
-                    reported;
+                    reportedBy(worker, reported);
         };
     }
 
+    /**
+     * Marks a worker's own message, which any release may have written and may hold any name or
+     * address. Visitors get it only if it is about their request.
+     */
+    public static Problem reportedBy(String worker, Problem reported) {
+        String message = reported.message();
+        return reported.reworded(
+                switch (reported.kind()) {
+                    case INVALID_REQUEST, CONTEXT_LENGTH_EXCEEDED -> markName(message, worker);
+                    case OVERLOADED, RATE_LIMITED ->
+                            MarkedText.from(worker, message, "Worker %s is full; try again later.");
+                    case DEADLINE_EXCEEDED ->
+                            MarkedText.from(worker, message, deadlineExceeded().message());
+                    case MODEL_NOT_FOUND,
+                            MODEL_INCOMPLETE,
+                            WORKER_LOST,
+                            CANCELLED,
+                            UNAUTHORIZED,
+                            PROTOCOL,
+                            NOT_LEADER ->
+                            MarkedText.from(
+                                    worker,
+                                    message,
+                                    "Worker %s was lost or could not serve the request. Try again.");
+                    case INTERNAL ->
+                            MarkedText.from(
+                                    worker,
+                                    message,
+                                    "Worker %s failed to compute the response. A request with an API key gets the cause.");
+                });
+    }
+
+    /** A stage that is too small for a session names itself. */
+    private static MarkedText markName(String message, String worker) {
+        String[] parts = message.split(Pattern.quote("worker " + worker + " "), 2);
+        return parts.length == 1
+                ? MarkedText.of(message)
+                : MarkedText.format(
+                        "%sworker %s %s", parts[0], MarkedText.worker(worker), parts[1]);
+    }
+
     /** Translates the status of a head call that ended without a final event. */
-    public static Problem fromStatus(Status status, String worker) {
+    public static Problem fromStatus(Status status, String workerId) {
+        MarkedText worker = MarkedText.worker(workerId);
         return switch (status.getCode()) {
             case RESOURCE_EXHAUSTED ->
-                    Problem.of(Problem.Kind.OVERLOADED, "Worker %s is full.".formatted(worker));
+                    new Problem(
+                            Problem.Kind.OVERLOADED,
+                            MarkedText.format("Worker %s is full.", worker),
+                            "",
+                            0);
             case DEADLINE_EXCEEDED -> deadlineExceeded();
-            case UNAVAILABLE ->
-                    workerLost("Worker %s was lost or cannot be reached.".formatted(worker));
-            case OK -> workerLost("Worker %s ended the generation prematurely.".formatted(worker));
+            case UNAVAILABLE -> workerLost(workerId, "was lost or cannot be reached");
+            case OK -> workerLost(workerId, "ended the generation prematurely");
             case CANCELLED,
                     UNKNOWN,
                     INVALID_ARGUMENT,
@@ -83,9 +135,9 @@ public final class Problems {
                     DATA_LOSS,
                     UNAUTHENTICATED ->
                     workerLost(
-                            "Worker %s aborted the call (%s)."
-                                    .formatted(
-                                            worker, SpokenStatus.of(status.getCode().toStatus())));
+                            workerId,
+                            "aborted the call (%s)"
+                                    .formatted(SpokenStatus.of(status.getCode().toStatus())));
         };
     }
 
@@ -174,7 +226,7 @@ public final class Problems {
     public static Problem withMinRetryDelay(Problem problem, int retryMillis) {
         return new Problem(
                 problem.kind(),
-                problem.message(),
+                problem.marked(),
                 problem.field(),
                 Math.max(retryMillis, problem.retryAfterMillis()));
     }
@@ -197,6 +249,16 @@ public final class Problems {
 
     public static Problem workerLost(String message) {
         return Problem.of(Problem.Kind.WORKER_LOST, message);
+    }
+
+    public static Problem workerLost(MarkedText message) {
+        return new Problem(Problem.Kind.WORKER_LOST, message, "", 0);
+    }
+
+    /** A lost worker, with the end of the sentence that starts with its name. */
+    public static Problem workerLost(String workerId, String predicate) {
+        return workerLost(
+                MarkedText.format("Worker %s %s.", MarkedText.worker(workerId), predicate));
     }
 
     public static Problem deadlineExceeded() {

@@ -383,7 +383,7 @@ public final class GenerationRun implements AdmissionController.Applicant {
                 if (finalEvent == null) {
                     listener.onAbandoned();
                 } else {
-                    listener.onEvent(withAbsences(finalEvent));
+                    listener.onEvent(render(finalEvent));
                 }
             }
         }
@@ -397,21 +397,27 @@ public final class GenerationRun implements AdmissionController.Applicant {
         if (percent.isPresent()) {
             return "loading the model, %d %%".formatted(percent.getAsInt());
         }
-        return session == null ? "" : pool.repairLog().noRouteReason(session);
+        String reason = session == null ? "" : pool.repairLog().noRouteReason(session);
+        return reason.isEmpty() || runner.showsNames(caller)
+                ? reason
+                : "no other worker can take over yet";
     }
 
-    /** Adds whose machines are missing to the error for a model that is down. */
-    private GenerationEvent withAbsences(GenerationEvent event) {
-        if (!event.hasFailed()
-                || Wire.fromWire(event.getFailed().getProblem()).kind()
-                        != Problem.Kind.MODEL_INCOMPLETE
-                || !request.getServedByList().isEmpty()) {
+    /**
+     * Renders an error for the caller, and adds whose machines are missing if the model is down.
+     */
+    private GenerationEvent render(GenerationEvent event) {
+        if (!event.hasFailed()) {
             return event;
         }
-        GenerationEvent.Builder explained = event.toBuilder();
-        var problem = explained.getFailedBuilder().getProblemBuilder();
-        problem.setMessage(problem.getMessage() + runner.absences(caller));
-        return explained.build();
+        var problem = runner.render(event.getFailed().getProblem(), caller).toBuilder();
+        if (Wire.fromWire(problem.build()).kind() == Problem.Kind.MODEL_INCOMPLETE
+                && request.getServedByList().isEmpty()) {
+            problem.setMessage(problem.getMessage() + runner.absences(caller));
+        }
+        return event.toBuilder()
+                .setFailed(event.getFailed().toBuilder().setProblem(problem))
+                .build();
     }
 
     private void deliver(GenerationEvent event) {

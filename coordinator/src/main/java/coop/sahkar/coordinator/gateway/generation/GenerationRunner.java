@@ -15,10 +15,13 @@ import coop.sahkar.coordinator.gateway.prefix.PrefixReuse;
 import coop.sahkar.coordinator.gateway.prefix.SharedPrefix;
 import coop.sahkar.coordinator.limits.Workload;
 import coop.sahkar.coordinator.page.PageVisibility;
+import coop.sahkar.coordinator.page.WorkerPseudonyms;
 import coop.sahkar.coordinator.state.ModelUsage;
+import coop.sahkar.proto.MarkedText;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RelayEndpoint;
 import coop.sahkar.proto.RouteStage;
+import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.GenerateRequest;
 import io.grpc.Deadline;
@@ -52,6 +55,8 @@ public final class GenerationRunner implements AutoCloseable {
     private final Set<GenerationRun> running = ConcurrentHashMap.newKeySet();
     private final CountDownLatch drained = new CountDownLatch(1);
     private final PageVisibility visitors;
+    private final WorkerPseudonyms pseudonyms =
+            new WorkerPseudonyms(HmacSecret.generate(new SecureRandom()));
     private volatile boolean closing;
 
     public GenerationRunner(GatewayPool pool, GatewayTimeouts timeouts) {
@@ -241,11 +246,33 @@ public final class GenerationRunner implements AutoCloseable {
         timer.shutdownNow();
     }
 
+    /** The labels that visitors see instead of workers' ids. */
+    public WorkerPseudonyms pseudonyms() {
+        return pseudonyms;
+    }
+
+    boolean showsNames(Caller caller) {
+        return caller.authenticated() || caller.node() || visitors == PageVisibility.NAMES;
+    }
+
+    /**
+     * Returns an error as the caller may see it. Every error about a worker passes here before it
+     * is sent.
+     */
+    public Problem render(Problem problem, Caller caller) {
+        return showsNames(caller)
+                ? problem
+                : problem.reworded(MarkedText.of(pseudonyms.redact(problem.marked())));
+    }
+
+    coop.sahkar.proto.v1.Problem render(coop.sahkar.proto.v1.Problem problem, Caller caller) {
+        return Wire.toWire(render(Wire.fromWire(problem), caller));
+    }
+
     /** Says which machines are missing, as far as the caller may know. */
     String absences(Caller caller) {
-        return caller.authenticated() || visitors != PageVisibility.NOTHING
-                ? Outages.absences(
-                        pool.status(), caller.authenticated() || visitors == PageVisibility.NAMES)
+        return showsNames(caller) || visitors != PageVisibility.NOTHING
+                ? Outages.absences(pool.status(), showsNames(caller))
                 : "";
     }
 }

@@ -12,6 +12,7 @@ import coop.sahkar.proto.ComputeFaults;
 import coop.sahkar.proto.ExtendedSampling;
 import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.MarkedText;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
@@ -618,8 +619,7 @@ public final class GenerationStateMachine {
         ResumePlan.EventAction verdict = plan.onEvent(event);
         if (verdict instanceof ResumePlan.EventAction.Violation(String message)) {
             cancelCalls("it violated the protocol");
-            Problem problem =
-                    Problems.workerLost("Worker " + call.workerId() + " " + message + ".");
+            Problem problem = Problems.workerLost(call.workerId(), message);
             onWorkerFailed(call.workerId(), problem, true);
             return;
         }
@@ -714,15 +714,13 @@ public final class GenerationStateMachine {
                                 * (hasImages ? IMAGE_TIMEOUT_FACTOR : 1)
                         : timeouts.nextTokenMillis();
         if (gone && silentHead(nowMillis) != null) {
-            onHeadUnresponsive(call, "Worker %s has stopped reporting to the pool.");
+            onHeadUnresponsive(call, "has stopped reporting to the pool");
         } else if (headMonitor.tryStartProbe(clientReadyMillis, nowMillis)) {
             emit(new HeadAction.Probe(call, headMonitor.probeTimeoutMillis()));
         } else if (silenceMillis(nowMillis) > timeoutMillis) {
             cancelCalls("it timed out");
-            String message =
-                    "Worker %s sent nothing for %d s."
-                            .formatted(call.workerId(), Math.max(1, timeoutMillis / 1000));
-            onWorkerFailed(call.workerId(), Problems.workerLost(message), false);
+            String silence = "sent nothing for %d s".formatted(Math.max(1, timeoutMillis / 1000));
+            onWorkerFailed(call.workerId(), Problems.workerLost(call.workerId(), silence), false);
         }
     }
 
@@ -734,16 +732,16 @@ public final class GenerationStateMachine {
             headMonitor.onProbeSucceeded(nowMillis);
         } else {
             headMonitor.onProbeFailed();
-            onHeadUnresponsive(call, "Worker %s did not answer.");
+            onHeadUnresponsive(call, "did not answer");
         }
     }
 
     // Failures
 
-    private void onHeadUnresponsive(Call call, String messageFormat) {
+    private void onHeadUnresponsive(Call call, String predicate) {
         emit(new HeadAction.EvictConnection(call));
         cancelCalls("it is unresponsive");
-        Problem problem = Problems.workerLost(messageFormat.formatted(call.workerId()));
+        Problem problem = Problems.workerLost(call.workerId(), predicate);
         onWorkerFailed(call.workerId(), problem, false);
     }
 
@@ -892,7 +890,7 @@ public final class GenerationStateMachine {
         private final List<Integer> committed = new ArrayList<>();
         private @Nullable Ticket ticket;
         private @Nullable Problem lastFailure;
-        private @Nullable String computeFault;
+        private @Nullable MarkedText computeFault;
         private int computeFaults;
         private long deliveredBytes;
         private long lastFailureMillis;
@@ -1108,7 +1106,7 @@ public final class GenerationStateMachine {
          */
         Decision onFailure(Problem problem, String worker, long nowMillis) {
             if (ComputeFaults.matches(problem)) {
-                return onComputeFault(problem.message(), worker, nowMillis);
+                return onComputeFault(problem.marked(), worker, nowMillis);
             }
             if (!problem.kind().retryable()) {
                 return new Decision.GiveUp(problem);
@@ -1136,7 +1134,7 @@ public final class GenerationStateMachine {
             return giveUp ? new Decision.GiveUp(problem) : new Decision.Retry(MAX_BACKOFF_MILLIS);
         }
 
-        private Decision onComputeFault(String cause, String worker, long nowMillis) {
+        private Decision onComputeFault(MarkedText cause, String worker, long nowMillis) {
             faultyWorkers.add(worker);
             computeFault = cause;
             lastFailure = Problems.workerLost(cause); // reported if the other workers stay full
@@ -1148,13 +1146,15 @@ public final class GenerationStateMachine {
         private Decision failedOnEveryRoute() {
             return new Decision.GiveUp(
                     ComputeFaults.of(
-                            "The model failed on every route tried. Ask the pool's operator to check the model file and these workers: %s. Cause: %s"
-                                    .formatted(String.join(", ", faultyWorkers), computeFault)));
+                            MarkedText.format(
+                                    "The model failed on every route tried. Ask the pool's operator to check the model file and these workers: %s. Cause: %s",
+                                    MarkedText.workers(faultyWorkers),
+                                    Objects.requireNonNull(computeFault))));
         }
 
         /** The cause of the last failure if that was a compute fault; otherwise null. */
         @Nullable String computeFault() {
-            return computeFault;
+            return computeFault == null ? null : computeFault.text();
         }
 
         /**

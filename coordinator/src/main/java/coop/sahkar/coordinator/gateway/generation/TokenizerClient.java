@@ -29,6 +29,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BiConsumer;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Makes the head calls that need no session: tokenize and detokenize. It selects a route to find a
@@ -55,10 +56,16 @@ public final class TokenizerClient {
     public CompletableFuture<TokenizeReply> tokenize(
             String model, Caller caller, TokenizeRequest.Builder request) {
         return awaitRoute(model, caller, RequestRules.hasImages(request.getChat()))
-                .thenCompose(route -> tokenize(route, request));
+                .thenCompose(route -> tokenize(route, request))
+                .thenApply(reply ->
+                        reply.hasProblem()
+                                ? reply.toBuilder()
+                                        .setProblem(runner.render(reply.getProblem(), caller))
+                                        .build()
+                                : reply);
     }
 
-    /** Tokenizes at the head of a route from {@link #awaitRoute}. */
+    /** Tokenizes at the head of a route from {@link #awaitRoute}. An error may name workers. */
     public CompletableFuture<TokenizeReply> tokenize(
             RouteResult route, TokenizeRequest.Builder request) {
         if (request.hasChat()) {
@@ -66,6 +73,7 @@ public final class TokenizerClient {
         }
         return call(
                 route,
+                reply -> reply.hasProblem() ? reply.getProblem() : null,
                 problem -> TokenizeReply.newBuilder().setProblem(Wire.toWire(problem)).build(),
                 (head, future) ->
                         head.stub().tokenize(request.setTicket(head.ticket()).build(), future));
@@ -89,9 +97,11 @@ public final class TokenizerClient {
                 .thenCompose(route ->
                         call(
                                 route,
+                                reply -> reply.hasProblem() ? reply.getProblem() : null,
                                 problem ->
                                         DetokenizeReply.newBuilder()
-                                                .setProblem(Wire.toWire(problem))
+                                                .setProblem(
+                                                        runner.render(Wire.toWire(problem), caller))
                                                 .build(),
                                 (head, future) ->
                                         head.stub()
@@ -153,6 +163,7 @@ public final class TokenizerClient {
 
     private <A> CompletableFuture<A> call(
             RouteResult routeResult,
+            Function<A, coop.sahkar.proto.v1.@Nullable Problem> errorOf,
             Function<Problem, A> toErrorReply,
             BiConsumer<Head, StreamObserver<A>> rpc) {
         CompletableFuture<A> future = new CompletableFuture<>();
@@ -163,7 +174,7 @@ public final class TokenizerClient {
                 SealedTicket ticket = route.ticket();
                 RouteStage stage = ticket.ticket().head();
                 ReplyObserver<A> observer =
-                        new ReplyObserver<>(stage.workerId(), future, toErrorReply);
+                        new ReplyObserver<>(stage.workerId(), future, errorOf, toErrorReply);
                 try {
                     rpc.accept(head(stage, ticket), observer);
                 } catch (IllegalArgumentException | IllegalStateException unreachable) {
@@ -186,11 +197,19 @@ public final class TokenizerClient {
 
     /** Completes a future with the reply, or with an error reply. */
     private record ReplyObserver<A>(
-            String worker, CompletableFuture<A> future, Function<Problem, A> toErrorReply)
+            String worker,
+            CompletableFuture<A> future,
+            Function<A, coop.sahkar.proto.v1.@Nullable Problem> errorOf,
+            Function<Problem, A> toErrorReply)
             implements StreamObserver<A> {
         @Override
         public void onNext(A value) {
-            future.complete(value);
+            var error = errorOf.apply(value);
+            future.complete(
+                    error == null
+                            ? value
+                            : toErrorReply.apply(
+                                    Problems.reportedBy(worker, Wire.fromWire(error))));
         }
 
         @Override
@@ -201,9 +220,7 @@ public final class TokenizerClient {
 
         @Override
         public void onCompleted() {
-            future.complete(
-                    toErrorReply.apply(
-                            Problems.workerLost("Worker %s sent no response.".formatted(worker))));
+            future.complete(toErrorReply.apply(Problems.workerLost(worker, "sent no response")));
         }
     }
 }

@@ -127,7 +127,8 @@ public final class OllamaService extends JsonService {
                                 .awaitRoute(model.getModelId(), caller)
                                 .thenApply(route ->
                                         route instanceof RouteResult.NoRoute(var problem, var _)
-                                                ? OllamaErrors.response(problem)
+                                                ? OllamaErrors.response(
+                                                        runner.render(problem, caller))
                                                 : format.loadResponse(false));
         return HttpResponse.of(response.whenComplete((_, _) -> demand.onEnd(model.getModelId())));
     }

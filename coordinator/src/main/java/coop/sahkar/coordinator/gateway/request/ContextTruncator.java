@@ -75,7 +75,7 @@ public final class ContextTruncator {
                     if (RequestRules.estimatePromptTokens(generate) < contextLength) {
                         return request;
                     }
-                    throw new InvalidRequestException(problem);
+                    throw new InvalidRequestException(runner.render(problem, caller));
                 });
     }
 
