@@ -3,17 +3,21 @@ package coop.sahkar.coordinator.accounts;
 import coop.sahkar.coordinator.accounts.AccountService.Reason;
 import coop.sahkar.coordinator.accounts.AccountService.RefusedException;
 import coop.sahkar.coordinator.state.FeatureLevel;
+import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.Command.RegisterSigningKey;
 import coop.sahkar.coordinator.state.command.Command.SubmitStatement;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.coordinator.state.rules.SigningKeyRules;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ApiKey;
+import coop.sahkar.governance.vote.DeviceLabels;
 import coop.sahkar.governance.vote.Member;
 import coop.sahkar.governance.vote.SigningKey;
 import coop.sahkar.governance.vote.Statement;
 import java.net.InetAddress;
 import java.time.Duration;
+import java.util.List;
+import java.util.Map;
 import java.util.function.LongSupplier;
 import java.util.random.RandomGenerator;
 
@@ -31,6 +35,7 @@ public final class MemberService extends AdminServiceBase {
     private final AttemptLimiter writes;
     private final AttemptLimiter registrations;
     private final AttemptLimiter failures;
+    private final AttemptLimiter unknownKeys;
 
     MemberService(ReplicatedLog log, RandomGenerator random, LongSupplier unixMillis) {
         super(log, random, unixMillis);
@@ -51,6 +56,12 @@ public final class MemberService extends AdminServiceBase {
                         MAX_FAILURES_PER_MINUTE,
                         Duration.ofMinutes(1),
                         "invalid statements from this address",
+                        unixMillis);
+        unknownKeys =
+                new AttemptLimiter(
+                        MAX_FAILURES_PER_MINUTE,
+                        Duration.ofMinutes(1),
+                        "unknown signing keys from this address",
                         unixMillis);
     }
 
@@ -79,21 +90,64 @@ public final class MemberService extends AdminServiceBase {
      * Applies a signed statement. The signature is the only credential, so revoking API keys cannot
      * stop it.
      */
-    public Statement submit(String text, String signature, InetAddress address) {
-        requireFeatureLevel(FeatureLevel.RECORD);
+    public Statement submit(
+            String text, String signature, DeviceLabels.Kind kind, InetAddress address) {
+        requireFeatureLevel(
+                kind == DeviceLabels.Kind.DEVICE
+                        ? FeatureLevel.RECORD
+                        : FeatureLevel.MEMBER_RIGHTS);
         String network = ApiKeyAuthenticator.network(address);
         failures.check(network);
-        SubmitStatement command = new SubmitStatement(text, signature, unixMillis.getAsLong());
+        SubmitStatement command =
+                new SubmitStatement(text, signature, unixMillis.getAsLong(), kind);
         if (SigningKeyRules.validate(log.state(), command).isPresent()) {
             failures.acquire(network);
             // The local state may lack a device or a proposal that another coordinator just added.
             throwIfRefused(SigningKeyRules.validate(log.latest(), command));
         }
         Statement statement = Statement.parse(text);
+        String accountId =
+                log.state().accounts().findByName(statement.member()).map(Account::id).orElse("");
+        // Counted apart, so that a busy day does not lock the member out.
         countWrite(
-                log.state().accounts().findByName(statement.member()).map(Account::id).orElse(""));
+                statement.content() instanceof Statement.NewApiKey
+                        ? accountId + "/sign-in"
+                        : accountId);
         propose(command);
         return statement;
+    }
+
+    /**
+     * Checks that the caller holds a key, and returns the latest state in which to look it up.
+     *
+     * @throws IllegalArgumentException if the signature is invalid
+     */
+    public PoolState stateForLookup(SigningKey key, String signature, InetAddress address) {
+        requireFeatureLevel(FeatureLevel.RECORD);
+        String network = ApiKeyAuthenticator.network(address);
+        unknownKeys.check(network);
+        if (!key.verifies(key.possessionText(), signature)) {
+            unknownKeys.acquire(network);
+            throw new IllegalArgumentException(
+                    "sign the line 'sahkar-key-proof-1 PUBLIC_KEY' with that key");
+        }
+        if (holders(log.state(), key).isEmpty()) {
+            unknownKeys.acquire(network);
+        }
+        return log.latest();
+    }
+
+    /** Returns the ids of the accounts that have registered a key. */
+    public static List<String> holders(PoolState state, SigningKey key) {
+        return state.governance().members().entrySet().stream()
+                .filter(member -> member.getValue().devices().contains(key))
+                .map(Map.Entry::getKey)
+                .toList();
+    }
+
+    /** The time against which device links expire. */
+    public long unixMillis() {
+        return unixMillis.getAsLong();
     }
 
     void countWrite(String accountId) {

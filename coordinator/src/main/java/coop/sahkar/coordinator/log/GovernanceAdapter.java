@@ -7,6 +7,7 @@ import coop.sahkar.coordinator.state.command.Command.RegisterSigningKey;
 import coop.sahkar.coordinator.state.command.Command.SubmitStatement;
 import coop.sahkar.governance.Governance;
 import coop.sahkar.governance.record.MerkleLog;
+import coop.sahkar.governance.vote.DeviceLabels;
 import coop.sahkar.governance.vote.Member;
 import coop.sahkar.governance.vote.Member.Replacement;
 import coop.sahkar.governance.vote.SigningKey;
@@ -50,11 +51,16 @@ final class GovernanceAdapter {
                 .setStatement(submit.statement())
                 .setSignature(submit.signature())
                 .setAtMillis(submit.atMillis())
+                .setKind(submit.kind() == DeviceLabels.Kind.DEVICE ? "" : submit.kind().label())
                 .build();
     }
 
     static SubmitStatement read(StatementEntry entry) {
-        return new SubmitStatement(entry.getStatement(), entry.getSignature(), entry.getAtMillis());
+        return new SubmitStatement(
+                entry.getStatement(),
+                entry.getSignature(),
+                entry.getAtMillis(),
+                DeviceLabels.Kind.parse(entry.getKind()));
     }
 
     static SigningKeyEntry write(RegisterSigningKey register) {
@@ -112,7 +118,13 @@ final class GovernanceAdapter {
                         .setVoting(member.voting())
                         .addAllDevices(member.devices().stream().map(SigningKey::encoded).toList())
                         .setSequence(member.sequence())
-                        .setReplacedAtEntry(member.replacedAtEntry());
+                        .setReplacedAtEntry(member.replacedAtEntry())
+                        .setLinkExpiresAtMillis(member.labels().linkExpiresAtMillis());
+        member.labels()
+                .recoveryCode()
+                .map(SigningKey::encoded)
+                .ifPresent(entry::setRecoveryCodeKey);
+        member.labels().link().map(SigningKey::encoded).ifPresent(entry::setLinkKey);
         member.replacement()
                 .ifPresent(pending ->
                         entry.setReplacementKey(pending.key().encoded())
@@ -132,7 +144,11 @@ final class GovernanceAdapter {
                                         key,
                                         entry.getReplacementAtMillis(),
                                         entry.getReplacementEntry())),
-                entry.getReplacedAtEntry());
+                entry.getReplacedAtEntry(),
+                new DeviceLabels(
+                        optionalKey(entry.getRecoveryCodeKey()),
+                        optionalKey(entry.getLinkKey()),
+                        entry.getLinkExpiresAtMillis()));
     }
 
     static Optional<SigningKey> optionalKey(String encoded) {

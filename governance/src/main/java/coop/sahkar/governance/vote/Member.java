@@ -8,21 +8,24 @@ import java.util.Optional;
  * An account's standing in the co-operative, and the keys with which it signs.
  *
  * @param voting whether it belongs to the electorate of new proposals
- * @param devices its signing keys, oldest first; while there is none, it votes with its own API
- *     keys
+ * @param devices its signing keys, least recently used first; while there is none, it votes with
+ *     its own API keys
  * @param sequence the sequence number of its last statement
  * @param replacement the pending replacement of all its signing keys
  * @param replacedAtEntry the record entry at which its keys were last replaced; 0 if never. The new
  *     key cannot vote on earlier proposals, so a replacement never changes a ballot
+ * @param labels which of the keys belong to a recovery code or a device link
  */
 public record Member(
         boolean voting,
         List<SigningKey> devices,
         long sequence,
         Optional<Replacement> replacement,
-        int replacedAtEntry) {
+        int replacedAtEntry,
+        DeviceLabels labels) {
     /** An account without a vote or a signing key. */
-    public static final Member NONE = new Member(false, List.of(), 0, Optional.empty(), 0);
+    public static final Member NONE =
+            new Member(false, List.of(), 0, Optional.empty(), 0, DeviceLabels.NONE);
 
     public static final int MAX_DEVICES = 8;
 
@@ -44,24 +47,29 @@ public record Member(
     }
 
     public Member withVoting(boolean value) {
-        return new Member(value, devices, sequence, replacement, replacedAtEntry);
+        return new Member(value, devices, sequence, replacement, replacedAtEntry, labels);
     }
 
     public Member withDevices(List<SigningKey> keys) {
-        return new Member(voting, keys, sequence, replacement, replacedAtEntry);
+        return new Member(voting, keys, sequence, replacement, replacedAtEntry, labels);
     }
 
     public Member withSequence(long value) {
-        return new Member(voting, devices, value, replacement, replacedAtEntry);
+        return new Member(voting, devices, value, replacement, replacedAtEntry, labels);
     }
 
     public Member withReplacement(Optional<Replacement> value) {
-        return new Member(voting, devices, sequence, value, replacedAtEntry);
+        return new Member(voting, devices, sequence, value, replacedAtEntry, labels);
+    }
+
+    public Member withLabels(DeviceLabels value) {
+        return new Member(voting, devices, sequence, replacement, replacedAtEntry, value);
     }
 
     /** Returns a copy whose only key is the given one. */
     public Member replacedBy(SigningKey key, int entry) {
-        return new Member(voting, List.of(key), sequence, Optional.empty(), entry);
+        return new Member(
+                voting, List.of(key), sequence, Optional.empty(), entry, DeviceLabels.NONE);
     }
 
     /** Returns the device that made a signature. */

@@ -53,6 +53,11 @@ public record SigningKey(String encoded) {
         return Sha256.hexOf(Base64.getUrlDecoder().decode(encoded)).substring(0, ID_CHARS);
     }
 
+    /** The text whose signature proves possession of this key. It is never a valid statement. */
+    public String possessionText() {
+        return "sahkar-key-proof-1 " + encoded;
+    }
+
     /** Whether this key signed the UTF-8 bytes of the text. */
     public boolean verifies(String text, String signature) {
         if (!SIGNATURE.matcher(signature).matches()) {

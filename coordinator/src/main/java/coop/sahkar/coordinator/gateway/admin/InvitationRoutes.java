@@ -1,15 +1,12 @@
 package coop.sahkar.coordinator.gateway.admin;
 
-import com.google.zxing.WriterException;
-import com.google.zxing.qrcode.decoder.ErrorCorrectionLevel;
-import com.google.zxing.qrcode.encoder.ByteMatrix;
-import com.google.zxing.qrcode.encoder.Encoder;
 import com.linecorp.armeria.common.HttpMethod;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.HttpService;
 import coop.sahkar.coordinator.accounts.InvitationService;
 import coop.sahkar.coordinator.accounts.InvitationService.Listing;
 import coop.sahkar.coordinator.accounts.SignupService;
+import coop.sahkar.coordinator.common.QrRows;
 import coop.sahkar.coordinator.gateway.admin.AdminEndpoint.AdminRequest;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.gateway.core.GatewayPool;
@@ -116,24 +113,8 @@ public final class InvitationRoutes {
                         (int) uses);
         String link = created.link().text();
         ObjectNode json = json(created.listing()).put("link", link);
-        addQrRows(json.putArray("qr"), link);
+        QrRows.of(link).forEach(json.putArray("qr")::add);
         return Json.response(200, json);
-    }
-
-    private static void addQrRows(ArrayNode rows, String text) {
-        ByteMatrix modules;
-        try {
-            modules = Encoder.encode(text, ErrorCorrectionLevel.L).getMatrix();
-        } catch (WriterException e) {
-            throw new IllegalStateException("a link always fits in a QR code", e);
-        }
-        for (byte[] row : modules.getArray()) {
-            StringBuilder digits = new StringBuilder();
-            for (byte module : row) {
-                digits.append(module);
-            }
-            rows.add(digits.toString());
-        }
     }
 
     private HttpResponse list(AdminRequest request) {

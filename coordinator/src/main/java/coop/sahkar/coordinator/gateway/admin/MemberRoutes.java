@@ -6,14 +6,17 @@ import com.linecorp.armeria.server.HttpService;
 import coop.sahkar.coordinator.accounts.AccountService;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.accounts.MachineService;
+import coop.sahkar.coordinator.accounts.MemberService;
 import coop.sahkar.coordinator.gateway.admin.AdminEndpoint.AdminRequest;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.coordinator.gateway.http.ApiPaths;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
+import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.rules.ElectorateRules;
 import coop.sahkar.coordinator.state.rules.VoteRules;
+import coop.sahkar.governance.vote.DeviceLabels;
 import coop.sahkar.governance.vote.Member;
 import coop.sahkar.governance.vote.SigningKey;
 import coop.sahkar.proto.Problem;
@@ -41,6 +44,8 @@ public final class MemberRoutes {
                 "/v1/account/signing-keys",
                 new AdminEndpoint(
                         Map.of(HttpMethod.GET, this::standing, HttpMethod.POST, this::register)),
+                ApiPaths.SIGNING_KEY_LOOKUP,
+                InvitationRoutes.smallPost(this::lookUp),
                 ApiPaths.STATEMENTS,
                 InvitationRoutes.smallPost(this::submit));
     }
@@ -69,11 +74,45 @@ public final class MemberRoutes {
     private HttpResponse standing(AdminRequest request) {
         Caller caller = request.caller();
         MachineService.requireOwnAccount(caller);
-        PoolState state = accounts.latestState();
-        ObjectNode json = json(state, caller.account(), VoteRules.members(state));
-        json.put("pool_id", state.governance().poolId())
-                .put("sequence", state.governance().member(caller.account()).sequence());
+        ObjectNode json = standing(accounts.latestState(), caller.account());
         return Json.response(200, json.put("own_key", caller.hasOwnKey()));
+    }
+
+    private ObjectNode standing(PoolState state, String accountId) {
+        Member member = state.governance().member(accountId);
+        ObjectNode json = json(state, accountId, VoteRules.members(state));
+        json.put("pool_id", state.governance().poolId()).put("sequence", member.sequence());
+        json.put("max_devices", Member.MAX_DEVICES);
+        if (state.cluster().level() >= FeatureLevel.MEMBER_RIGHTS) {
+            DeviceLabels labels = member.labels();
+            json.put("recovery_code", labels.recoveryCode().map(SigningKey::id).orElse(null));
+            json.putNull("link");
+            labels.link()
+                    .ifPresent(key ->
+                            json.putObject("link")
+                                    .put("device", key.id())
+                                    .put(
+                                            "valid",
+                                            labels.isLinkValid(accounts.members().unixMillis()))
+                                    .put("expires_at", labels.linkExpiresAtMillis() / 1_000));
+        }
+        return json;
+    }
+
+    /**
+     * Tells the holder of a signing key for whom it signs, so that signing in needs nothing else.
+     */
+    private HttpResponse lookUp(AdminRequest request) {
+        JsonFields body = request.body();
+        SigningKey key = new SigningKey(body.text("public_key", ""));
+        PoolState state =
+                accounts.members()
+                        .stateForLookup(
+                                key, body.text("signature", ""), request.context().clientAddress());
+        ObjectNode json = Json.object().put("object", "list");
+        ArrayNode data = json.putArray("data");
+        MemberService.holders(state, key).forEach(id -> data.add(standing(state, id)));
+        return Json.response(200, json);
     }
 
     private static ObjectNode json(PoolState state, String accountId, SortedSet<String> voters) {
@@ -108,6 +147,7 @@ public final class MemberRoutes {
                         .submit(
                                 body.text("statement", ""),
                                 body.text("signature", ""),
+                                DeviceLabels.Kind.parse(body.text("kind", "")),
                                 request.context().clientAddress())
                         .sequence();
         return Json.response(

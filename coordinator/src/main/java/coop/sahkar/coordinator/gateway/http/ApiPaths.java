@@ -19,6 +19,7 @@ public final class ApiPaths {
     public static final String SIGNUP = "/v1/signup";
     public static final String SIGNUP_CHECK = "/v1/signup/check";
     public static final String STATEMENTS = "/v1/statements";
+    public static final String SIGNING_KEY_LOOKUP = "/v1/signing-keys/lookup";
 
     /** The fill-in-the-middle endpoint. */
     public static final String INFILL = "/infill";

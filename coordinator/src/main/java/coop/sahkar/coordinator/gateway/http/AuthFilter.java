@@ -27,6 +27,7 @@ public final class AuthFilter extends SimpleDecoratingHttpService {
                     ApiPaths.ABOUT,
                     ApiPaths.SIGNUP,
                     ApiPaths.SIGNUP_CHECK,
+                    ApiPaths.SIGNING_KEY_LOOKUP,
                     ApiPaths.STATEMENTS);
 
     private final ApiKeyAuthenticator authenticator;

@@ -16,6 +16,7 @@ import coop.sahkar.governance.Invitation;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.governance.Role;
 import coop.sahkar.governance.ledger.UsageBatch;
+import coop.sahkar.governance.vote.DeviceLabels;
 import coop.sahkar.governance.vote.Proposal;
 import coop.sahkar.governance.vote.SigningKey;
 import java.util.List;
@@ -183,8 +184,15 @@ public sealed interface Command {
      *
      * @param statement the exact text of a {@link coop.sahkar.governance.vote.Statement}
      * @param atMillis Unix time
+     * @param kind what holds the key that an {@code add-device} statement adds
      */
-    record SubmitStatement(String statement, String signature, long atMillis) implements Command {}
+    record SubmitStatement(
+            String statement, String signature, long atMillis, DeviceLabels.Kind kind)
+            implements Command {
+        public SubmitStatement(String statement, String signature, long atMillis) {
+            this(statement, signature, atMillis, DeviceLabels.Kind.DEVICE);
+        }
+    }
 
     /**
      * Registers a member's first signing key, or starts the waiting time after which it replaces

@@ -73,6 +73,10 @@ final class AccountRules {
     }
 
     static RuleResult addKey(PoolState state, ApiKey key) {
+        return addKey(state, key, MAX_KEYS_PER_ACCOUNT);
+    }
+
+    static RuleResult addKey(PoolState state, ApiKey key, int limit) {
         AccountRegistry registry = state.accounts();
         if (!key.id().matches(ID)
                 || !key.hash().matches(HASH)
@@ -91,7 +95,7 @@ final class AccountRules {
             return RuleResult.refuse(state, Reason.INVALID, "there is such a key already");
         }
         List<ApiKey> others = registry.keysOf(key.accountId());
-        if (others.size() >= MAX_KEYS_PER_ACCOUNT) {
+        if (others.size() >= limit) {
             Optional<ApiKey> oldestRevoked =
                     others.stream().filter(other -> !other.isActive()).findFirst();
             if (oldestRevoked.isEmpty()) {

@@ -8,13 +8,11 @@ import coop.sahkar.coordinator.state.command.Command.RegisterSigningKey;
 import coop.sahkar.coordinator.state.command.Command.SubmitStatement;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ApiKey;
-import coop.sahkar.governance.Role;
+import coop.sahkar.governance.vote.DeviceLabels;
 import coop.sahkar.governance.vote.Member;
 import coop.sahkar.governance.vote.Member.Replacement;
 import coop.sahkar.governance.vote.SigningKey;
 import coop.sahkar.governance.vote.Statement;
-import coop.sahkar.proto.Sha256;
-import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -27,8 +25,6 @@ import java.util.stream.Stream;
  * Transition}.
  */
 public final class SigningKeyRules {
-    private static final int KEY_ID_CHARS = 16;
-
     private SigningKeyRules() {}
 
     /** A statement whose signature is valid, and what the record shows as proof. */
@@ -65,20 +61,7 @@ public final class SigningKeyRules {
             return RuleResult.refuse(
                     state, Reason.INVALID, "this statement was signed for another pool");
         }
-        Optional<Signed> signed =
-                state.accounts()
-                        .findByName(statement.member())
-                        .flatMap(account ->
-                                state.governance()
-                                        .member(account.id())
-                                        .signer(submit.statement(), submit.signature())
-                                        .map(key ->
-                                                new Signed(
-                                                        account,
-                                                        statement,
-                                                        submit.signature(),
-                                                        key,
-                                                        submit.atMillis())));
+        Optional<Signed> signed = verify(state, statement, submit);
         if (signed.isEmpty()) {
             return RuleResult.refuse(
                     state,
@@ -95,6 +78,10 @@ public final class SigningKeyRules {
                     "this statement was used or overtaken; sign a new one with a sequence number above %s"
                             .formatted(member.sequence()));
         }
+        Optional<String> problem = DeviceRules.check(state, signed.get(), submit.kind());
+        if (problem.isPresent()) {
+            return RuleResult.refuse(state, Reason.INVALID, problem.get());
+        }
         // Any valid signature shows that the member's keys are not lost.
         PoolState next =
                 cancelReplacement(
@@ -102,7 +89,27 @@ public final class SigningKeyRules {
                         accountId,
                         new Actor(accountId, "", "", submit.atMillis()));
         RuleResult result = apply(next, signed.get());
-        return result.refusal() == null ? result : new RuleResult(state, result.refusal());
+        return result.refusal() == null
+                ? result.then(
+                        after -> DeviceRules.afterStatement(after, signed.get(), submit.kind()))
+                : new RuleResult(state, result.refusal());
+    }
+
+    private static Optional<Signed> verify(
+            PoolState state, Statement statement, SubmitStatement submit) {
+        return state.accounts()
+                .findByName(statement.member())
+                .flatMap(account ->
+                        state.governance()
+                                .member(account.id())
+                                .signer(submit.statement(), submit.signature())
+                                .map(key ->
+                                        new Signed(
+                                                account,
+                                                statement,
+                                                submit.signature(),
+                                                key,
+                                                submit.atMillis())));
     }
 
     private static RuleResult apply(PoolState state, Signed signed) {
@@ -110,7 +117,7 @@ public final class SigningKeyRules {
             case Statement.Ballot ballot -> VoteRules.vote(state, ballot, signed);
             case Statement.AddDevice add -> addDevice(state, signed, add.key());
             case Statement.RemoveDevice remove -> removeDevice(state, signed, remove.deviceId());
-            case Statement.NewApiKey key -> addApiKey(state, signed, key.keyHash());
+            case Statement.NewApiKey key -> DeviceRules.signIn(state, signed, key.keyHash());
             case Statement.CancelReplacement _ -> RuleResult.accept(state);
         };
     }
@@ -141,7 +148,8 @@ public final class SigningKeyRules {
         if (devices.size() == member.devices().size()) {
             return RuleResult.refuse(state, Reason.NOT_FOUND, "this member has no such device");
         }
-        if (devices.isEmpty()) {
+        if (devices.stream()
+                .allMatch(key -> member.labels().kindOf(key) == DeviceLabels.Kind.LINK)) {
             return RuleResult.refuse(
                     state,
                     Reason.INVALID,
@@ -150,44 +158,6 @@ public final class SigningKeyRules {
         return RuleResult.accept(
                 signed.prove(signed.entry("device_removed").put("device", deviceId))
                         .appendTo(with(state, signed.account().id(), member.withDevices(devices))));
-    }
-
-    /** The statement holds the key's hash, so the record does not show it. */
-    private static RuleResult addApiKey(PoolState state, Signed signed, String hash) {
-        String accountId = signed.account().id();
-        if (!state.governance().member(accountId).voting()) {
-            return RuleResult.refuse(
-                    state,
-                    Reason.INVALID,
-                    "only a member with a vote recovers an API key; ask an operator for one");
-        }
-        String id =
-                "key-"
-                        + Sha256.hexOf(signed.statement().text().getBytes(StandardCharsets.UTF_8))
-                                .substring(0, KEY_ID_CHARS);
-        return AccountRules.addKey(
-                        withRoomForKey(state, accountId, signed.atMillis()),
-                        new ApiKey(
-                                id,
-                                hash,
-                                accountId,
-                                "recovered",
-                                signed.atMillis(),
-                                0,
-                                Optional.of(Role.MEMBER),
-                                ""))
-                .then(signed.entry("api_key_recovered").put("key", id)::appendTo);
-    }
-
-    /** Keys that another account issued must not use up the member's limit. */
-    private static PoolState withRoomForKey(PoolState state, String accountId, long atMillis) {
-        List<ApiKey> active =
-                state.accounts().keysOf(accountId).stream().filter(ApiKey::isActive).toList();
-        return active.stream()
-                .filter(key -> !key.isOwn() && active.size() >= AccountRules.MAX_KEYS_PER_ACCOUNT)
-                .findFirst()
-                .map(key -> AccountRules.revokeKey(state, key.id(), atMillis).state())
-                .orElse(state);
     }
 
     static RuleResult register(PoolState state, RegisterSigningKey register) {
@@ -227,6 +197,12 @@ public final class SigningKeyRules {
                                     : "this member has a signing key already; approve the new device on a registered one")
                             + ", or replace lost keys with 'sahkar member replace', which takes %s days"
                                     .formatted(Member.REPLACEMENT_WAIT.toDays()));
+        }
+        if (DeviceRules.isBelowAccountRole(state, account, apiKey)) {
+            return RuleResult.refuse(
+                    state,
+                    Reason.INVALID,
+                    "this account is an operator; register its signing key with its operator key");
         }
         return RuleResult.accept(
                 addFirstDevice(state, account.id(), register.key(), register.atMillis()));

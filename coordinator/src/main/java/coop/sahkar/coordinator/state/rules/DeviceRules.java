@@ -1,0 +1,182 @@
+package coop.sahkar.coordinator.state.rules;
+
+import coop.sahkar.coordinator.state.FeatureLevel;
+import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.Refusal.Reason;
+import coop.sahkar.coordinator.state.rules.SigningKeyRules.Signed;
+import coop.sahkar.governance.Account;
+import coop.sahkar.governance.ApiKey;
+import coop.sahkar.governance.Role;
+import coop.sahkar.governance.vote.DeviceLabels;
+import coop.sahkar.governance.vote.DeviceLabels.Kind;
+import coop.sahkar.governance.vote.Member;
+import coop.sahkar.governance.vote.SigningKey;
+import coop.sahkar.governance.vote.Statement;
+import coop.sahkar.proto.Sha256;
+import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+
+/**
+ * The rules that keep a member's access: recovery codes, device links, and signing in with a
+ * signing key; a pure part of {@link Transition}.
+ */
+final class DeviceRules {
+    private static final int KEY_ID_CHARS = 16;
+    private static final String RECOVERED_LABEL = "recovered";
+
+    private DeviceRules() {}
+
+    private static boolean isEnabled(PoolState state) {
+        return state.cluster().level() >= FeatureLevel.MEMBER_RIGHTS;
+    }
+
+    /** Returns why a statement is not allowed for its signer, or for a new key of this kind. */
+    static Optional<String> check(PoolState state, Signed signed, Kind kind) {
+        Member member = state.governance().member(signed.account().id());
+        DeviceLabels labels = member.labels();
+        Statement.Content content = signed.statement().content();
+        if (labels.kindOf(signed.signer()) == Kind.LINK) {
+            boolean addsDevice =
+                    content instanceof Statement.AddDevice
+                            && kind == Kind.DEVICE
+                            && labels.isLinkValid(signed.atMillis());
+            return addsDevice || content.equals(new Statement.RemoveDevice(signed.signer().id()))
+                    ? Optional.empty()
+                    : Optional.of(
+                            "a device link only adds one device, within %s minutes; create a new link on a registered device"
+                                    .formatted(DeviceLabels.LINK_VALIDITY.toMinutes()));
+        }
+        if (kind == Kind.DEVICE) {
+            return Optional.empty();
+        }
+        return isEnabled(state) && content instanceof Statement.AddDevice add
+                ? checkLabel(state, member, add.key(), kind)
+                : Optional.of("only 'add-device' takes a kind, once every coordinator is upgraded");
+    }
+
+    private static Optional<String> checkLabel(
+            PoolState state, Member member, SigningKey key, Kind kind) {
+        boolean link = kind == Kind.LINK;
+        if ((link ? member.labels().link() : member.labels().recoveryCode()).isPresent()) {
+            return Optional.of(
+                    "a member has one %s; remove the earlier one first"
+                            .formatted(link ? "device link" : "recovery code"));
+        }
+        if (link && member.devices().size() + 2 > Member.MAX_DEVICES) {
+            return Optional.of(
+                    "a member has at most %s signing keys, and a link needs two: its own and the new device's; remove a device first"
+                            .formatted(Member.MAX_DEVICES));
+        }
+        // Public keys are in the record, and a code must lead to exactly one account.
+        return state.governance().members().values().stream()
+                        .anyMatch(other -> other.devices().contains(key))
+                ? Optional.of("this key is registered already; create a new one")
+                : Optional.empty();
+    }
+
+    /** Updates the labels and the order of a member's keys after an accepted statement. */
+    static PoolState afterStatement(PoolState state, Signed signed, Kind kind) {
+        if (!isEnabled(state)) {
+            return state;
+        }
+        Member member = state.governance().member(signed.account().id());
+        DeviceLabels labels = member.labels();
+        Statement.Content content = signed.statement().content();
+        // A device that is removed may have been stolen, and its link with it.
+        if (labels.kindOf(signed.signer()) == Kind.LINK
+                || content instanceof Statement.RemoveDevice) {
+            labels = labels.expireLink();
+        }
+        if (content instanceof Statement.AddDevice add) {
+            labels = labels.add(add.key(), kind, signed.atMillis());
+        }
+        List<SigningKey> devices = new ArrayList<>(member.devices());
+        if (devices.remove(signed.signer())) {
+            devices.add(signed.signer());
+        }
+        return StateChange.withGovernance(
+                state,
+                state.governance()
+                        .withMember(
+                                signed.account().id(),
+                                member.withDevices(devices).withLabels(labels.retain(devices))));
+    }
+
+    /**
+     * Whether an API key has fewer rights than a signing key would give. A signing key signs in as
+     * an operator, so an operator's member key must not register the first one.
+     */
+    static boolean isBelowAccountRole(PoolState state, Account account, ApiKey key) {
+        return key.roleFor(account) != Role.OPERATOR && hasOwnKey(state, account, Role.OPERATOR);
+    }
+
+    /** Signing in keeps a role that the account still has, and never restores a revoked one. */
+    private static boolean hasOwnKey(PoolState state, Account account, Role role) {
+        return isEnabled(state)
+                && state.accounts().keysOf(account.id()).stream()
+                        .anyMatch(key ->
+                                key.isActive() && key.isOwn() && key.roleFor(account) == role);
+    }
+
+    /** Adds an API key. The statement holds the key's hash, so the record does not show it. */
+    static RuleResult signIn(PoolState state, Signed signed, String hash) {
+        Account account = signed.account();
+        boolean operator = hasOwnKey(state, account, Role.OPERATOR);
+        if (!state.governance().member(account.id()).voting()
+                && !operator
+                && !hasOwnKey(state, account, Role.MEMBER)) {
+            return RuleResult.refuse(
+                    state,
+                    Reason.INVALID,
+                    "only a member with a vote recovers an API key; ask an operator for one");
+        }
+        String id =
+                "key-"
+                        + Sha256.hexOf(signed.statement().text().getBytes(StandardCharsets.UTF_8))
+                                .substring(0, KEY_ID_CHARS);
+        List<ApiKey> active =
+                state.accounts().keysOf(account.id()).stream().filter(ApiKey::isActive).toList();
+        int limit = AccountRules.MAX_KEYS_PER_ACCOUNT;
+        PoolState next = state;
+        if (active.size() >= limit) {
+            Optional<ApiKey> evicted = keyToEvict(state, active);
+            if (evicted.isPresent()) {
+                next = AccountRules.revokeKey(state, evicted.get().id(), signed.atMillis()).state();
+            } else if (isEnabled(state)) {
+                limit++; // so that no key in use by a program is revoked
+            }
+        }
+        return AccountRules.addKey(
+                        next,
+                        new ApiKey(
+                                id,
+                                hash,
+                                account.id(),
+                                RECOVERED_LABEL,
+                                signed.atMillis(),
+                                0,
+                                Optional.of(operator ? Role.OPERATOR : Role.MEMBER),
+                                ""),
+                        limit)
+                .then(signed.entry("api_key_recovered").put("key", id)::appendTo);
+    }
+
+    /**
+     * Chooses a key that another account issued, or else the oldest from an earlier sign-in, or
+     * else the oldest if the extra place for signing in is taken.
+     */
+    private static Optional<ApiKey> keyToEvict(PoolState state, List<ApiKey> active) {
+        Optional<ApiKey> issued = active.stream().filter(key -> !key.isOwn()).findFirst();
+        if (issued.isPresent() || !isEnabled(state)) {
+            return issued;
+        }
+        return active.stream()
+                .filter(key -> key.label().equals(RECOVERED_LABEL))
+                .findFirst()
+                .or(() ->
+                        Optional.of(active.getFirst())
+                                .filter(_ -> active.size() > AccountRules.MAX_KEYS_PER_ACCOUNT));
+    }
+}
