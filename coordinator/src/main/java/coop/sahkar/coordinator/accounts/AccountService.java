@@ -32,9 +32,9 @@ import java.util.function.LongSupplier;
 import java.util.random.RandomGenerator;
 
 /**
- * Authorizes and executes administrative requests: creating and revoking API keys, changing the
- * policy, scheduling model withdrawals and setting draft models. Blocks on the replicated log, so
- * never call it from an event loop.
+ * Executes administrative requests: creating and revoking API keys, changing the policy, scheduling
+ * model withdrawals and setting draft models. Blocks on the replicated log, so never call it from
+ * an event loop.
  *
  * <p>Methods throw {@link RefusedException} for forbidden or invalid requests, and {@link
  * coop.sahkar.coordinator.state.command.LogUnavailableException} while the log cannot be written.
@@ -137,12 +137,11 @@ public final class AccountService extends AdminServiceBase {
             String label,
             Optional<List<String>> servedBy) {
         boolean isOwn = name.isEmpty() || name.equals(caller.name());
-        if (!caller.isOperator()
-                && !(isOwn && caller.canManageOwnKeys() && role.isEmpty() && tier.isEmpty())) {
+        if (!caller.isOperator() && !(isOwn && role.isEmpty() && tier.isEmpty())) {
             throw new RefusedException(
                     Reason.FORBIDDEN,
                     "Only an operator creates keys for others, or changes roles and tiers; %s."
-                            .formatted(describeCaller(caller)));
+                            .formatted(caller.describe()));
         }
         if (label.length() > ApiKey.MAX_LABEL_CHARS || !label.matches("\\P{Cntrl}*")) {
             throw new RefusedException(
@@ -259,12 +258,6 @@ public final class AccountService extends AdminServiceBase {
      * linearizable read.
      */
     public List<KeyListing> listKeys(Caller caller) {
-        if (!caller.isOperator() && !caller.canManageOwnKeys()) {
-            throw new RefusedException(
-                    Reason.FORBIDDEN,
-                    "Only callers who may create keys can list them; %s."
-                            .formatted(describeCaller(caller)));
-        }
         AccountRegistry accounts = log.latest().accounts();
         return accounts.accounts().values().stream()
                 .filter(account -> caller.isOperator() || account.id().equals(caller.account()))
@@ -280,11 +273,11 @@ public final class AccountService extends AdminServiceBase {
         AccountRegistry accounts = log.latest().accounts();
         Optional<ApiKey> key = accounts.findKey(keyId);
         boolean isOwn = key.isPresent() && key.get().accountId().equals(caller.account());
-        if (!caller.isOperator() && !(isOwn && caller.canManageOwnKeys())) {
+        if (!caller.isOperator() && !isOwn) {
             throw new RefusedException(
                     Reason.FORBIDDEN,
                     "Only an operator revokes other accounts' keys; %s."
-                            .formatted(describeCaller(caller)));
+                            .formatted(caller.describe()));
         }
         act(caller, new RevokeKey(keyId, unixMillis.getAsLong()));
         // The key may already have been evicted from its account's bounded list of revoked keys.
@@ -317,7 +310,6 @@ public final class AccountService extends AdminServiceBase {
      */
     public PolicySettings changePolicy(
             Caller caller, List<Setting> changes, List<Setting> expected) {
-        requireOperator(caller, "changes the policy");
         List<Setting> settings = normalize(changes);
         settings.forEach(
                 setting -> requireFeatureLevel(FeatureLevel.requiredForSetting(setting.name())));
@@ -374,7 +366,6 @@ public final class AccountService extends AdminServiceBase {
      * @param delayMillis the delay from now; empty for the policy's notice period
      */
     public ModelRecord scheduleWithdrawal(Caller caller, String name, OptionalLong delayMillis) {
-        requireOperator(caller, "withdraws a model");
         long noticeMillis = log.state().policy().withdrawalNoticeSeconds() * 1_000L;
         long now = unixMillis.getAsLong();
         long effectiveDelay = Math.clamp(delayMillis.orElse(noticeMillis), 0, MAX_NOTICE_MILLIS);
@@ -382,7 +373,6 @@ public final class AccountService extends AdminServiceBase {
     }
 
     public ModelRecord cancelWithdrawal(Caller caller, String name) {
-        requireOperator(caller, "withdraws a model");
         return setWithdrawalTime(caller, name, unixMillis.getAsLong(), 0);
     }
 
@@ -394,8 +384,6 @@ public final class AccountService extends AdminServiceBase {
      * @return the updated target model
      */
     public ModelRecord setDraftModel(Caller caller, String name, String draft) {
-        requireOperator(caller, "sets a draft model");
-        requireFeatureLevel(FeatureLevel.DRAFT_MODELS);
         ModelRecord model = resolveModel(name);
         String draftId = draft.isEmpty() ? "" : resolveModel(draft).id();
         act(caller, new SetDraftModel(model.id(), draftId));
@@ -408,8 +396,6 @@ public final class AccountService extends AdminServiceBase {
      * @param tokens 0 for the policy's
      */
     public String setContextLength(Caller caller, String name, int tokens) {
-        requireOperator(caller, "sets a model's context length");
-        requireFeatureLevel(FeatureLevel.SHARING);
         String modelId = resolveModel(name).id();
         act(caller, new SetContextLength(modelId, tokens));
         return modelId;
@@ -417,8 +403,6 @@ public final class AccountService extends AdminServiceBase {
 
     /** Pins a model or lets it be loaded on demand, and returns the model's id. */
     public String setPinned(Caller caller, String name, boolean pinned) {
-        requireOperator(caller, "pins a model");
-        requireFeatureLevel(FeatureLevel.ON_DEMAND);
         String modelId = resolveModel(name).id();
         act(caller, new SetPinned(modelId, pinned));
         return modelId;
@@ -429,21 +413,16 @@ public final class AccountService extends AdminServiceBase {
      *
      * @param action the action for the error message, such as {@code publishes a model}
      */
-    public static void requireOperator(Caller caller, String action) {
+    static void requireOperator(Caller caller, String action) {
         if (!caller.isOperator()) {
             throw new RefusedException(
                     Reason.FORBIDDEN,
-                    "Only an operator %s; %s.".formatted(action, describeCaller(caller)));
+                    "Only an operator %s; %s.".formatted(action, caller.describe()));
         }
     }
 
     private ModelRecord setWithdrawalTime(
             Caller caller, String name, long nowMillis, long withdrawAtMillis) {
-        if (log.state().cluster().level() < FeatureLevel.NOTICES) {
-            throw new RefusedException(
-                    Reason.INVALID,
-                    "Not every coordinator of the pool supports withdrawing a model with notice; upgrade them to this release first, and wait a moment.");
-        }
         ModelRecord model = resolveModel(name);
         act(caller, new ScheduleWithdrawal(model.id(), nowMillis, withdrawAtMillis));
         return log.state()
@@ -477,17 +456,8 @@ public final class AccountService extends AdminServiceBase {
                 && (account.signedUp() || mayInvite(caller));
     }
 
-    public void requireMayInvite(Caller caller) {
-        if (!mayInvite(caller)) {
-            throw new RefusedException(
-                    Reason.FORBIDDEN,
-                    "Ask an operator to let a machine join; %s.".formatted(describeCaller(caller)));
-        }
-    }
-
     /** Serializes the replicated state as a backup file, which contains no secrets. */
-    public byte[] backup(Caller caller) {
-        requireOperator(caller, "takes a backup");
+    public byte[] backup() {
         return PoolBackup.write(log.latest(), unixMillis.getAsLong());
     }
 

@@ -9,8 +9,9 @@ import java.util.function.LongSupplier;
 import java.util.random.RandomGenerator;
 
 /**
- * Base class of the services that authorize a caller's request and propose it to the replicated
- * log.
+ * Base class of the services that propose a caller's request to the replicated log. The gateway's
+ * access table has already checked the caller's role; the services check what depends on the
+ * arguments.
  */
 public abstract sealed class AdminServiceBase
         permits AccountService,
@@ -38,13 +39,6 @@ public abstract sealed class AdminServiceBase
                     AccountService.Reason.INVALID,
                     "Not every coordinator of the pool supports this yet; upgrade them to this release first, and wait a moment.");
         }
-    }
-
-    /** Describes the caller for a permission error. */
-    static String describeCaller(Caller caller) {
-        return caller.authenticated()
-                ? "%s has the role %s".formatted(caller.name(), caller.role().label())
-                : "no API key was sent";
     }
 
     /** Blocks until the command is applied; throws if the state machine refuses it. */

@@ -46,13 +46,11 @@ public final class AssemblyService extends AdminServiceBase {
      * @param reason shown to its donor and to other users
      */
     public void exclude(Caller caller, String workerId, String reason) {
-        requireWorkerAdmin(caller);
         act(caller, new ExcludeWorker(new Exclusion(workerId, reason, unixMillis.getAsLong())));
     }
 
     /** Readmits an excluded worker. */
     public void readmit(Caller caller, String workerId) {
-        requireWorkerAdmin(caller);
         act(caller, new ReadmitWorker(workerId));
     }
 
@@ -63,7 +61,6 @@ public final class AssemblyService extends AdminServiceBase {
      * @param online whether the worker is currently online
      */
     public void forget(Caller caller, String workerId, boolean online) {
-        requireWorkerAdmin(caller);
         if (online) {
             throw new RefusedException(
                     Reason.INVALID,
@@ -77,16 +74,6 @@ public final class AssemblyService extends AdminServiceBase {
         act(caller, new ForgetWorker(workerId));
     }
 
-    private void requireWorkerAdmin(Caller caller) {
-        if (!caller.isOperator()) {
-            throw new RefusedException(
-                    Reason.FORBIDDEN,
-                    "Only an operator excludes or readmits workers; %s."
-                            .formatted(describeCaller(caller)));
-        }
-        requireFeatureLevel(FeatureLevel.AUDITS);
-    }
-
     /**
      * Opens a proposal.
      *
@@ -95,12 +82,12 @@ public final class AssemblyService extends AdminServiceBase {
      */
     public Proposal propose(
             Caller caller, String rationale, Motion motion, List<Change> requested) {
-        requireFeatureLevel(
-                motion.equals(Motion.POLICY) ? FeatureLevel.VOTES : FeatureLevel.RECORD);
+        if (!motion.equals(Motion.POLICY)) {
+            requireFeatureLevel(FeatureLevel.RECORD);
+        }
         if (motion.kind() == Motion.Kind.REPLACE) {
             requireFeatureLevel(FeatureLevel.ON_DEMAND);
         }
-        requireVoter(caller);
         requested.forEach(
                 change -> requireFeatureLevel(FeatureLevel.requiredForSetting(change.name())));
         List<Change> changes =
@@ -155,26 +142,9 @@ public final class AssemblyService extends AdminServiceBase {
 
     /** Casts the vote of a member who has no signing key, replacing their earlier one. */
     public Proposal vote(Caller caller, String proposalId, boolean inFavour) {
-        requireFeatureLevel(FeatureLevel.VOTES);
-        requireVoter(caller);
         members.countWrite(caller.account());
         propose(new CastVote(proposalId, caller.account(), inFavour, unixMillis.getAsLong()));
         return Objects.requireNonNull(log.state().assembly().proposals().get(proposalId));
-    }
-
-    private static void requireVoter(Caller caller) {
-        if (!caller.canVote()) {
-            throw new RefusedException(
-                    Reason.FORBIDDEN,
-                    "Only members can vote, each with their own key (SAHKAR_API_KEY); %s."
-                            .formatted(describeCaller(caller)));
-        }
-        if (!caller.hasOwnKey()) {
-            throw new RefusedException(
-                    Reason.FORBIDDEN,
-                    "Another account issued this API key for %s, so it neither votes nor proposes. Use a key of your own; 'sahkar member --help' says how to replace lost ones."
-                            .formatted(caller.name()));
-        }
     }
 
     /** Lists open and recently decided proposals, newest first. */

@@ -121,7 +121,15 @@ public record Caller(
         return key.map(ApiKey::isOwn).orElse(true);
     }
 
-    boolean isHost() {
+    /** Describes the caller for a permission error. */
+    public String describe() {
+        return authenticated
+                ? "%s has the role %s".formatted(name, role.label())
+                : "no API key was sent";
+    }
+
+    /** Returns whether the request carried the coordinator's {@link HostKey}. */
+    public boolean isHost() {
         return account.equals(HOST_OPERATOR);
     }
 }

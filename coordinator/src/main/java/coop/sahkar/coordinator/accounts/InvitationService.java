@@ -33,7 +33,6 @@ public final class InvitationService extends AdminServiceBase {
     private static final int ID_DIGITS = 8;
     private static final int LEVEL_TIMEOUT_MILLIS = 5_000;
 
-    private final AccountService accounts;
     private final Transport transport;
     private final Time time;
 
@@ -62,7 +61,6 @@ public final class InvitationService extends AdminServiceBase {
      */
     public InvitationService(AccountService accounts, Transport transport, Time time) {
         super(accounts.log, accounts.random, accounts.unixMillis);
-        this.accounts = accounts;
         this.transport = transport;
         this.time = time;
     }
@@ -73,7 +71,6 @@ public final class InvitationService extends AdminServiceBase {
      * @param role {@code member} or {@code operator}
      */
     public Created create(Caller caller, String baseUrl, String role, int days, int uses) {
-        requireInviter(caller);
         Role granted =
                 Role.fromLabel(role)
                         .filter(Role::votes)
@@ -142,7 +139,6 @@ public final class InvitationService extends AdminServiceBase {
 
     private Created add(
             Actor actor, String creator, String baseUrl, Role role, int days, int uses) {
-        requireFeatureLevel(FeatureLevel.SIGNUP);
         X509Certificate authority =
                 transport.tls().map(tls -> tls.credentials().authority()).orElse(null);
         InvitationLink link = InvitationLink.generate(baseUrl, authority, random);
@@ -163,7 +159,6 @@ public final class InvitationService extends AdminServiceBase {
 
     /** Lists invitations, newest first: all for an operator, otherwise the caller's own. */
     public List<Listing> list(Caller caller) {
-        requireInviter(caller);
         AccountRegistry registry = log.latest().accounts();
         long now = unixMillis.getAsLong();
         return registry.invitations().values().stream()
@@ -175,7 +170,6 @@ public final class InvitationService extends AdminServiceBase {
 
     /** Revokes an invitation. Accounts that it has created are not affected. */
     public Listing revoke(Caller caller, String id) {
-        requireInviter(caller);
         Invitation invitation =
                 log.latest()
                         .accounts()
@@ -191,14 +185,5 @@ public final class InvitationService extends AdminServiceBase {
 
     private static boolean mayManage(Caller caller, Invitation invitation) {
         return caller.isOperator() || invitation.createdBy().equals(caller.account());
-    }
-
-    private void requireInviter(Caller caller) {
-        if (!accounts.mayInvite(caller)) {
-            throw new RefusedException(
-                    Reason.FORBIDDEN,
-                    "Only operators manage invitations, and members if members_invite is on; %s."
-                            .formatted(describeCaller(caller)));
-        }
     }
 }

@@ -2,7 +2,6 @@ package coop.sahkar.coordinator.accounts;
 
 import coop.sahkar.coordinator.accounts.AccountService.Reason;
 import coop.sahkar.coordinator.accounts.AccountService.RefusedException;
-import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.NodeRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.Actor;
@@ -65,7 +64,6 @@ public final class MachineService extends AdminServiceBase {
      * @param role worker, or client for an operator's machine that publishes models
      */
     public Token createToken(Caller caller, Role role) {
-        requireOwnAccount(caller);
         if (role != Role.WORKER) {
             AccountService.requireOperator(caller, "publishes models");
         } else if (!caller.hasOwnKey()) {
@@ -79,7 +77,6 @@ public final class MachineService extends AdminServiceBase {
                     Reason.FORBIDDEN,
                     "This account was not created by sign-up and members_invite is off, so it cannot add machines; ask an operator for a join token.");
         }
-        requireFeatureLevel(FeatureLevel.SIGNUP);
         OwnershipRules.checkCapacity(log.state(), caller.account())
                 .ifPresent(refusal -> {
                     throw new RefusedException(
@@ -97,7 +94,6 @@ public final class MachineService extends AdminServiceBase {
 
     /** Lists the caller's workers from local state. */
     public List<NodeRecord> list(Caller caller) {
-        requireOwnAccount(caller);
         return workers(log.state(), caller);
     }
 
@@ -125,7 +121,6 @@ public final class MachineService extends AdminServiceBase {
      * micro-credits.
      */
     public long claim(Caller caller, String workerId) {
-        requireFeatureLevel(FeatureLevel.RECORD);
         PoolState state = log.latest();
         long micros = ClaimRules.unclaimedMicros(state, ownWorker(state, caller, workerId));
         act(caller, new ClaimCredits(workerId));
@@ -133,7 +128,6 @@ public final class MachineService extends AdminServiceBase {
     }
 
     private static NodeRecord ownWorker(PoolState state, Caller caller, String workerId) {
-        requireOwnAccount(caller);
         return workers(state, caller).stream()
                 .filter(node -> node.id().equals(workerId))
                 .findFirst()
@@ -145,18 +139,5 @@ public final class MachineService extends AdminServiceBase {
         return state.members().ownedBy(caller.account()).stream()
                 .filter(node -> node.role() == Role.WORKER)
                 .toList();
-    }
-
-    /** Throws unless the caller is a person with an account. */
-    public static void requireOwnAccount(Caller caller) {
-        if (!caller.canManageOwnKeys()) {
-            throw new RefusedException(
-                    Reason.FORBIDDEN,
-                    "This needs the API key of a personal account; %s."
-                            .formatted(
-                                    caller.isHost()
-                                            ? "the coordinator's own key has no account"
-                                            : describeCaller(caller)));
-        }
     }
 }

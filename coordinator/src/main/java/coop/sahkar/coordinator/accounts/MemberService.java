@@ -1,7 +1,5 @@
 package coop.sahkar.coordinator.accounts;
 
-import coop.sahkar.coordinator.accounts.AccountService.Reason;
-import coop.sahkar.coordinator.accounts.AccountService.RefusedException;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.Command.RegisterSigningKey;
@@ -72,15 +70,7 @@ public final class MemberService extends AdminServiceBase {
      * @throws IllegalArgumentException if the key is malformed
      */
     public void register(Caller caller, String publicKey, boolean replace) {
-        requireFeatureLevel(FeatureLevel.RECORD);
-        ApiKey apiKey =
-                caller.key()
-                        .filter(_ -> caller.canVote())
-                        .orElseThrow(() ->
-                                new RefusedException(
-                                        Reason.FORBIDDEN,
-                                        "Only a member's API key registers a signing key; %s."
-                                                .formatted(describeCaller(caller))));
+        ApiKey apiKey = caller.key().orElseThrow();
         SigningKey key = new SigningKey(publicKey.strip());
         registrations.acquire(caller.account() + "/" + apiKey.issuedBy());
         propose(new RegisterSigningKey(apiKey.id(), key, replace, unixMillis.getAsLong()));
@@ -92,10 +82,9 @@ public final class MemberService extends AdminServiceBase {
      */
     public Statement submit(
             String text, String signature, DeviceLabels.Kind kind, InetAddress address) {
-        requireFeatureLevel(
-                kind == DeviceLabels.Kind.DEVICE
-                        ? FeatureLevel.RECORD
-                        : FeatureLevel.MEMBER_RIGHTS);
+        if (kind != DeviceLabels.Kind.DEVICE) {
+            requireFeatureLevel(FeatureLevel.MEMBER_RIGHTS);
+        }
         String network = ApiKeyAuthenticator.network(address);
         failures.check(network);
         SubmitStatement command =
@@ -123,7 +112,6 @@ public final class MemberService extends AdminServiceBase {
      * @throws IllegalArgumentException if the signature is invalid
      */
     public PoolState stateForLookup(SigningKey key, String signature, InetAddress address) {
-        requireFeatureLevel(FeatureLevel.RECORD);
         String network = ApiKeyAuthenticator.network(address);
         unknownKeys.check(network);
         if (!key.verifies(key.possessionText(), signature)) {

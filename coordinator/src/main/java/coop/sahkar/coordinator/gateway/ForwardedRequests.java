@@ -10,11 +10,6 @@ import com.linecorp.armeria.server.ServerBuilder;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.gateway.core.TrustedProxies;
 import coop.sahkar.coordinator.gateway.http.ApiDialect;
-import io.grpc.Metadata;
-import io.grpc.ServerCall;
-import io.grpc.ServerCallHandler;
-import io.grpc.ServerInterceptor;
-import io.grpc.Status;
 import io.netty.util.AttributeKey;
 import io.netty.util.NetUtil;
 import java.net.InetAddress;
@@ -118,23 +113,8 @@ final class ForwardedRequests {
         }
     }
 
-    /**
-     * Rejects forwarded calls of the gRPC methods that are meant for nodes. A pool without TLS
-     * cannot authenticate nodes and relies on its port being private, which a proxy would undo.
-     */
-    static final class NodeMethodGuard implements ServerInterceptor {
-        @Override
-        public <Q, A> ServerCall.Listener<Q> interceptCall(
-                ServerCall<Q, A> call, Metadata headers, ServerCallHandler<Q, A> next) {
-            if (!ServiceRequestContext.current().hasAttr(FORWARDED)
-                    || GatewayTls.isPublic(call.getMethodDescriptor())) {
-                return next.startCall(call, headers);
-            }
-            call.close(
-                    Status.PERMISSION_DENIED.withDescription(
-                            "a proxy is in the way, and a pool without TLS accepts this call only directly: connect to the coordinator's own port"),
-                    new Metadata());
-            return new ServerCall.Listener<>() {};
-        }
+    /** Whether a trusted proxy forwarded the request. */
+    static boolean isForwarded(ServiceRequestContext context) {
+        return context.hasAttr(FORWARDED);
     }
 }

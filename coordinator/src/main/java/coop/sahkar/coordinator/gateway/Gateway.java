@@ -11,10 +11,8 @@ import com.linecorp.armeria.server.ServerListener;
 import com.linecorp.armeria.server.cors.CorsService;
 import com.linecorp.armeria.server.cors.CorsServiceBuilder;
 import com.linecorp.armeria.server.grpc.GrpcService;
-import com.linecorp.armeria.server.grpc.GrpcServiceBuilder;
 import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.accounts.AccountService;
-import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.gateway.admin.AccountRoutes;
 import coop.sahkar.coordinator.gateway.admin.AccountsGrpcService;
 import coop.sahkar.coordinator.gateway.admin.AssemblyRoutes;
@@ -47,12 +45,9 @@ import coop.sahkar.coordinator.gateway.generation.AuditClient;
 import coop.sahkar.coordinator.gateway.generation.GatewayMetrics;
 import coop.sahkar.coordinator.gateway.generation.GenerationRunner;
 import coop.sahkar.coordinator.gateway.generation.TokenizerClient;
-import coop.sahkar.coordinator.gateway.http.ApiDialect;
 import coop.sahkar.coordinator.gateway.http.ApiPaths;
-import coop.sahkar.coordinator.gateway.http.AuthFilter;
 import coop.sahkar.coordinator.gateway.http.HttpErrorHandler;
 import coop.sahkar.coordinator.gateway.http.InFlightRequests;
-import coop.sahkar.coordinator.gateway.http.MethodFilter;
 import coop.sahkar.coordinator.gateway.http.RequestIds;
 import coop.sahkar.coordinator.gateway.http.RequestMemory;
 import coop.sahkar.coordinator.gateway.http.VisibilityPolicy;
@@ -70,7 +65,6 @@ import coop.sahkar.coordinator.operator.OperatorTools;
 import coop.sahkar.coordinator.page.WorkerPseudonyms;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.NodeTls;
-import io.grpc.ServerInterceptor;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.netty.channel.ChannelOption;
 import java.io.IOException;
@@ -162,9 +156,7 @@ public final class Gateway implements AutoCloseable {
         GatewayMetrics metrics = new GatewayMetrics(pool, runner);
         WorkerPseudonyms names = runner.pseudonyms();
         PoolMonitor poolMonitor = new PoolMonitor(pool, runner, metrics, names);
-        VisibilityPolicy visibility =
-                new VisibilityPolicy(
-                        pool.accessControl().authenticator(), options.visitorVisibility(), names);
+        VisibilityPolicy visibility = new VisibilityPolicy(options.visitorVisibility(), names);
         InFlightRequests openRequests = new InFlightRequests();
         PublicCertificates certificates = new PublicCertificates(pool, options);
         metrics.register(certificates);
@@ -274,7 +266,7 @@ public final class Gateway implements AutoCloseable {
         builder.meterRegistry(new SimpleMeterRegistry());
         configureLimits(builder, pool.time());
         RateLimiter rateLimiter = new RateLimiter(pool);
-        ApiKeyAuthenticator authenticator = pool.accessControl().authenticator();
+        Requesters requesters = new Requesters(pool, options, visibility);
         ChatImages images = new ChatImages(runner);
         mountApi(
                 builder,
@@ -283,19 +275,18 @@ public final class Gateway implements AutoCloseable {
                         runner, rateLimiter, images, metrics, options.exposeRoutes(), visibility),
                 metrics,
                 visibility);
-        get(builder, "/health/certificate", (_, _) -> certificates.status().toResponse());
-        mountPool(builder, new PoolRoutes(poolMonitor, visibility));
+        mount(builder, "/health/certificate", (_, _) -> certificates.status().toResponse());
+        mountPool(builder, new PoolRoutes(poolMonitor));
         mountAdmin(builder, pool, options, tools, visibility);
         mountGrpc(
                 builder,
                 pool,
-                metrics,
-                VisibilityGate.install(builder, pool, options, visibility),
+                new GrpcAccessInterceptor(requesters, metrics::recordRefusedPeer),
                 certificates,
-                new GenerationService(runner, metrics, authenticator, rateLimiter, images));
+                new GenerationService(runner, metrics, rateLimiter, images));
         InstallerRoutes.mount(builder, pool, options, certificates::coversBaseUrl);
         builder.errorHandler(new HttpErrorHandler());
-        builder.decorator(inner -> new AuthFilter(authenticator, inner));
+        builder.decorator(new HttpAccessInterceptor(requesters));
         ForwardedRequests.configure(builder, options.trustedProxies());
         builder.decorator(metrics::serveAndMeasure);
         builder.decorator(RequestIds::new);
@@ -303,7 +294,9 @@ public final class Gateway implements AutoCloseable {
         if (!options.corsOrigins().isEmpty()) {
             builder.decorator(cors(options.corsOrigins()));
         }
-        return builder.build();
+        Server server = builder.build();
+        HttpAccessInterceptor.requireRows(server);
+        return server;
     }
 
     /** Returns the addresses to bind, the primary one first. */
@@ -359,33 +352,33 @@ public final class Gateway implements AutoCloseable {
         PoolPages pages = new PoolPages(pool, inference.runner().models(), visibility);
         TokenizerClient heads = new TokenizerClient(inference.runner());
         mountCompletions(builder, inference, heads);
-        post(
+        mount(
                 builder,
                 "/v1/embeddings",
                 new EmbeddingService(inference, EmbeddingService.Format.OPENAI));
-        get(builder, "/v1/models", (context, _) -> pages.models(context));
-        get(
+        mount(builder, "/v1/models", (context, _) -> pages.models(context));
+        mount(
                 builder,
                 "/v1/models/{id}",
                 (c, _) -> pages.model(c, String.valueOf(c.pathParam("id"))));
         mountLlama(builder, pool, inference, heads);
         PolicyPage policy = new PolicyPage(pool);
-        get(builder, "/v1/policy", (_, _) -> policy.policy());
-        get(builder, "/v1/usage", (context, _) -> policy.usage(context));
+        mount(builder, "/v1/policy", (_, _) -> policy.policy());
+        mount(builder, "/v1/usage", (context, _) -> policy.usage(context));
         mountOllama(builder, pool, inference);
-        get(builder, "/health", (_, _) -> pages.ready());
-        get(builder, "/health/ready", (_, _) -> pages.ready());
-        get(builder, "/health/live", (_, _) -> pages.live());
-        get(
+        mount(builder, "/health", (_, _) -> pages.ready());
+        mount(builder, "/health/ready", (_, _) -> pages.ready());
+        mount(builder, "/health/live", (_, _) -> pages.live());
+        mount(
                 builder,
                 "/metrics",
                 (_, _) ->
                         HttpResponse.of(
                                 MediaType.parse("text/plain; version=0.0.4; charset=utf-8"),
                                 metrics.scrape()));
-        get(builder, "/status", (context, _) -> pages.status(context));
+        mount(builder, "/status", (context, _) -> pages.status(context));
         BrowserPages browser = new BrowserPages();
-        get(
+        mount(
                 builder,
                 "/",
                 (context, _) ->
@@ -393,20 +386,10 @@ public final class Gateway implements AutoCloseable {
                                 ? browser.page(context)
                                 : pages.welcome());
         for (String path : BrowserPages.PAGE_PATHS) {
-            get(builder, path, (context, _) -> browser.page(context));
+            mount(builder, path, (context, _) -> browser.page(context));
         }
-        get(builder, BrowserPages.ASSET_PATH, (context, _) -> browser.file(context));
-
-        builder.serviceUnder(
-                "/",
-                (context, _) ->
-                        BrowserPages.repairInvitation(context)
-                                .orElseGet(() ->
-                                        ApiDialect.of(context.path())
-                                                .httpError(
-                                                        404,
-                                                        HttpErrorHandler.NOT_FOUND_MESSAGE,
-                                                        "unknown_path")));
+        mount(builder, BrowserPages.ASSET_PATH, (context, _) -> browser.file(context));
+        builder.serviceUnder("/", (context, _) -> HttpAccessInterceptor.notFound(context));
     }
 
     /** Mounts the chat and text completion endpoints and their token counting. */
@@ -415,23 +398,26 @@ public final class Gateway implements AutoCloseable {
         ResumableStreamRegistry resumableStreams =
                 new ResumableStreamRegistry(inference.runner().timer());
         CompletionService chats = new CompletionService(inference, resumableStreams, true);
-        post(builder, "/v1/chat/completions", chats);
-        post(
+        mount(builder, "/v1/chat/completions", chats);
+        mount(
                 builder,
                 "/v1/chat/completions/input_tokens",
                 new TokenCountService(inference, heads, chats::requestToCount, ""));
-        post(builder, "/v1/completions", new CompletionService(inference, resumableStreams, false));
+        mount(
+                builder,
+                "/v1/completions",
+                new CompletionService(inference, resumableStreams, false));
         ResponsesService responses = new ResponsesService(inference);
-        post(builder, "/v1/responses", responses);
-        post(
+        mount(builder, "/v1/responses", responses);
+        mount(
                 builder,
                 "/v1/responses/input_tokens",
                 new TokenCountService(
                         inference, heads, responses::requestToCount, "response.input_tokens"));
-        add(builder, "/v1/responses/{id}", responses::serveStored);
+        mount(builder, "/v1/responses/{id}", responses::serveStored);
         AnthropicService messages = new AnthropicService(inference);
-        post(builder, "/v1/messages", messages);
-        post(
+        mount(builder, "/v1/messages", messages);
+        mount(
                 builder,
                 "/v1/messages/count_tokens",
                 new TokenCountService(inference, heads, messages::requestToCount, ""));
@@ -463,15 +449,15 @@ public final class Gateway implements AutoCloseable {
                         .whenStarted(_ -> machine.start())
                         .whenStopping(_ -> machine.close())
                         .build());
-        builder.service(RecordRoute.PATH, new RecordRoute(pool, visibility).service());
+        builder.service(RecordRoute.PATH, new RecordRoute(pool).service());
         builder.service(LedgerRoute.PATH, new LedgerRoute(accounts, visibility).service());
     }
 
     private static void mountPool(ServerBuilder builder, PoolRoutes routes) {
-        get(builder, ApiPaths.POOL, (context, _) -> routes.pool(context));
-        get(builder, ApiPaths.MACHINES, (context, _) -> routes.machines(context));
-        get(builder, ApiPaths.CAPACITY, (context, _) -> routes.capacity(context));
-        get(builder, ApiPaths.EVENTS, (context, _) -> routes.events(context));
+        mount(builder, ApiPaths.POOL, (context, _) -> routes.pool(context));
+        mount(builder, ApiPaths.MACHINES, (context, _) -> routes.machines(context));
+        mount(builder, ApiPaths.CAPACITY, (context, _) -> routes.capacity(context));
+        mount(builder, ApiPaths.EVENTS, (context, _) -> routes.events(context));
     }
 
     /** Mounts llama-server's endpoints beyond the OpenAI API. */
@@ -480,62 +466,59 @@ public final class Gateway implements AutoCloseable {
             GatewayPool pool,
             CompletionDispatcher inference,
             TokenizerClient heads) {
-        post(
+        mount(
                 builder,
                 "/tokenize",
                 new TokenizerService(pool, inference, heads, TokenizerService.Operation.TOKENIZE));
-        post(
+        mount(
                 builder,
                 "/detokenize",
                 new TokenizerService(
                         pool, inference, heads, TokenizerService.Operation.DETOKENIZE));
-        post(
+        mount(
                 builder,
                 "/apply-template",
                 new TokenizerService(
                         pool, inference, heads, TokenizerService.Operation.APPLY_TEMPLATE));
-        post(builder, "/embedding", new EmbeddingService(inference, EmbeddingService.Format.LLAMA));
+        mount(
+                builder,
+                "/embedding",
+                new EmbeddingService(inference, EmbeddingService.Format.LLAMA));
         LlamaServerService llama = new LlamaServerService(pool, inference);
-        post(builder, "/completion", llama);
-        post(builder, ApiPaths.INFILL, llama);
-        ApiPaths.RERANK.forEach(path -> post(builder, path, new RerankService(inference)));
+        mount(builder, "/completion", llama);
+        mount(builder, ApiPaths.INFILL, llama);
+        ApiPaths.RERANK.forEach(path -> mount(builder, path, new RerankService(inference)));
         // lm-evaluation-harness checks for this before it tokenizes
-        get(builder, "/tokenizer_info", (_, _) -> Json.response(200, Json.object()));
-        get(builder, "/props", (context, _) -> llama.properties(context));
+        mount(builder, "/tokenizer_info", (_, _) -> Json.response(200, Json.object()));
+        mount(builder, "/props", (context, _) -> llama.properties(context));
     }
 
     private static void mountOllama(
             ServerBuilder builder, GatewayPool pool, CompletionDispatcher inference) {
-        post(builder, "/api/chat", new OllamaService(inference, OllamaService.Operation.CHAT));
-        post(
+        mount(builder, "/api/chat", new OllamaService(inference, OllamaService.Operation.CHAT));
+        mount(
                 builder,
                 "/api/generate",
                 new OllamaService(inference, OllamaService.Operation.GENERATE));
-        post(
+        mount(
                 builder,
                 "/api/embed",
                 new EmbeddingService(inference, EmbeddingService.Format.OLLAMA));
-        post(
+        mount(
                 builder,
                 "/api/embeddings",
                 new EmbeddingService(inference, EmbeddingService.Format.OLLAMA_LEGACY));
-        post(builder, "/api/show", new OllamaService(inference, OllamaService.Operation.SHOW));
-        post(builder, "/api/pull", new OllamaService(inference, OllamaService.Operation.PULL));
-        get(builder, "/api/tags", (_, _) -> OllamaModels.tags(pool));
-        get(builder, "/api/ps", (_, _) -> OllamaModels.running(pool));
-        get(builder, "/api/version", (_, _) -> OllamaModels.version());
-        builder.serviceUnder("/api", (_, _) -> OllamaModels.unsupported());
+        mount(builder, "/api/show", new OllamaService(inference, OllamaService.Operation.SHOW));
+        mount(builder, "/api/pull", new OllamaService(inference, OllamaService.Operation.PULL));
+        mount(builder, "/api/tags", (_, _) -> OllamaModels.tags(pool));
+        mount(builder, "/api/ps", (_, _) -> OllamaModels.running(pool));
+        mount(builder, "/api/version", (_, _) -> OllamaModels.version());
     }
 
-    private static void get(ServerBuilder builder, String path, HttpService service) {
-        add(builder, path, new MethodFilter(HttpMethod.GET, service));
-    }
-
-    private static void post(ServerBuilder builder, String path, HttpService service) {
-        add(builder, path, new MethodFilter(HttpMethod.POST, service));
-    }
-
-    private static void add(ServerBuilder builder, String path, HttpService service) {
+    /**
+     * Mounts a path and its aliases. Its HTTP methods are those of its rows in the access table.
+     */
+    private static void mount(ServerBuilder builder, String path, HttpService service) {
         ApiPaths.aliases(path).forEach(alias -> builder.service(alias, service));
     }
 
@@ -546,18 +529,13 @@ public final class Gateway implements AutoCloseable {
     private static void mountGrpc(
             ServerBuilder builder,
             GatewayPool pool,
-            GatewayMetrics metrics,
-            List<ServerInterceptor> interceptors,
+            GrpcAccessInterceptor access,
             PublicCertificates certificates,
             GenerationService generation) {
-        GrpcServiceBuilder services = GrpcService.builder().intercept(interceptors);
-        NodeTls tls = pool.transport().tls().orElse(null);
-        services.intercept(
-                tls == null
-                        ? new ForwardedRequests.NodeMethodGuard()
-                        : GatewayTls.createPeerGate(tls, metrics::recordRefusedPeer));
         GrpcService grpc =
-                services.addServices(pool.services())
+                GrpcService.builder()
+                        .intercept(access)
+                        .addServices(pool.services())
                         .addServices(certificates.services())
                         .addService(generation)
                         .addService(generation.restricted())

@@ -15,7 +15,6 @@ import coop.sahkar.coordinator.gateway.generation.GenerationListener;
 import coop.sahkar.coordinator.gateway.generation.GenerationRun;
 import coop.sahkar.coordinator.gateway.generation.GenerationRunner;
 import coop.sahkar.coordinator.gateway.generation.TokenizerClient;
-import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.gateway.http.RequestMemory;
 import coop.sahkar.coordinator.gateway.http.ServedByReader;
 import coop.sahkar.coordinator.gateway.image.ChatImages;
@@ -55,7 +54,6 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
     private final RandomGenerator random = new SecureRandom();
     private final GenerationRunner runner;
     private final GatewayMetrics metrics;
-    private final ApiKeyAuthenticator authenticator;
     private final RateLimiter rateLimiter;
     private final TokenizerClient heads;
     private final ChatImages images;
@@ -63,13 +61,11 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
     GenerationService(
             GenerationRunner runner,
             GatewayMetrics metrics,
-            ApiKeyAuthenticator authenticator,
             RateLimiter rateLimiter,
             ChatImages images) {
         this.images = images;
         this.runner = runner;
         this.metrics = metrics;
-        this.authenticator = authenticator;
         this.rateLimiter = rateLimiter;
         this.heads = new TokenizerClient(runner);
     }
@@ -110,7 +106,7 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
         StreamListener listener =
                 new StreamListener((ServerCallStreamObserver<GenerationEvent>) observer);
         ServiceRequestContext context = ServiceRequestContext.current();
-        switch (authenticate(request)) {
+        switch (restrictCaller(request)) {
             case ApiKeyAuthenticator.Result.Refused(Problem problem) -> listener.refuse(problem);
             case ApiKeyAuthenticator.Result.Accepted(Caller caller) ->
                     resolveAndStart(completed, caller, deadline(context), listener);
@@ -146,12 +142,8 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
         };
     }
 
-    private ApiKeyAuthenticator.Result authenticate(GenerateRequest request) {
+    private static ApiKeyAuthenticator.Result restrictCaller(GenerateRequest request) {
         ServiceRequestContext context = ServiceRequestContext.current();
-        if (Callers.authenticate(authenticator, context)
-                instanceof ApiKeyAuthenticator.Result.Refused refused) {
-            return refused;
-        }
         try {
             return new ApiKeyAuthenticator.Result.Accepted(
                     ServedByReader.applyToGrpc(context, request.getServedByList()));
@@ -228,7 +220,7 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
 
     @Override
     public void countTokens(GenerateRequest request, StreamObserver<CountTokensReply> observer) {
-        switch (authenticate(request)) {
+        switch (restrictCaller(request)) {
             case ApiKeyAuthenticator.Result.Refused(Problem problem) ->
                     respond(observer, countFailure(problem));
             case ApiKeyAuthenticator.Result.Accepted(Caller caller) -> {
@@ -283,7 +275,7 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
                                         .build());
     }
 
-    private static CountTokensReply countFailure(Problem problem) {
+    static CountTokensReply countFailure(Problem problem) {
         return CountTokensReply.newBuilder().setProblem(Wire.toWire(problem)).build();
     }
 

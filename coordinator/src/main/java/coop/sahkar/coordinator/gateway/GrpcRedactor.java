@@ -5,7 +5,6 @@ import coop.sahkar.coordinator.gateway.generation.HiddenRoutes;
 import coop.sahkar.coordinator.page.WorkerPseudonyms;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.ListModelsReply;
-import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.RouteStageMessage;
 import java.util.List;
 
@@ -24,10 +23,6 @@ record GrpcRedactor(GatewayPool pool, WorkerPseudonyms names) {
                             .build();
             default -> message;
         };
-    }
-
-    PoolStatus redactStatus(PoolStatus status) {
-        return names.redact(status);
     }
 
     private GenerationEvent redactEvent(GenerationEvent.Builder event) {

@@ -97,14 +97,11 @@ class ApiKeyAuthenticatorTest {
     }
 
     @Test
-    void membersManageTheirOwnKeysAndServicesManageNone() {
+    void membersManageOnlyTheirOwnKeys() {
         Caller asha =
                 authenticate(
                         "Bearer " + accounts.createKey(host(), "asha", "", "", "").secret(), null);
-        Caller robot =
-                authenticate(
-                        "Bearer " + accounts.createKey(host(), "robot", "service", "", "").secret(),
-                        null);
+        accounts.createKey(host(), "robot", "service", "", "");
         assertThat(accounts.createKey(asha, "", "", "", "second").listing().account().name())
                 .isEqualTo("asha");
         assertThat(accounts.listKeys(asha)).hasSize(2);
@@ -112,13 +109,8 @@ class ApiKeyAuthenticatorTest {
         assertForbidden(() -> accounts.createKey(asha, "bela", "", "", ""));
         assertForbidden(() -> accounts.createKey(asha, "", "operator", "", ""));
         assertForbidden(() -> accounts.createKey(asha, "", "", "member", ""));
-        assertForbidden(() -> accounts.createKey(robot, "", "", "", ""));
-        assertForbidden(() -> accounts.listKeys(robot));
         String robotKeyId = accounts.listKeys(host()).get(2).key().id();
         assertForbidden(() -> accounts.revoke(asha, robotKeyId));
-        assertForbidden(() -> accounts.revoke(robot, robotKeyId));
-        assertForbidden(() -> change(asha, new Setting("anonymous", "off")));
-        assertForbidden(() -> accounts.listKeys(authenticate(null, null)));
     }
 
     @ParameterizedTest
@@ -200,7 +192,6 @@ class ApiKeyAuthenticatorTest {
         AssemblyService workers = accounts.assembly();
         assertThatThrownBy(() -> workers.forget(host(), "attic-pc", true))
                 .hasMessageContainingAll("attic-pc is online", "sahkar drain");
-        assertForbidden(() -> workers.forget(authenticate(null, null), "attic-pc", false));
         workers.forget(host(), "attic-pc", false);
         assertThat(log.state().workers()).containsOnlyKeys("cellar-pc");
         assertThat(log.state().placement().assignments()).containsOnlyKeys("cellar-pc");

@@ -66,13 +66,22 @@ public final class PeerGate implements ServerInterceptor {
         NodeName peer = NodeTls.peer(sessions.apply(call)).orElse(null);
         PeerRule rule = ruleFor(call);
         if (rule != null) {
-            Status rejection = authorize(peer, rule);
+            Status rejection = authorize(tls, peer, rule);
             if (rejection != null) {
                 onRejected.run();
                 call.close(rejection, new Metadata());
                 return new ServerCall.Listener<>() {};
             }
         }
+        return startCall(peer, call, headers, next);
+    }
+
+    /** Starts an authorized call, in which {@link #caller} returns the peer. */
+    public static <Q, A> ServerCall.Listener<Q> startCall(
+            @Nullable NodeName peer,
+            ServerCall<Q, A> call,
+            Metadata headers,
+            ServerCallHandler<Q, A> next) {
         return peer == null
                 ? next.startCall(call, headers)
                 : Contexts.interceptCall(
@@ -89,7 +98,8 @@ public final class PeerGate implements ServerInterceptor {
         return exact != null ? exact : rules.getOrDefault(service, defaultRule);
     }
 
-    private @Nullable Status authorize(@Nullable NodeName peer, PeerRule rule) {
+    /** Returns why the peer may not make a call with this rule; null if it may. */
+    public static @Nullable Status authorize(NodeTls tls, @Nullable NodeName peer, PeerRule rule) {
         if (peer == null) {
             return Status.UNAUTHENTICATED.withDescription(
                     "this call takes a certificate of the co-operative: join it with a token first");

@@ -59,7 +59,6 @@ public final class AccountRoutes {
     }
 
     private List<ApiKey> ownKeys(Caller caller) {
-        MachineService.requireOwnAccount(caller);
         return accounts.listKeys(caller).stream()
                 .map(AccountService.KeyListing::key)
                 .filter(key -> key.isActive() && key.accountId().equals(caller.account()))
@@ -83,7 +82,6 @@ public final class AccountRoutes {
     }
 
     private HttpResponse createKey(AdminRequest request) {
-        MachineService.requireOwnAccount(request.caller());
         JsonFields body = request.optionalBody();
         String label = body.text("label", "").strip();
         AccountService.CreatedKey created =
@@ -132,7 +130,6 @@ public final class AccountRoutes {
     }
 
     private HttpResponse addMachine(AdminRequest request) {
-        MachineService.requireOwnAccount(request.caller());
         if (pool.transport().tls().isEmpty()) {
             return OpenAiErrors.httpError(
                     400,

@@ -3,19 +3,16 @@ package coop.sahkar.coordinator.gateway.admin;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.accounts.AccessControl;
 import coop.sahkar.coordinator.accounts.AccountService;
-import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.accounts.AttemptLimiter;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.limits.UsageSnapshot;
 import coop.sahkar.coordinator.state.ModelRecord;
-import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.state.command.Command.Setting;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.governance.PolicySettings;
 import coop.sahkar.governance.vote.Motion;
 import coop.sahkar.governance.vote.Proposal.Change;
-import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.v1.AccountUsage;
 import coop.sahkar.proto.v1.AccountsGrpc;
 import coop.sahkar.proto.v1.CreateKeyReply;
@@ -52,8 +49,6 @@ import coop.sahkar.proto.v1.VoteRequest;
 import coop.sahkar.proto.v1.WorkerStatus;
 import io.grpc.Status;
 import io.grpc.stub.StreamObserver;
-import java.net.URLDecoder;
-import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.Optional;
 import java.util.OptionalLong;
@@ -374,25 +369,9 @@ public final class AccountsGrpcService extends AccountsGrpc.AccountsImplBase {
                 .build();
     }
 
-    private <T> void respond(StreamObserver<T> out, Function<Caller, T> handler) {
-        switch (Callers.authenticate(
-                accessControl.authenticator(), ServiceRequestContext.current())) {
-            case ApiKeyAuthenticator.Result.Refused(Problem problem) ->
-                    fail(
-                            out,
-                            problem.kind() == Problem.Kind.UNAUTHORIZED
-                                    ? Status.UNAUTHENTICATED
-                                    : Status.UNAVAILABLE,
-                            problem.message());
-            case ApiKeyAuthenticator.Result.Accepted(Caller caller) ->
-                    respond(out, caller, known -> handler.apply(known.withReason(reason())));
-        }
-    }
-
-    private static <T> void respond(
-            StreamObserver<T> out, Caller caller, Function<Caller, T> handler) {
+    private static <T> void respond(StreamObserver<T> out, Function<Caller, T> handler) {
         try {
-            out.onNext(handler.apply(caller));
+            out.onNext(handler.apply(Callers.of(ServiceRequestContext.current())));
             out.onCompleted();
         } catch (AccountService.RefusedException refused) {
             Status status =
@@ -409,12 +388,6 @@ public final class AccountsGrpcService extends AccountsGrpc.AccountsImplBase {
         } catch (LogUnavailableException unavailable) {
             fail(out, Status.UNAVAILABLE, String.valueOf(unavailable.getMessage()));
         }
-    }
-
-    private static String reason() {
-        return URLDecoder.decode(
-                ServiceRequestContext.current().request().headers().get(Actor.REASON_HEADER, ""),
-                StandardCharsets.UTF_8);
     }
 
     private static void fail(StreamObserver<?> out, Status status, String message) {

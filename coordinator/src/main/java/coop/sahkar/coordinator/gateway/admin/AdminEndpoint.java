@@ -13,21 +13,22 @@ import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.gateway.http.JsonService;
+import coop.sahkar.coordinator.gateway.http.MethodRouter;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.coordinator.state.SignupProblem;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.proto.Problem;
 import io.grpc.StatusRuntimeException;
 import java.util.Map;
-import java.util.stream.Collectors;
+import java.util.Objects;
+import java.util.Set;
 
 /**
- * An administrative HTTP path that dispatches by method and maps refusals to HTTP errors.
- * Authorization and replication go through the same services as the command line's requests. The
- * caller is identified only by the API key in a header, so another site cannot forge requests from
- * a browser that stores one.
+ * An administrative HTTP path that dispatches by method and maps refusals to HTTP errors. Requests
+ * go through the same services as the command line's requests. The caller is identified only by the
+ * API key in a header, so another site cannot forge requests from a browser that stores one.
  */
-final class AdminEndpoint extends JsonService {
+final class AdminEndpoint extends JsonService implements MethodRouter {
     private static final int RETRY_AFTER_MILLIS = 2_000;
 
     private final Map<HttpMethod, Handler> handlers;
@@ -44,7 +45,7 @@ final class AdminEndpoint extends JsonService {
          * The authenticated caller, with the reason in the query; not available on public paths.
          */
         Caller caller() {
-            return Callers.of(context).withReason(context.queryParams().get("reason", ""));
+            return Callers.of(context);
         }
 
         /** Like {@link #body}, but an empty body has no fields. */
@@ -66,17 +67,16 @@ final class AdminEndpoint extends JsonService {
     }
 
     @Override
+    public Set<HttpMethod> methods() {
+        return handlers.keySet();
+    }
+
+    @Override
     public HttpResponse handle(ServiceRequestContext context, AggregatedHttpRequest request) {
-        Handler handler = handlers.get(request.method());
-        if (handler == null) {
-            String allowed =
-                    handlers.keySet().stream()
-                            .map(HttpMethod::name)
-                            .sorted()
-                            .collect(Collectors.joining(" or "));
-            return OpenAiErrors.httpError(
-                    405, "This path takes %s, not %s.".formatted(allowed, request.method()), null);
-        }
+        HttpMethod method = request.method() == HttpMethod.HEAD ? HttpMethod.GET : request.method();
+        Handler handler =
+                Objects.requireNonNull(
+                        handlers.get(method), "a row of the access table has no handler");
         try {
             return handler.handle(new AdminRequest(context, request));
         } catch (SignupService.SignupException refused) {

@@ -43,10 +43,6 @@ final class FitRoute {
     }
 
     HttpResponse get(AdminRequest request) {
-        if (!request.caller().canVote() && !request.caller().isOperator()) {
-            return OpenAiErrors.forbidden(
-                    "Only members can have a model checked; use a member's API key.", "");
-        }
         String reference = request.context().queryParams().get("model", "").strip();
         if (reference.length() > MAX_REFERENCE_CHARS || !reference.matches("\\P{Cntrl}+")) {
             throw new InvalidRequestException(

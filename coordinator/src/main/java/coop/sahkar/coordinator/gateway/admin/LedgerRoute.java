@@ -45,10 +45,9 @@ public final class LedgerRoute {
     }
 
     private HttpResponse read(AdminRequest request) {
-        PageVisibility visibility = visibilityRules.visibility(request.caller());
+        PageVisibility visibility = visibilityRules.visibility(request.context());
         String account = request.context().queryParam("account");
-        if (visibility == PageVisibility.NOTHING
-                || (account != null && visibility != PageVisibility.NAMES)) {
+        if (account != null && visibility != PageVisibility.NAMES) {
             return OpenAiErrors.response(
                     Problem.of(
                             Problem.Kind.UNAUTHORIZED,

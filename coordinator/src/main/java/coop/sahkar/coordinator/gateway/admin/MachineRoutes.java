@@ -3,7 +3,6 @@ package coop.sahkar.coordinator.gateway.admin;
 import com.linecorp.armeria.common.HttpMethod;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.HttpService;
-import coop.sahkar.coordinator.accounts.AccountService;
 import coop.sahkar.coordinator.capacity.ModelStates;
 import coop.sahkar.coordinator.control.LeaderLoop;
 import coop.sahkar.coordinator.gateway.admin.AdminEndpoint.AdminRequest;
@@ -80,7 +79,6 @@ public final class MachineRoutes implements AutoCloseable {
     }
 
     private HttpResponse findings(AdminRequest request) {
-        AccountService.requireOperator(request.caller(), "runs diagnostics");
         try {
             Map<String, Object> fields = new LinkedHashMap<>();
             fields.put("object", "list");
@@ -94,7 +92,6 @@ public final class MachineRoutes implements AutoCloseable {
     }
 
     private HttpResponse list(AdminRequest request) {
-        AccountService.requireOperator(request.caller(), "publishes models");
         Map<String, Object> fields = new LinkedHashMap<>();
         fields.put("object", "list");
         fields.put("files", tools.publishableFiles());
@@ -103,7 +100,6 @@ public final class MachineRoutes implements AutoCloseable {
     }
 
     private HttpResponse publish(AdminRequest request) {
-        AccountService.requireOperator(request.caller(), "publishes models");
         String model = request.body().text("model", "").strip();
         if (model.length() > MAX_MODEL_NAME_LENGTH || !model.matches("\\P{Cntrl}+")) {
             throw new InvalidRequestException(
@@ -113,7 +109,6 @@ public final class MachineRoutes implements AutoCloseable {
     }
 
     private HttpResponse stop(AdminRequest request) {
-        AccountService.requireOperator(request.caller(), "publishes models");
         return Json.response(200, json(publications.stop(request.pathParam("id"))));
     }
 

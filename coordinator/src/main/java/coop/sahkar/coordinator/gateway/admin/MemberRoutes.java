@@ -5,13 +5,11 @@ import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.HttpService;
 import coop.sahkar.coordinator.accounts.AccountService;
 import coop.sahkar.coordinator.accounts.Caller;
-import coop.sahkar.coordinator.accounts.MachineService;
 import coop.sahkar.coordinator.accounts.MemberService;
 import coop.sahkar.coordinator.gateway.admin.AdminEndpoint.AdminRequest;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.coordinator.gateway.http.ApiPaths;
-import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.rules.ElectorateRules;
@@ -19,7 +17,6 @@ import coop.sahkar.coordinator.state.rules.VoteRules;
 import coop.sahkar.governance.vote.DeviceLabels;
 import coop.sahkar.governance.vote.Member;
 import coop.sahkar.governance.vote.SigningKey;
-import coop.sahkar.proto.Problem;
 import java.util.Collection;
 import java.util.Comparator;
 import java.util.Map;
@@ -52,10 +49,6 @@ public final class MemberRoutes {
 
     /** Lists members, operators, and candidates for admission. */
     private HttpResponse list(AdminRequest request) {
-        if (!request.caller().authenticated()) {
-            return OpenAiErrors.response(
-                    Problem.of(Problem.Kind.UNAUTHORIZED, "The list of members needs an API key."));
-        }
         PoolState state = accounts.localState();
         SortedSet<String> voters = VoteRules.members(state);
         SortedSet<String> operators = state.accounts().operators();
@@ -73,7 +66,6 @@ public final class MemberRoutes {
     /** Describes the caller's vote and devices, with what a client needs to sign a statement. */
     private HttpResponse standing(AdminRequest request) {
         Caller caller = request.caller();
-        MachineService.requireOwnAccount(caller);
         ObjectNode json = standing(accounts.latestState(), caller.account());
         return Json.response(200, json.put("own_key", caller.hasOwnKey()));
     }

@@ -200,7 +200,7 @@ public final class OperatorRoutes {
     }
 
     private HttpResponse backup(AdminRequest request) {
-        byte[] file = accounts.backup(request.caller());
+        byte[] file = accounts.backup();
         return HttpResponse.of(
                 ResponseHeaders.builder(200)
                         .contentType(MediaType.OCTET_STREAM)

@@ -3,41 +3,32 @@ package coop.sahkar.coordinator.gateway.admin;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
+import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
-import coop.sahkar.coordinator.gateway.http.VisibilityPolicy;
-import coop.sahkar.coordinator.page.PageVisibility;
-import coop.sahkar.proto.Problem;
-import java.util.function.Function;
 
 /** The HTTP endpoints behind the pool dashboard, also available to third-party pages. */
 public final class PoolRoutes {
 
     private final PoolMonitor monitor;
-    private final VisibilityPolicy visibilityRules;
 
-    public PoolRoutes(PoolMonitor monitor, VisibilityPolicy visibilityRules) {
+    public PoolRoutes(PoolMonitor monitor) {
         this.monitor = monitor;
-        this.visibilityRules = visibilityRules;
     }
 
     /** Returns a snapshot: totals, models, events and activity. */
     public HttpResponse pool(ServiceRequestContext context) {
-        return withVisibility(context, monitor::snapshot);
+        return monitor.snapshot(Callers.visibility(context));
     }
 
     /** Returns how well-known models would fit into the pool. */
     public HttpResponse capacity(ServiceRequestContext context) {
-        return withVisibility(context, monitor::capacity);
+        return monitor.capacity(Callers.visibility(context));
     }
 
     /** Streams the snapshot whenever it changes. */
     public HttpResponse events(ServiceRequestContext context) {
-        return withVisibility(
-                context,
-                visibility -> {
-                    context.clearRequestTimeout();
-                    return monitor.events(visibility);
-                });
+        context.clearRequestTimeout();
+        return monitor.events(Callers.visibility(context));
     }
 
     /** A page of machines: {@code ?first=0&count=50&search=}. */
@@ -48,20 +39,7 @@ public final class PoolRoutes {
         } catch (InvalidRequestException invalid) {
             return OpenAiErrors.response(invalid.problem());
         }
-        return withVisibility(
-                context,
-                visibility ->
-                        monitor.machines(visibility, page.first(), page.count(), page.search()));
-    }
-
-    private HttpResponse withVisibility(
-            ServiceRequestContext context, Function<PageVisibility, HttpResponse> response) {
-        PageVisibility visibility = visibilityRules.visibility(context);
-        return visibility == PageVisibility.NOTHING
-                ? OpenAiErrors.response(
-                        Problem.of(
-                                Problem.Kind.UNAUTHORIZED,
-                                "This pool's status is visible to callers with an API key only."))
-                : response.apply(visibility);
+        return monitor.machines(
+                Callers.visibility(context), page.first(), page.count(), page.search());
     }
 }

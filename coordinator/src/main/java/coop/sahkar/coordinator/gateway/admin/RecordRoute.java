@@ -7,12 +7,8 @@ import coop.sahkar.coordinator.gateway.admin.AdminEndpoint.AdminRequest;
 import coop.sahkar.coordinator.gateway.core.GatewayPool;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
-import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
-import coop.sahkar.coordinator.gateway.http.VisibilityPolicy;
-import coop.sahkar.coordinator.page.PageVisibility;
 import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.governance.record.RecordPage;
-import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.record.Checkpoint;
 import java.util.List;
 import java.util.Map;
@@ -29,11 +25,9 @@ public final class RecordRoute {
     private static final int MAX_SKIPPED_TYPES = 16;
 
     private final GatewayPool pool;
-    private final VisibilityPolicy visibility;
 
-    public RecordRoute(GatewayPool pool, VisibilityPolicy visibility) {
+    public RecordRoute(GatewayPool pool) {
         this.pool = pool;
-        this.visibility = visibility;
     }
 
     public HttpService service() {
@@ -41,12 +35,6 @@ public final class RecordRoute {
     }
 
     private HttpResponse read(AdminRequest request) {
-        if (visibility.visibility(request.caller()) != PageVisibility.NAMES) {
-            return OpenAiErrors.response(
-                    Problem.of(
-                            Problem.Kind.UNAUTHORIZED,
-                            "The record is open to callers with an API key only."));
-        }
         OptionalLong from = number(request, "from");
         OptionalLong before = number(request, "before");
         if (from.isPresent() && before.isPresent()) {

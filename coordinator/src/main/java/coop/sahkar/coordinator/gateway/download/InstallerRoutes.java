@@ -2,12 +2,10 @@ package coop.sahkar.coordinator.gateway.download;
 
 import com.linecorp.armeria.common.HttpData;
 import com.linecorp.armeria.common.HttpHeaderNames;
-import com.linecorp.armeria.common.HttpMethod;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.MediaType;
 import com.linecorp.armeria.common.ResponseHeaders;
 import com.linecorp.armeria.common.util.TimeoutMode;
-import com.linecorp.armeria.server.HttpService;
 import com.linecorp.armeria.server.ServerBuilder;
 import com.linecorp.armeria.server.ServerListener;
 import com.linecorp.armeria.server.ServiceRequestContext;
@@ -17,7 +15,6 @@ import coop.sahkar.coordinator.gateway.core.GatewayPool;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.download.Archives.Archive;
 import coop.sahkar.coordinator.gateway.http.ApiPaths;
-import coop.sahkar.coordinator.gateway.http.MethodFilter;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
@@ -70,15 +67,13 @@ public final class InstallerRoutes {
             return;
         }
         InstallerRoutes routes = new InstallerRoutes(pool, options, trusted, source);
-        get(builder, ApiPaths.INSTALLER, (_, _) -> routes.describe());
-        get(builder, "/install.sh", (_, _) -> text(routes.scripts().sh()));
-        get(builder, "/install.ps1", (_, _) -> text(routes.scripts().powershell()));
-        get(builder, "/download/manifest", (context, _) -> routes.manifest(context));
-        get(builder, "/download/{file}", (context, _) -> routes.download(context));
-        get(
-                builder,
-                "/download/llama/{release}/{file}",
-                (context, _) -> routes.downloadLlama(context));
+        builder.service(ApiPaths.INSTALLER, (_, _) -> routes.describe());
+        builder.service("/install.sh", (_, _) -> text(routes.scripts().sh()));
+        builder.service("/install.ps1", (_, _) -> text(routes.scripts().powershell()));
+        builder.service("/download/manifest", (context, _) -> routes.manifest(context));
+        builder.service("/download/{file}", (context, _) -> routes.download(context));
+        builder.service(
+                "/download/llama/{release}/{file}", (context, _) -> routes.downloadLlama(context));
         builder.serverListener(
                 ServerListener.builder()
                         .whenStopping(_ -> {
@@ -86,10 +81,6 @@ public final class InstallerRoutes {
                             routes.llama.close();
                         })
                         .build());
-    }
-
-    private static void get(ServerBuilder builder, String path, HttpService service) {
-        builder.service(path, new MethodFilter(HttpMethod.GET, service));
     }
 
     private HttpResponse describe() {

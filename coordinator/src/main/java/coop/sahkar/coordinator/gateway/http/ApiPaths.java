@@ -87,7 +87,7 @@ public final class ApiPaths {
     }
 
     /** True if a canonical path belongs to the API and not to the web pages. */
-    static boolean isApi(String canonicalPath) {
+    public static boolean isApi(String canonicalPath) {
         return canonicalPath.startsWith(VERSION + "/")
                 || canonicalPath.startsWith(OLLAMA)
                 || LLAMA_SERVER.contains(canonicalPath)

@@ -7,11 +7,12 @@ import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.accounts.ApiKeyFormat;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
+import coop.sahkar.coordinator.page.PageVisibility;
 import io.netty.util.AttributeKey;
 import java.util.List;
 import java.util.Objects;
 
-/** Authenticates the caller of an HTTP request and stores it in the request context. */
+/** Stores a request's caller and visibility in its context, for HTTP and gRPC. */
 public final class Callers {
     /** The header in which some SDKs send the API key. */
     static final String API_KEY_HEADER = "x-api-key";
@@ -22,7 +23,31 @@ public final class Callers {
     private static final AttributeKey<ApiKeyAuthenticator> AUTHENTICATOR =
             AttributeKey.valueOf(Callers.class, "AUTHENTICATOR");
 
+    private static final AttributeKey<PageVisibility> VISIBILITY =
+            AttributeKey.valueOf(Callers.class, "VISIBILITY");
+
     private Callers() {}
+
+    /** Returns how much a request's caller may see; nothing before an interceptor has run. */
+    public static PageVisibility visibility(ServiceRequestContext context) {
+        return Objects.requireNonNullElse(context.attr(VISIBILITY), PageVisibility.NOTHING);
+    }
+
+    public static void setVisibility(ServiceRequestContext context, PageVisibility visibility) {
+        context.setAttr(VISIBILITY, visibility);
+    }
+
+    /** Marks the stored caller, if the request has one, as one of the pool's nodes. */
+    public static void markAsNode(ServiceRequestContext context) {
+        if (context.hasAttr(CALLER)) {
+            context.setAttr(CALLER, of(context).asNode());
+        }
+    }
+
+    /** Attaches the reason for the public record to the stored caller. */
+    public static void setReason(ServiceRequestContext context, String reason) {
+        context.setAttr(CALLER, of(context).withReason(reason));
+    }
 
     /** Returns the caller of a request that has been authenticated. */
     public static Caller of(ServiceRequestContext context) {

@@ -1,7 +1,6 @@
 package coop.sahkar.coordinator.gateway.http;
 
 import com.linecorp.armeria.server.ServiceRequestContext;
-import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.page.PageVisibility;
 import coop.sahkar.coordinator.page.WorkerPseudonyms;
@@ -10,16 +9,10 @@ import coop.sahkar.coordinator.page.WorkerPseudonyms;
  * Decides how much of the pool a caller may see. Callers with an API key see what members see; all
  * others see what the operator allows visitors.
  */
-public record VisibilityPolicy(
-        ApiKeyAuthenticator authenticator,
-        PageVisibility visitorVisibility,
-        WorkerPseudonyms names) {
-    /** Returns the visibility for a request to a public endpoint. */
+public record VisibilityPolicy(PageVisibility visitorVisibility, WorkerPseudonyms names) {
+    /** Returns the visibility that the interceptor determined for a request. */
     public PageVisibility visibility(ServiceRequestContext context) {
-        return Callers.authenticate(authenticator, context)
-                        instanceof ApiKeyAuthenticator.Result.Accepted(var caller)
-                ? visibility(caller)
-                : visitorVisibility;
+        return Callers.visibility(context);
     }
 
     public PageVisibility visibility(Caller caller) {

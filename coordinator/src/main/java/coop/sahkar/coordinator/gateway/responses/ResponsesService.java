@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.gateway.responses;
 
 import com.linecorp.armeria.common.AggregatedHttpRequest;
+import com.linecorp.armeria.common.HttpMethod;
 import com.linecorp.armeria.common.HttpRequest;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.ServiceRequestContext;
@@ -176,22 +177,14 @@ public final class ResponsesService extends JsonService {
         String id = String.valueOf(context.pathParam("id"));
         String account = Callers.of(context).account();
         long now = time.unixMillis();
-        return switch (request.method()) {
-            case GET -> {
-                ResponseStore.StoredResponse stored = store.find(id, account, now);
-                yield stored == null ? notFound() : Json.response(200, stored.response());
-            }
-            case DELETE -> {
-                ObjectNode body = Json.object().put("id", id).put("object", "response");
-                yield store.remove(id, account, now)
-                        ? Json.response(200, body.put("deleted", true))
-                        : notFound();
-            }
-            default ->
-                    OpenAiErrors.httpError(405, "This path takes GET and DELETE.", null)
-                            .mapHeaders(headers ->
-                                    headers.withMutations(h -> h.set("allow", "GET, DELETE")));
-        };
+        if (request.method() == HttpMethod.DELETE) {
+            ObjectNode body = Json.object().put("id", id).put("object", "response");
+            return store.remove(id, account, now)
+                    ? Json.response(200, body.put("deleted", true))
+                    : notFound();
+        }
+        ResponseStore.StoredResponse stored = store.find(id, account, now);
+        return stored == null ? notFound() : Json.response(200, stored.response());
     }
 
     private static HttpResponse notFound() {
