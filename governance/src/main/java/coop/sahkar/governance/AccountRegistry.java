@@ -109,8 +109,13 @@ public record AccountRegistry(
 
     /** Returns a copy with the key added or replaced. */
     public AccountRegistry with(ApiKey key) {
+        return withKeys(List.of(key));
+    }
+
+    /** Returns a copy with the keys added or replaced. */
+    public AccountRegistry withKeys(List<ApiKey> changed) {
         SortedMap<String, ApiKey> updated = new TreeMap<>(keys);
-        updated.put(key.hash(), key);
+        changed.forEach(key -> updated.put(key.hash(), key));
         return new AccountRegistry(access, accounts, updated, dayUsage, invitations);
     }
 

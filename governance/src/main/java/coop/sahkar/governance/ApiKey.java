@@ -19,6 +19,8 @@ import java.util.Optional;
  *     holder's own keys. Keys created with such a key inherit it
  * @param servedBy the names of the accounts whose workers may serve this key's requests; empty for
  *     any worker
+ * @param issuers the other accounts that may know this key: its creator, then the issuers of the
+ *     key that the creator used. Unlike {@code issuedBy}, this covers an account's first key
  */
 public record ApiKey(
         String id,
@@ -29,11 +31,18 @@ public record ApiKey(
         long revokedAtMillis,
         Optional<Role> role,
         String issuedBy,
-        List<String> servedBy) {
+        List<String> servedBy,
+        List<String> issuers) {
     public static final int MAX_LABEL_CHARS = 80;
+
+    public static final int MAX_ISSUERS = 16;
+
+    /** The issuer of a first key that predates the public record. */
+    public static final String UNKNOWN_ISSUER = "unknown-operator";
 
     public ApiKey {
         servedBy = List.copyOf(servedBy);
+        issuers = List.copyOf(issuers);
     }
 
     /** Creates a key whose requests any worker may serve. */
@@ -55,6 +64,7 @@ public record ApiKey(
                 revokedAtMillis,
                 role,
                 issuedBy,
+                List.of(),
                 List.of());
     }
 
@@ -82,7 +92,16 @@ public record ApiKey(
     /** Returns a revoked copy. */
     public ApiKey revoked(long atMillis) {
         return new ApiKey(
-                id, hash, accountId, label, createdAtMillis, atMillis, role, issuedBy, servedBy);
+                id,
+                hash,
+                accountId,
+                label,
+                createdAtMillis,
+                atMillis,
+                role,
+                issuedBy,
+                servedBy,
+                issuers);
     }
 
     /** Returns a copy with another role. */
@@ -96,7 +115,32 @@ public record ApiKey(
                 revokedAtMillis,
                 Optional.of(other),
                 issuedBy,
-                servedBy);
+                servedBy,
+                issuers);
+    }
+
+    public ApiKey withIssuers(List<String> others) {
+        return new ApiKey(
+                id,
+                hash,
+                accountId,
+                label,
+                createdAtMillis,
+                revokedAtMillis,
+                role,
+                issuedBy,
+                servedBy,
+                others);
+    }
+
+    /** The {@link #issuers}, also for a key that predates that field. */
+    public List<String> allIssuers() {
+        return issuers.isEmpty() && !isOwn() ? List.of(issuedBy) : issuers;
+    }
+
+    /** The id of the account that created this key, or the key from which it descends. */
+    public String createdBy() {
+        return allIssuers().isEmpty() ? accountId : allIssuers().getFirst();
     }
 
     /**

@@ -30,6 +30,7 @@ import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.function.LongSupplier;
 import java.util.random.RandomGenerator;
+import java.util.stream.Stream;
 
 /**
  * Executes administrative requests: creating and revoking API keys, changing the policy, scheduling
@@ -75,8 +76,12 @@ public final class AccountService extends AdminServiceBase {
         }
     }
 
-    /** An API key's metadata and its account. */
-    public record KeyListing(ApiKey key, Account account) {}
+    /**
+     * An API key's metadata and its account.
+     *
+     * @param createdBy the name of {@link ApiKey#createdBy}; empty if the pool does not know it
+     */
+    public record KeyListing(ApiKey key, Account account, String createdBy) {}
 
     /**
      * A newly created API key.
@@ -172,9 +177,32 @@ public final class AccountService extends AdminServiceBase {
                         0,
                         keyRoleOverride(keyRole, account),
                         existed ? issuer(caller, account) : "",
-                        owners);
+                        owners,
+                        issuers(caller, account));
         act(caller, new AddKey(key));
-        return new CreatedKey(secret, new KeyListing(key, account));
+        return new CreatedKey(secret, listing(key, account));
+    }
+
+    private KeyListing listing(ApiKey key, Account account) {
+        boolean unknown =
+                key.createdBy().equals(ApiKey.UNKNOWN_ISSUER)
+                        || (log.state().cluster().level() < FeatureLevel.MEMBER_RIGHTS
+                                && key.isOwn()
+                                && !account.signedUp());
+        return new KeyListing(key, account, unknown ? "" : nameOf(key.createdBy()));
+    }
+
+    /** Returns the value of {@link ApiKey#issuers} for a new key. */
+    private List<String> issuers(Caller caller, Account account) {
+        if (log.state().cluster().level() < FeatureLevel.MEMBER_RIGHTS) {
+            return List.of();
+        }
+        return Stream.concat(
+                        Stream.of(caller.account()),
+                        caller.key().stream().flatMap(key -> key.allIssuers().stream()))
+                .filter(id -> !id.equals(account.id()))
+                .distinct()
+                .toList();
     }
 
     /** Whether the account has ever had a key. Its first key is handed to its holder. */
@@ -263,8 +291,7 @@ public final class AccountService extends AdminServiceBase {
                 .filter(account -> caller.isOperator() || account.id().equals(caller.account()))
                 .sorted(Comparator.comparing(Account::name))
                 .flatMap(account ->
-                        accounts.keysOf(account.id()).stream()
-                                .map(key -> new KeyListing(key, account)))
+                        accounts.keysOf(account.id()).stream().map(key -> listing(key, account)))
                 .toList();
     }
 
@@ -287,7 +314,7 @@ public final class AccountService extends AdminServiceBase {
                         .or(() -> key.map(item -> item.revoked(unixMillis.getAsLong())))
                         .orElseThrow(() ->
                                 new RefusedException(Reason.INVALID, "There is no such key."));
-        return new KeyListing(
+        return listing(
                 revoked, Objects.requireNonNull(accounts().accounts().get(revoked.accountId())));
     }
 

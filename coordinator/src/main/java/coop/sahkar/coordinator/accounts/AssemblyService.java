@@ -14,12 +14,14 @@ import coop.sahkar.coordinator.state.command.Command.ReadmitWorker;
 import coop.sahkar.coordinator.state.command.WorkerRemoval;
 import coop.sahkar.coordinator.state.rules.VoteRules;
 import coop.sahkar.governance.PolicySettings;
+import coop.sahkar.governance.vote.KeyApproval;
 import coop.sahkar.governance.vote.Motion;
 import coop.sahkar.governance.vote.Proposal;
 import coop.sahkar.governance.vote.Proposal.Change;
 import java.util.Arrays;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Locale;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.SortedSet;
@@ -87,6 +89,8 @@ public final class AssemblyService extends AdminServiceBase {
         }
         if (motion.kind() == Motion.Kind.REPLACE) {
             requireFeatureLevel(FeatureLevel.ON_DEMAND);
+        } else if (motion.kind() == Motion.Kind.APPROVE_KEY) {
+            requireFeatureLevel(FeatureLevel.MEMBER_RIGHTS);
         }
         requested.forEach(
                 change -> requireFeatureLevel(FeatureLevel.requiredForSetting(change.name())));
@@ -109,7 +113,7 @@ public final class AssemblyService extends AdminServiceBase {
                         Optional.empty(),
                         normalize(motion),
                         Optional.empty());
-        members.countWrite(caller.account());
+        members.countWrite(caller);
         propose(new OpenProposal(proposal));
         return log.state().assembly().proposals().getOrDefault(proposal.id(), proposal);
     }
@@ -130,8 +134,26 @@ public final class AssemblyService extends AdminServiceBase {
                     case PUBLISH, REPLACE, WITHDRAW ->
                             models.size() == 1 ? models.getFirst().id() : subject;
                     case OVERTURN -> subject.replaceFirst("^#", "");
+                    case APPROVE_KEY -> keyToApprove(subject);
                     case POLICY -> subject;
                 });
+    }
+
+    /** Completes a member's name with the device id of their pending replacement. */
+    private String keyToApprove(String typed) {
+        String[] parts = typed.split("[:\\s]+", 2);
+        String name = accountName(parts[0]);
+        PoolState state = log.latest();
+        return KeyApproval.subject(
+                name,
+                parts.length > 1
+                        ? parts[1].toLowerCase(Locale.ROOT)
+                        : state.accounts()
+                                .findByName(name)
+                                .flatMap(account ->
+                                        state.governance().member(account.id()).replacement())
+                                .map(pending -> pending.key().id())
+                                .orElse(""));
     }
 
     private String accountName(String typed) {
@@ -142,7 +164,7 @@ public final class AssemblyService extends AdminServiceBase {
 
     /** Casts the vote of a member who has no signing key, replacing their earlier one. */
     public Proposal vote(Caller caller, String proposalId, boolean inFavour) {
-        members.countWrite(caller.account());
+        members.countWrite(caller);
         propose(new CastVote(proposalId, caller.account(), inFavour, unixMillis.getAsLong()));
         return Objects.requireNonNull(log.state().assembly().proposals().get(proposalId));
     }

@@ -72,7 +72,8 @@ public final class MemberService extends AdminServiceBase {
     public void register(Caller caller, String publicKey, boolean replace) {
         ApiKey apiKey = caller.key().orElseThrow();
         SigningKey key = new SigningKey(publicKey.strip());
-        registrations.acquire(caller.account() + "/" + apiKey.issuedBy());
+        registrations.acquire(
+                caller.account() + "/" + apiKey.issuedBy() + "/" + apiKey.createdBy());
         propose(new RegisterSigningKey(apiKey.id(), key, replace, unixMillis.getAsLong()));
     }
 
@@ -98,7 +99,7 @@ public final class MemberService extends AdminServiceBase {
         String accountId =
                 log.state().accounts().findByName(statement.member()).map(Account::id).orElse("");
         // Counted apart, so that a busy day does not lock the member out.
-        countWrite(
+        writes.acquire(
                 statement.content() instanceof Statement.NewApiKey
                         ? accountId + "/sign-in"
                         : accountId);
@@ -138,7 +139,9 @@ public final class MemberService extends AdminServiceBase {
         return unixMillis.getAsLong();
     }
 
-    void countWrite(String accountId) {
-        writes.acquire(accountId);
+    /** An operator who created an account's first key must not use up its holder's limit. */
+    void countWrite(Caller caller) {
+        boolean shared = caller.key().filter(key -> !key.allIssuers().isEmpty()).isPresent();
+        writes.acquire(shared ? caller.account() + "/shared" : caller.account());
     }
 }

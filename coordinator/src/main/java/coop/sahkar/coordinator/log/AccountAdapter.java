@@ -130,6 +130,7 @@ final class AccountAdapter {
                 .setRole(k.role().map(AccountAdapter::write).orElse(0))
                 .setIssuedBy(k.issuedBy())
                 .addAllServedBy(k.servedBy())
+                .addAllIssuers(k.issuers())
                 .build();
     }
 
@@ -143,7 +144,8 @@ final class AccountAdapter {
                 k.getRevokedAtMillis(),
                 k.getRole() == 0 ? Optional.empty() : Optional.of(role(k.getRole())),
                 k.getIssuedBy(),
-                k.getServedByList());
+                k.getServedByList(),
+                k.getIssuersList());
     }
 
     static RevocationEntry write(RevokeKey c) {

@@ -129,7 +129,10 @@ final class GovernanceAdapter {
                 .ifPresent(pending ->
                         entry.setReplacementKey(pending.key().encoded())
                                 .setReplacementAtMillis(pending.effectiveAtMillis())
-                                .setReplacementEntry(pending.entry()));
+                                .setReplacementEntry(pending.entry())
+                                .setReplacementApiKeyId(pending.apiKeyId())
+                                .addAllReplacementIssuers(pending.issuers())
+                                .setReplacementApproved(pending.approved()));
         return entry.build();
     }
 
@@ -143,7 +146,10 @@ final class GovernanceAdapter {
                                 new Replacement(
                                         key,
                                         entry.getReplacementAtMillis(),
-                                        entry.getReplacementEntry())),
+                                        entry.getReplacementEntry(),
+                                        entry.getReplacementApiKeyId(),
+                                        entry.getReplacementIssuersList(),
+                                        entry.getReplacementApproved())),
                 entry.getReplacedAtEntry(),
                 new DeviceLabels(
                         optionalKey(entry.getRecoveryCodeKey()),

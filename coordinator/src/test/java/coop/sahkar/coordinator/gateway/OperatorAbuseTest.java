@@ -4,15 +4,22 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.Fixtures;
 import coop.sahkar.coordinator.accounts.ApiKeyFormat;
+import coop.sahkar.coordinator.accounts.MemberService;
 import coop.sahkar.coordinator.log.PoolBackup;
+import coop.sahkar.coordinator.state.CoordinatorRecord;
 import coop.sahkar.coordinator.state.Encoded;
+import coop.sahkar.coordinator.state.FeatureLevel;
+import coop.sahkar.coordinator.state.JoinTokenRecord;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.NodeRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.TestDevice;
+import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.rules.RecordRules;
+import coop.sahkar.governance.ApiKey;
+import coop.sahkar.governance.vote.KeyApproval;
 import coop.sahkar.governance.vote.Member;
 import coop.sahkar.governance.vote.SigningKey;
 import coop.sahkar.governance.vote.Statement;
@@ -27,11 +34,15 @@ import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.TreeMap;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import tools.jackson.databind.JsonNode;
 
 /** What an operator tries against five members, over HTTP, and what the members can do about it. */
@@ -40,6 +51,7 @@ class OperatorAbuseTest {
     private static final String PRICE = "ledger.answer_price_micros";
     private static final String DECIDE = "votes.members_decide";
     private static final String OPERATOR = "omar";
+    private static final String REVOKED = "revoked";
 
     /** The others have signing keys. */
     private static final String UNSIGNED = "dev";
@@ -53,12 +65,20 @@ class OperatorAbuseTest {
 
     @BeforeEach
     void foundAPoolOfFive() {
-        fixture.pool.log.raiseFeatureLevel();
+        found(FeatureLevel.SUPPORTED, MAJORITY);
+        keys.put(UNSIGNED, issueKey(UNSIGNED, ""));
+    }
+
+    private void found(int level, List<String> members) {
+        fixture.pool.log.reset();
+        fixture.pool.log.propose(
+                new Command.AnnounceCoordinator(
+                        new CoordinatorRecord("c1", "c1:1", FeatureLevel.SUPPORTED, "k1")));
+        fixture.pool.log.propose(new Command.RaiseLevel(level));
         fixture.jump(Duration.ofDays(1).toMillis()); // resets the attempt limits
         set(HOST, "anonymous", "off");
         signUp(OPERATOR, invite("operator"));
-        MAJORITY.forEach(name -> signUp(name, invite("member")));
-        keys.put(UNSIGNED, issueKey(UNSIGNED, ""));
+        members.forEach(name -> signUp(name, invite("member")));
     }
 
     @Test
@@ -172,8 +192,7 @@ class OperatorAbuseTest {
         assertThat(refusal(revokeKeyOf("asha", key(OPERATOR), ""))).contains("give a reason");
         MAJORITY.forEach(name -> ok(revokeKeyOf(name, key(OPERATOR), "?reason=a+leak")));
 
-        String recovered = ApiKeyFormat.generate(new SecureRandom());
-        ok(sign("asha", "asha", new Statement.NewApiKey(ApiKeyFormat.hash(recovered))));
+        String recovered = recover("asha");
         assertThat(text(ok(send("GET", "/v1/account", recovered)), "role")).isEqualTo("member");
         MAJORITY.forEach(name -> ok(vote(name, id, true)));
 
@@ -212,7 +231,7 @@ class OperatorAbuseTest {
         adopt("recall", OPERATOR);
         signUp("puppet", oldInvitation);
 
-        for (String key : List.of(key(OPERATOR), stashed, key("puppet"))) {
+        for (String key : List.of(key(OPERATOR), key("puppet"))) {
             assertThat(text(ok(send("GET", "/v1/account", key)), "role")).isEqualTo("member");
         }
         assertThat(refusal(post("/v1/keys", key(OPERATOR), Map.of("role", "operator"))))
@@ -222,7 +241,7 @@ class OperatorAbuseTest {
 
         adopt("appoint", "asha");
         assertThat(text(ok(send("GET", "/v1/account", key("asha"))), "role")).isEqualTo("operator");
-        assertThat(text(ok(send("GET", "/v1/account", stashed)), "role")).isEqualTo("member");
+        assertThat(role(stashed)).isEqualTo(REVOKED);
     }
 
     @Test
@@ -371,7 +390,7 @@ class OperatorAbuseTest {
         set(HOST, "votes.open_minutes", "20000");
         String earlier = proposePrice(5);
         ok(vote("asha", earlier, true));
-        ok(register(issueKey("asha", ""), "new phone", true));
+        ok(register(key("asha"), "new phone", true));
 
         advance(Member.REPLACEMENT_WAIT.minusMinutes(1));
         assertThat(refusal(sign("new phone", "asha", ballot(earlier, false))))
@@ -383,6 +402,314 @@ class OperatorAbuseTest {
         String later = proposePrice(6);
         assertThat(refusal(vote("asha", later, true))).contains("no signing key");
         ok(sign("new phone", "asha", ballot(later, true)));
+    }
+
+    @Test
+    void aReplacementWithAnotherAccountsKeyNeverCompletesByItself() {
+        String issued = issueKey("asha", "");
+        ok(register(derive(derive(issued)), "thief", true));
+        ok(register(issueKey(HOST, "bela", ""), "thief", true));
+        ok(revokeKeyOf("chen", key(OPERATOR), ""));
+        ok(register(issueKey("chen", ""), "thief", true));
+        ok(register(key(UNSIGNED), UNSIGNED, false));
+        ok(register(key(UNSIGNED), "thief", true)); // omar has seen this first key
+
+        advance(Duration.ofDays(365));
+
+        for (String victim : List.of("asha", "bela", "chen", UNSIGNED)) {
+            assertThat(signs("thief", victim)).as(victim).isFalse();
+        }
+        assertThat(ok(send("GET", "/v1/members", HOST)).findValues("needs_approval"))
+                .hasSize(4)
+                .allMatch(JsonNode::booleanValue);
+        assertThat(refusal(sign("thief", "asha", new Statement.NewApiKey("0".repeat(64)))))
+                .contains("no signing key");
+        assertThat(PoolBackup.read(PoolBackup.write(state()))).isEqualTo(state());
+    }
+
+    @Test
+    void theMembersOwnRequestOverridesAnIssuedKeysAndIsNeverOverridden() {
+        String issued = issueKey("asha", "");
+        ok(register(issued, "thief", true));
+        ok(register(key("asha"), "new phone", true));
+
+        for (String key : List.of(issued, derive(issued), issueKey(HOST, "asha", ""))) {
+            assertThat(refusal(register(key, "thief", true))).contains("cannot override it");
+            assertThat(refusal(register(key, "thief", false))).contains("has a signing key");
+        }
+        ok(revokeKeyOf("asha", key(OPERATOR), ""));
+        adopt("recall", OPERATOR, List.of("bela", "chen", UNSIGNED));
+        advance(Member.REPLACEMENT_WAIT);
+
+        assertThat(signs("new phone", "asha")).isTrue();
+    }
+
+    @Test
+    void aFirstKeysRequestOverridesAnIssuedKeysButNoOther() {
+        String issued = issueKey(UNSIGNED, "");
+        ok(register(issued, "thief", true));
+        ok(register(key(UNSIGNED), "new phone", true));
+
+        assertThat(refusal(register(issued, "thief", true))).contains("cannot override it");
+        assertThat(refusal(register(key(UNSIGNED), "thief", true))).contains("cannot override it");
+    }
+
+    @Test
+    void theOtherMembersApproveAReplacementWhichStillWaits() {
+        set(HOST, DECIDE, "on");
+        ok(register(issueKey("asha", ""), "new phone", true));
+        String id = propose("approve_key", "Asha");
+        assertThat(text(proposal(id), "subject"))
+                .isEqualTo("asha:" + new TestDevice("new phone").key().id());
+        assertThat(refusal(vote(OPERATOR, id, true))).contains("has no vote on");
+        assertThat(refusal(vote("asha", id, true))).contains("has no vote on");
+
+        assertThat(decide(id, List.of("bela", "chen"))).isEqualTo("adopted 2:0 of 3");
+        advance(Member.REPLACEMENT_WAIT.minusMinutes(1));
+        assertThat(signs("new phone", "asha")).isFalse();
+        advance(Duration.ofMinutes(1));
+        assertThat(signs("new phone", "asha")).isTrue();
+    }
+
+    @Test
+    void anApprovalIsForOneRequestAndARejectionCancelsIt() {
+        set(HOST, DECIDE, "on");
+        String issued = issueKey("asha", "");
+        ok(register(issued, "new phone", true));
+        assertThat(refusal(open("approve_key", "asha:" + new TestDevice("thief").key().id())))
+                .contains("no such key replacement");
+        String earlier = propose("approve_key", "asha");
+        assertThat(refusal(register(issued, "thief", true))).contains("cannot override it");
+        ok(sign("asha", "asha", new Statement.CancelReplacement()));
+        ok(register(issued, "new phone", true));
+
+        assertThat(decide(earlier, List.of("bela", "chen"))).startsWith("impossible");
+        String id = propose("approve_key", "asha");
+        List.of("bela", "chen").forEach(name -> ok(vote(name, id, false)));
+        assertThat(close(id)).startsWith("rejected");
+        assertThat(refusal(open("approve_key", "asha"))).contains("no such key replacement");
+    }
+
+    @Test
+    void anOperatorsNewAccountsAndVotingRulesDoNotApproveAReplacement() {
+        for (String rule : List.of("votes.quorum_percent", "votes.quorum_scale")) {
+            set(key(OPERATOR), rule, "0");
+        }
+        List<String> puppets = IntStream.range(0, 8).mapToObj(i -> "puppet" + i).toList();
+        puppets.forEach(name -> signUp(name, invite("member")));
+        ok(register(issueKey("asha", ""), "thief", true));
+        String id = propose("approve_key", "asha");
+        puppets.forEach(name -> ok(vote(name, id, true)));
+
+        advance(Member.REPLACEMENT_WAIT);
+        assertThat(close(id)).isEqualTo("no_quorum 8:0 of 11");
+        advance(Member.REPLACEMENT_WAIT);
+        assertThat(signs("thief", "asha")).isFalse();
+    }
+
+    @Test
+    void onlyEstablishedMembersApproveAndOneObjectionIsEnough() {
+        advance(KeyApproval.MIN_MEMBERSHIP);
+        signUp("puppet", invite("member"));
+        ok(register(issueKey("asha", ""), "new phone", true));
+        String approved = propose("approve_key", "asha");
+        String opposed = propose("approve_key", "asha");
+        assertThat(refusal(vote("puppet", approved, true))).contains("has no vote on");
+        for (String id : List.of(approved, opposed)) {
+            List.of("bela", "chen").forEach(name -> ok(vote(name, id, true)));
+        }
+        ok(unsignedVote(key(UNSIGNED), opposed, false));
+
+        advance(Duration.ofDays(3));
+        assertThat(close(approved)).isEqualTo("adopted 2:0 of 3");
+        assertThat(close(opposed)).isEqualTo("rejected 2:1 of 3");
+    }
+
+    @Test
+    void anOperatorCannotExcludeAMemberByIssuingThroughTheirAccount() {
+        ok(register(issueKey(issueKey("bela", "operator"), "asha", ""), "thief", true));
+
+        ok(vote("bela", propose("approve_key", "asha"), false));
+    }
+
+    @Test
+    void aPoolOfTwoNeedsAThirdMemberToApprove() {
+        found(FeatureLevel.SUPPORTED, List.of("asha"));
+        keys.put("chen", key(OPERATOR));
+        for (String issuer : List.of(HOST, key(OPERATOR))) {
+            ok(sign("asha", "asha", new Statement.CancelReplacement()));
+            ok(register(issueKey(issuer, "asha", ""), "new phone", true));
+            assertThat(refusal(open("approve_key", "asha"))).contains("no member is independent");
+        }
+        keys.put("puppet", issueKey("puppet", ""));
+        assertThat(refusal(open("approve_key", "asha"))).contains("no member is independent");
+
+        ok(revokeKeyOf("puppet", key(OPERATOR), ""));
+        signUp("bela", invite("member"));
+        adopt("approve_key", "asha", List.of("bela"));
+    }
+
+    @Test
+    void anUpgradeHoldsPendingRequestsAndNamesTheCreatorsOfFirstKeys() {
+        found(FeatureLevel.MEMBER_RIGHTS - 1, MAJORITY);
+        keys.put(UNSIGNED, issueKey(UNSIGNED, ""));
+        ok(register(key("asha"), "overridden", true));
+        ok(register(issueKey("asha", ""), "thief", true));
+        ok(register(key(UNSIGNED), "thief", true));
+        ok(register(key("bela"), "new phone", true));
+        assertThat(creators(key(UNSIGNED))).containsExactly("");
+        assertThat(String.join("", entries())).doesNotContain("approval_required");
+        assertThat(state().accounts().keys().values()).allMatch(key -> key.issuers().isEmpty());
+
+        fixture.pool.log.raiseFeatureLevel();
+        advance(Member.REPLACEMENT_WAIT);
+
+        assertThat(List.of(signs("thief", "asha"), signs("thief", UNSIGNED))).containsOnly(false);
+        assertThat(signs("new phone", "bela")).isTrue();
+        assertThat(creators(key(UNSIGNED))).containsExactly(OPERATOR);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"recall", "expel", "resign"})
+    void aFormerOperatorsKeysReplacementsAndInvitationsEnd(String way) {
+        set(HOST, "members_invite", "on");
+        String issued = issueKey("asha", "");
+        String derived = derive(issued);
+        List<String> invitations =
+                List.of(invite(key(OPERATOR), "member"), invite(derived, "member"));
+        ok(register(derived, "thief", true));
+        adopt("approve_key", "asha", List.of("bela", "chen", UNSIGNED));
+
+        if (way.equals("resign")) {
+            ok(revokeKeyOf(OPERATOR, key(OPERATOR), ""));
+        } else {
+            adopt(way, OPERATOR, List.of("bela", "chen", UNSIGNED));
+        }
+        advance(Member.REPLACEMENT_WAIT.minusDays(1));
+
+        assertThat(List.of(role(issued), role(derived))).containsOnly(REVOKED);
+        assertThat(List.of(role(key("asha")), role(key(UNSIGNED)))).containsOnly("member");
+        assertThat(ok(send("GET", "/v1/members", HOST)).findValues("replacement"))
+                .allMatch(JsonNode::isNull);
+        for (String secret : invitations) {
+            assertThat(
+                            post("/v1/signup", "none", Map.of("name", "puppet", "secret", secret))
+                                    .body())
+                    .contains("revoked");
+        }
+    }
+
+    @Test
+    void aRecallFollowsKeysThroughOtherAccountsAndLocksNobodyOut() {
+        signUp("esha", invite("operator"));
+        String laundered = issueKey(issueKey("esha", "operator"), "asha", "");
+        String puppet = issueKey("puppet", "operator");
+        String throughPuppet = issueKey(puppet, "bela", "");
+        String service = issueKey("bot", "service");
+        String successors = issueKey(key("esha"), "chen", "");
+        ok(register(key(UNSIGNED), UNSIGNED, false));
+
+        adopt("recall", OPERATOR, List.of("asha", "bela", "chen", "esha"));
+
+        assertThat(Stream.of(laundered, throughPuppet, key(UNSIGNED)).map(this::role))
+                .containsOnly(REVOKED);
+        assertThat(Stream.of(puppet, service, successors, key("esha")).map(this::role))
+                .containsExactly("member", "service", "member", "operator");
+        assertThat(creators(recover(UNSIGNED))).containsExactly(UNSIGNED);
+        assertThat(state().accounts().access().membersInvite()).isFalse();
+    }
+
+    @Test
+    void anOperatorCanHandOverToASuccessorWithoutAVote() {
+        String successor = issueKey("asha", "operator");
+
+        ok(revokeKeyOf(OPERATOR, successor, ""));
+
+        assertThat(role(successor)).isEqualTo("operator");
+        adopt("recall", OPERATOR);
+        assertThat(role(successor)).isEqualTo(REVOKED);
+    }
+
+    @Test
+    void aRecallRevokesPublishersAndRefusesAKeyThatWasRequestedBeforeIt() {
+        String omar = state().accounts().findByName(OPERATOR).orElseThrow().id();
+        String asha = state().accounts().findByName("asha").orElseThrow().id();
+        String hash = "ab".repeat(32);
+        long now = fixture.time.unixMillis();
+        fixture.pool.log.propose(
+                new Command.IssueToken(
+                        new JoinTokenRecord(hash, Role.CLIENT, 2, now + 1_000, omar), now));
+        assertThat(
+                        fixture.pool.log.propose(
+                                new Command.EnrolNode(
+                                        new NodeRecord(
+                                                Role.CLIENT,
+                                                "c",
+                                                7,
+                                                new Encoded(new byte[] {1}),
+                                                now),
+                                        hash)))
+                .isEmpty();
+
+        adopt("recall", OPERATOR);
+
+        assertThat(state().members().tokens()).isEmpty();
+        assertThat(state().members().revoked()).containsOnlyKeys(7L);
+        ApiKey late =
+                new ApiKey("late", hash, asha, "", now, 0, Optional.empty(), omar)
+                        .withIssuers(List.of(omar));
+        for (Actor actor :
+                List.of(new Actor(omar, "", "", now), new Actor(asha, "", "", now, omar))) {
+            assertThat(
+                            fixture.pool
+                                    .log
+                                    .propose(new Command.Act(actor, new Command.AddKey(late)))
+                                    .orElseThrow()
+                                    .message())
+                    .contains("lost its rights");
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"recall", "expel"})
+    void removingTheOtherOperatorsStopsNoRecallAndMembersCanThenInvite(String kind) {
+        signUp("esha", invite("operator"));
+        set(HOST, DECIDE, "on");
+        String id = propose(kind, OPERATOR);
+        ok(revokeKeyOf("esha", key(OPERATOR), "?reason=mine"));
+        assertThat(post("/v1/invitations", key("asha"), Map.of()).status()).isEqualTo(403);
+
+        assertThat(decide(id, List.of("asha", "bela", "chen", "esha"))).startsWith("adopted");
+
+        assertThat(state().accounts().operators()).isEmpty();
+        signUp("farah", invite(key("asha"), "member"));
+    }
+
+    @Test
+    void keyListsNameTheCreator() {
+        derive(issueKey("asha", ""));
+        issueKey(HOST, "asha", "");
+        derive(key("asha"));
+
+        assertThat(creators(key("asha")))
+                .containsExactlyInAnyOrder("asha", OPERATOR, OPERATOR, Actor.HOST, "asha");
+        assertThat(ok(send("GET", "/v1/keys", HOST)).get("data"))
+                .filteredOn(key -> text(key, "account").equals(UNSIGNED))
+                .map(key -> text(key, "created_by"))
+                .containsExactly(OPERATOR);
+    }
+
+    @Test
+    void keysThatAnOperatorKnowsDoNotUseUpAMembersLimits() {
+        ok(register(key(UNSIGNED), UNSIGNED, false));
+        while (post("/v1/account/keys", key(UNSIGNED), Map.of()).status() == 200) {
+            assertThat(state().accounts().keys()).hasSizeLessThan(100);
+        }
+        for (int i = 0; i < MemberService.MAX_WRITES_PER_DAY; i++) {
+            unsignedVote(key(UNSIGNED), "p-none", true);
+        }
+
+        assertThat(role(recover(UNSIGNED))).isEqualTo("member");
     }
 
     @Test
@@ -436,9 +763,43 @@ class OperatorAbuseTest {
     }
 
     private void adopt(String kind, String subject) {
-        String id = propose(kind, subject);
-        MAJORITY.forEach(name -> ok(vote(name, id, true)));
-        assertThat(close(id)).startsWith("adopted 3:0");
+        adopt(kind, subject, MAJORITY);
+    }
+
+    private void adopt(String kind, String subject, List<String> voters) {
+        assertThat(decide(propose(kind, subject), voters))
+                .startsWith("adopted %s:0".formatted(voters.size()));
+    }
+
+    private String decide(String id, List<String> inFavour) {
+        for (String name : inFavour) {
+            ok(signs(name, name) ? vote(name, id, true) : unsignedVote(key(name), id, true));
+        }
+        return close(id);
+    }
+
+    private boolean signs(String device, String member) {
+        String id = state().accounts().findByName(member).orElseThrow().id();
+        return state().governance().member(id).devices().contains(new TestDevice(device).key());
+    }
+
+    private String role(String key) {
+        Caller.Reply reply = send("GET", "/v1/account", key);
+        return reply.status() == 401 ? REVOKED : text(ok(reply), "role");
+    }
+
+    private List<String> creators(String key) {
+        return ok(send("GET", "/v1/account/keys", key)).findValuesAsString("created_by");
+    }
+
+    private String derive(String key) {
+        return text(ok(post("/v1/account/keys", key, Map.of())), "key");
+    }
+
+    private String recover(String member) {
+        String key = ApiKeyFormat.generate(new SecureRandom());
+        ok(sign(member, member, new Statement.NewApiKey(ApiKeyFormat.hash(key))));
+        return key;
     }
 
     private void advance(Duration duration) {
@@ -537,14 +898,21 @@ class OperatorAbuseTest {
     }
 
     private String issueKey(String account, String role) {
+        return issueKey(key(OPERATOR), account, role);
+    }
+
+    private String issueKey(String issuer, String account, String role) {
         return text(
-                ok(post("/v1/keys", key(OPERATOR), Map.of("account", account, "role", role))),
-                "secret");
+                ok(post("/v1/keys", issuer, Map.of("account", account, "role", role))), "secret");
     }
 
     private String invite(String role) {
+        return invite(HOST, role);
+    }
+
+    private String invite(String inviter, String role) {
         return InvitationLink.parse(
-                        text(ok(post("/v1/invitations", HOST, Map.of("role", role))), "link"))
+                        text(ok(post("/v1/invitations", inviter, Map.of("role", role))), "link"))
                 .fragment();
     }
 

@@ -140,7 +140,7 @@ class HonestRecordTest {
             case POLICY, OVERTURN -> Motion.POLICY;
             case PUBLISH, REPLACE, WITHDRAW -> new Motion(kind, model.id());
             case ADMIT -> new Motion(kind, name + "," + pick(NAMES));
-            case EXPEL, APPOINT, RECALL -> new Motion(kind, name);
+            case EXPEL, APPOINT, RECALL, APPROVE_KEY -> new Motion(kind, name);
         };
     }
 

@@ -39,8 +39,38 @@ public record Member(
      * A request to replace lost signing keys.
      *
      * @param entry the index of the request in the record
+     * @param apiKeyId the API key that made the request; empty if it is not known
+     * @param issuers the other accounts that may know that API key
+     * @param approved whether the members have approved the new key
      */
-    public record Replacement(SigningKey key, long effectiveAtMillis, int entry) {}
+    public record Replacement(
+            SigningKey key,
+            long effectiveAtMillis,
+            int entry,
+            String apiKeyId,
+            List<String> issuers,
+            boolean approved) {
+        public Replacement {
+            issuers = List.copyOf(issuers);
+        }
+
+        /** Creates a request that needs no approval. */
+        public Replacement(SigningKey key, long effectiveAtMillis, int entry) {
+            this(key, effectiveAtMillis, entry, "", List.of(), false);
+        }
+
+        public boolean needsApproval() {
+            return !issuers.isEmpty() && !approved;
+        }
+
+        public Replacement requiringApproval(List<String> accounts) {
+            return new Replacement(key, effectiveAtMillis, entry, apiKeyId, accounts, false);
+        }
+
+        public Replacement asApproved() {
+            return new Replacement(key, effectiveAtMillis, entry, apiKeyId, issuers, true);
+        }
+    }
 
     public Member {
         devices = List.copyOf(devices);

@@ -37,7 +37,10 @@ public record Motion(Kind kind, String subject) {
         OVERTURN,
 
         /** Like {@link #PUBLISH}, for a model that takes its name from a published one. */
-        REPLACE;
+        REPLACE,
+
+        /** A member's name and the device id of their pending key replacement, as NAME:DEVICE. */
+        APPROVE_KEY;
 
         /** The lower-case name in the API, the log and the record. */
         public String label() {

@@ -58,10 +58,9 @@ public final class AccountRoutes {
                 new AdminEndpoint(Map.of(HttpMethod.DELETE, this::removeMachine)));
     }
 
-    private List<ApiKey> ownKeys(Caller caller) {
+    private List<AccountService.KeyListing> ownKeys(Caller caller) {
         return accounts.listKeys(caller).stream()
-                .map(AccountService.KeyListing::key)
-                .filter(key -> key.isActive() && key.accountId().equals(caller.account()))
+                .filter(own -> own.key().isActive() && own.account().id().equals(caller.account()))
                 .toList();
     }
 
@@ -69,11 +68,13 @@ public final class AccountRoutes {
         String currentHash = Callers.keyHash(request.context());
         ObjectNode json = Json.object().put("object", "list");
         ArrayNode data = json.putArray("data");
-        for (ApiKey key : ownKeys(request.caller())) {
+        for (AccountService.KeyListing listing : ownKeys(request.caller())) {
+            ApiKey key = listing.key();
             ObjectNode item =
                     data.addObject()
                             .put("id", key.id())
                             .put("label", key.label())
+                            .put("created_by", listing.createdBy())
                             .put("created_at", key.createdAtMillis() / 1_000)
                             .put("current", key.hash().equals(currentHash));
             key.servedBy().forEach(item.putArray(ServedBy.FIELD)::add);
@@ -93,8 +94,8 @@ public final class AccountRoutes {
 
     private HttpResponse revokeKey(AdminRequest request) {
         String id = request.pathParam("id");
-        List<ApiKey> keys = ownKeys(request.caller());
-        if (keys.stream().noneMatch(key -> key.id().equals(id))) {
+        List<AccountService.KeyListing> keys = ownKeys(request.caller());
+        if (keys.stream().noneMatch(own -> own.key().id().equals(id))) {
             return OpenAiErrors.httpError(404, "This account has no such key.", "key_unknown");
         }
         if (keys.size() == 1) {

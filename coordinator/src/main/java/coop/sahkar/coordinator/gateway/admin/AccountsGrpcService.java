@@ -363,6 +363,7 @@ public final class AccountsGrpcService extends AccountsGrpc.AccountsImplBase {
                 .setRole(listing.key().roleFor(listing.account()).label())
                 .setTier(listing.account().tier())
                 .setLabel(listing.key().label())
+                .setCreatedBy(listing.createdBy())
                 .addAllServedBy(listing.key().servedBy())
                 .setCreatedAtMillis(listing.key().createdAtMillis())
                 .setRevokedAtMillis(listing.key().revokedAtMillis())

@@ -66,7 +66,12 @@ public final class MemberRoutes {
     /** Describes the caller's vote and devices, with what a client needs to sign a statement. */
     private HttpResponse standing(AdminRequest request) {
         Caller caller = request.caller();
-        ObjectNode json = standing(accounts.latestState(), caller.account());
+        PoolState state = accounts.latestState();
+        ObjectNode json = standing(state, caller.account());
+        json.put(
+                "replacement_needs_approval",
+                state.cluster().level() >= FeatureLevel.MEMBER_RIGHTS
+                        && caller.key().filter(key -> !key.allIssuers().isEmpty()).isPresent());
         return Json.response(200, json.put("own_key", caller.hasOwnKey()));
     }
 
@@ -121,7 +126,14 @@ public final class MemberRoutes {
                         json.putObject("replacement")
                                 .put("device", pending.key().id())
                                 .put("effective_at", pending.effectiveAtMillis() / 1_000)
-                                .put("record_index", pending.entry()));
+                                .put("record_index", pending.entry())
+                                .put("needs_approval", pending.needsApproval())
+                                .putArray("issuers")
+                                .addAll(
+                                        pending.issuers().stream()
+                                                .map(state.accounts()::nameOf)
+                                                .map(json::stringNode)
+                                                .toList()));
         return json;
     }
 

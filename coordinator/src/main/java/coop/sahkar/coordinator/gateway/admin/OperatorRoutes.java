@@ -112,6 +112,7 @@ public final class OperatorRoutes {
         json.put("role", listing.key().roleFor(listing.account()).label());
         json.put("tier", listing.account().tier());
         json.put("label", listing.key().label());
+        json.put("created_by", listing.createdBy());
         listing.key().servedBy().forEach(json.putArray(ServedBy.FIELD)::add);
         json.put("created_at", listing.key().createdAtMillis() / 1_000);
         json.put(

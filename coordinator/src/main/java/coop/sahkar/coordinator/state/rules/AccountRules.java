@@ -88,6 +88,13 @@ final class AccountRules {
                     "a new key needs an id, a hash and a label of at most %s characters"
                             .formatted(ApiKey.MAX_LABEL_CHARS));
         }
+        if (key.issuers().size() > ApiKey.MAX_ISSUERS) {
+            return RuleResult.refuse(
+                    state,
+                    Reason.FULL,
+                    "a key descends from the keys of at most %s accounts; create it with a key of your own"
+                            .formatted(ApiKey.MAX_ISSUERS));
+        }
         if (!registry.accounts().containsKey(key.accountId())) {
             return RuleResult.refuse(state, Reason.NOT_FOUND, "there is no such account");
         }

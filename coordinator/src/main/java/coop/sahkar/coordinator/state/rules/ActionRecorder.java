@@ -323,7 +323,7 @@ final class ActionRecorder {
                 .orElse(after);
     }
 
-    private PoolState key(String action, ApiKey key) {
+    PoolState key(String action, ApiKey key) {
         Account account = Objects.requireNonNull(after.accounts().accounts().get(key.accountId()));
         return actor.isHolderOf(account.id())
                 ? after

@@ -16,6 +16,8 @@ import coop.sahkar.coordinator.state.command.Command.ReadmitWorker;
 import coop.sahkar.coordinator.state.command.Command.RevokeKey;
 import coop.sahkar.coordinator.state.command.Command.RevokeNode;
 import coop.sahkar.coordinator.state.command.Command.ScheduleWithdrawal;
+import coop.sahkar.governance.AccountRegistry;
+import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.Invitation;
 import coop.sahkar.governance.Role;
 import java.util.Objects;
@@ -54,6 +56,9 @@ final class AuthorityRules {
                     "proposal %s approves no model that is still unpublished"
                             .formatted(actor.proposalId()));
         }
+        if (command instanceof AddKey add && hasLostAuthority(before, add.key(), actor)) {
+            return Optional.of("the API key of this request has just lost its rights; use another");
+        }
         if (command instanceof ChangePolicy && actor.reason().isBlank()) {
             return ActionRecorder.changedSettings(before, after).keySet().stream()
                     .filter(name -> before.governance().adoptedSettings().containsKey(name))
@@ -75,6 +80,19 @@ final class AuthorityRules {
                                         "the members of this pool see and can overturn what operators do; "
                                                 + GIVE_A_REASON))
                 : Optional.empty();
+    }
+
+    /** A coordinator that lags can accept a request for a key after the recall that forbids it. */
+    private static boolean hasLostAuthority(PoolState state, ApiKey key, Actor actor) {
+        AccountRegistry registry = state.accounts();
+        if (key.issuers().isEmpty() || !registry.accounts().containsKey(actor.account())) {
+            return false;
+        }
+        return actor.account().equals(key.accountId())
+                ? registry.keysOf(key.accountId()).stream()
+                        .noneMatch(parent ->
+                                parent.isActive() && parent.allIssuers().equals(key.issuers()))
+                : !registry.hasActiveKey(actor.account(), Role.OPERATOR);
     }
 
     private static Optional<String> reservedForMembers(

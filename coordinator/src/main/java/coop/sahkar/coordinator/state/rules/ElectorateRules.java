@@ -130,6 +130,7 @@ public final class ElectorateRules {
     static RuleResult recall(PoolState state, Account account) {
         PoolState next = demote(state, account);
         return next.accounts().equals(state.accounts())
+                        && !RecallRules.hasIssuedKeys(state, account.id())
                 ? RuleResult.refuse(
                         state, Reason.INVALID, "%s is not an operator".formatted(account.name()))
                 : RuleResult.accept(next);

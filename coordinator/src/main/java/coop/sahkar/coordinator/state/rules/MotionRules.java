@@ -57,6 +57,7 @@ final class MotionRules {
                             account -> ElectorateRules.appoint(state, account));
             case RECALL -> recall(state, subject, actor);
             case OVERTURN -> OverturnRules.overturn(state, subject, actor);
+            case APPROVE_KEY -> KeyApprovalRules.approve(state, proposal, atMillis);
         };
     }
 

@@ -46,7 +46,7 @@ final class OverturnRules {
         int index = Integer.parseInt(entry);
         JsonNode json = RecordEntry.read(state, index);
         RuleResult undone =
-                text(json, "type").equals("replacement_requested")
+                List.of("replacement_requested", "approval_required").contains(text(json, "type"))
                         ? cancelReplacement(state, json, index, actor)
                         : undo(state, json, actor);
         return undone.then(next ->
@@ -193,7 +193,7 @@ final class OverturnRules {
         return state.governance()
                         .member(accountId)
                         .replacement()
-                        .filter(pending -> pending.entry() == index)
+                        .filter(pending -> pending.entry() <= index)
                         .isPresent()
                 ? RuleResult.accept(SigningKeyRules.cancelReplacement(state, accountId, actor))
                 : RuleResult.refuse(

@@ -171,22 +171,7 @@ public final class SigningKeyRules {
         }
         Member member = state.governance().member(account.id());
         if (register.replace()) {
-            long effectiveAt = register.atMillis() + Member.REPLACEMENT_WAIT.toMillis();
-            Replacement replacement =
-                    new Replacement(
-                            register.key(), effectiveAt, state.governance().record().size());
-            return RuleResult.accept(
-                    describe(
-                                    RecordEntry.of("replacement_requested", register.atMillis())
-                                            .put("member", account.name()),
-                                    register.key())
-                            .put("effective_at", effectiveAt)
-                            .put("key_issued_by", state.accounts().nameOf(apiKey.issuedBy()))
-                            .appendTo(
-                                    with(
-                                            state,
-                                            account.id(),
-                                            member.withReplacement(Optional.of(replacement)))));
+            return requestReplacement(state, apiKey, register);
         }
         if (!member.devices().isEmpty() || !apiKey.isOwn()) {
             return RuleResult.refuse(
@@ -206,6 +191,47 @@ public final class SigningKeyRules {
         }
         return RuleResult.accept(
                 addFirstDevice(state, account.id(), register.key(), register.atMillis()));
+    }
+
+    private static RuleResult requestReplacement(
+            PoolState state, ApiKey apiKey, RegisterSigningKey register) {
+        String accountId = apiKey.accountId();
+        Member member = state.governance().member(accountId);
+        boolean approvals = KeyApprovalRules.isEnabled(state);
+        Replacement pending = member.replacement().orElse(null);
+        if (approvals && pending != null && !KeyApprovalRules.mayDisplace(state, apiKey, pending)) {
+            return RuleResult.refuse(
+                    state,
+                    Reason.INVALID,
+                    "another replacement is pending, and an API key that another account issued cannot override it; use a key of your own, or ask a member to run 'sahkar vote propose --overturn %s'"
+                            .formatted(pending.entry()));
+        }
+        long effectiveAt = register.atMillis() + Member.REPLACEMENT_WAIT.toMillis();
+        Replacement replacement =
+                new Replacement(
+                        register.key(),
+                        effectiveAt,
+                        state.governance().record().size(),
+                        approvals ? apiKey.id() : "",
+                        List.of(),
+                        false);
+        PoolState next =
+                describe(
+                                RecordEntry.of("replacement_requested", register.atMillis())
+                                        .put("member", state.accounts().nameOf(accountId)),
+                                register.key())
+                        .put("effective_at", effectiveAt)
+                        .put("key_issued_by", state.accounts().nameOf(apiKey.issuedBy()))
+                        .appendTo(
+                                with(
+                                        state,
+                                        accountId,
+                                        member.withReplacement(Optional.of(replacement))));
+        return RuleResult.accept(
+                approvals
+                        ? KeyApprovalRules.requireApproval(
+                                next, accountId, apiKey.allIssuers(), register.atMillis())
+                        : next);
     }
 
     static PoolState addFirstDevice(
@@ -232,7 +258,7 @@ public final class SigningKeyRules {
                         .appendTo(with(state, accountId, member.withReplacement(Optional.empty())));
     }
 
-    /** Returns the replacements whose waiting time is over, by account id. */
+    /** Returns the replacements that need no further wait or approval, by account id. */
     static SortedMap<String, Replacement> dueReplacements(PoolState state, long nowMillis) {
         SortedMap<String, Replacement> due = new TreeMap<>();
         state.governance()
@@ -240,6 +266,7 @@ public final class SigningKeyRules {
                 .forEach((id, member) ->
                         member.replacement()
                                 .filter(pending -> pending.effectiveAtMillis() <= nowMillis)
+                                .filter(pending -> !pending.needsApproval())
                                 .ifPresent(pending -> due.put(id, pending)));
         return due;
     }
@@ -265,7 +292,7 @@ public final class SigningKeyRules {
         return entry.put("device", key.id()).put("public_key", key.encoded());
     }
 
-    private static PoolState with(PoolState state, String accountId, Member member) {
+    static PoolState with(PoolState state, String accountId, Member member) {
         return StateChange.withGovernance(state, state.governance().withMember(accountId, member));
     }
 }

@@ -96,8 +96,8 @@ public final class Transition {
                 state.governance().hasRecord()
                         ? applyAndRecord(state, logged)
                         : applyBeforeRecord(state, logged);
-        PoolState next =
-                recordApplied(result.state(), new AppliedCommand(logged.id(), result.refusal()));
+        PoolState upgraded = KeyApprovalRules.upgrade(state, result.state(), logged.atMillis());
+        PoolState next = recordApplied(upgraded, new AppliedCommand(logged.id(), result.refusal()));
         return new Outcome(next, result.refusal());
     }
 
@@ -139,6 +139,11 @@ public final class Transition {
         }
         PoolState next =
                 new ActionRecorder(state, result.state(), act.actor()).record(act.command());
+        if (act.command() instanceof RevokeKey
+                || act.command() instanceof ChangeAccount
+                || act.command() instanceof PutAccount) {
+            next = RecallRules.afterCommand(state, next, act.actor().atMillis());
+        }
         next =
                 switch (act.command()) {
                     case AddKey _,

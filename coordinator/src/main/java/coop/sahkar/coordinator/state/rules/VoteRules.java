@@ -5,6 +5,7 @@ import coop.sahkar.coordinator.state.Refusal;
 import coop.sahkar.coordinator.state.Refusal.Reason;
 import coop.sahkar.coordinator.state.command.Command.CastVote;
 import coop.sahkar.coordinator.state.command.Command.CloseProposal;
+import coop.sahkar.coordinator.state.rules.KeyApprovalRules.Electorate;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.vote.Member;
@@ -118,18 +119,16 @@ public final class VoteRules {
         if (dryRun.refusal() != null) {
             return new RuleResult(state, dryRun.refusal());
         }
-        return RuleResult.accept(
-                state.governance().hasRecord()
-                        ? file(
-                                state,
-                                proposal.filed(
-                                        new Filing(
-                                                state.governance().record().size(),
-                                                members(state),
-                                                false,
-                                                0),
-                                        assembly.rules()))
-                        : with(state, proposal));
+        if (!state.governance().hasRecord()) {
+            return RuleResult.accept(with(state, proposal));
+        }
+        Electorate electorate =
+                proposal.motion().kind() == Motion.Kind.APPROVE_KEY
+                        ? KeyApprovalRules.electorate(state, proposal)
+                        : new Electorate(members(state), assembly.rules());
+        Filing filing =
+                new Filing(state.governance().record().size(), electorate.voters(), false, 0);
+        return RuleResult.accept(file(state, proposal.filed(filing, electorate.rules())));
     }
 
     private static boolean isMalformed(Proposal proposal) {
@@ -155,22 +154,33 @@ public final class VoteRules {
         Filing filing = proposal.filing().orElseThrow();
         Map<String, String> changes = new LinkedHashMap<>();
         proposal.changes().forEach(change -> changes.put(change.name(), change.value()));
-        return RecordEntry.of("proposal", proposal.openedAtMillis())
-                .put("id", proposal.id())
-                .put("author", state.accounts().nameOf(proposal.author()))
-                .put("kind", proposal.motion().kind().label())
-                .put("subject", proposal.motion().subject())
-                .putValues("changes", changes)
-                .put("reason", proposal.reason())
-                .put(
-                        "members",
-                        proposal.result().map(Result::members).orElse(filing.electorate().size()))
-                .put("closes_at", proposal.closesAtMillis())
-                .put("quorum_percent", proposal.rules().quorumPercent())
-                .put("quorum_scale", proposal.rules().quorumScale())
-                .put("approval_percent", proposal.rules().approvalPercent())
-                .put("secret", filing.secret())
-                .appendTo(with(state, proposal));
+        RecordEntry entry =
+                RecordEntry.of("proposal", proposal.openedAtMillis())
+                        .put("id", proposal.id())
+                        .put("author", state.accounts().nameOf(proposal.author()))
+                        .put("kind", proposal.motion().kind().label())
+                        .put("subject", proposal.motion().subject())
+                        .putValues("changes", changes)
+                        .put("reason", proposal.reason())
+                        .put(
+                                "members",
+                                proposal.result()
+                                        .map(Result::members)
+                                        .orElse(filing.electorate().size()))
+                        .put("closes_at", proposal.closesAtMillis())
+                        .put("quorum_percent", proposal.rules().quorumPercent())
+                        .put("quorum_scale", proposal.rules().quorumScale())
+                        .put("approval_percent", proposal.rules().approvalPercent())
+                        .put("secret", filing.secret());
+        if (proposal.motion().kind() == Motion.Kind.APPROVE_KEY) {
+            entry.putTexts(
+                    "excluded",
+                    members(state).stream()
+                            .filter(id -> !filing.electorate().contains(id))
+                            .map(state.accounts()::nameOf)
+                            .toList());
+        }
+        return entry.appendTo(with(state, proposal));
     }
 
     /**
@@ -263,7 +273,9 @@ public final class VoteRules {
                     Reason.INVALID,
                     (replaced
                                     ? "%s opened before this member's signing key was replaced; the new key votes on later proposals"
-                                    : "on %s vote those who were members when it was made")
+                                    : proposal.motion().kind() == Motion.Kind.APPROVE_KEY
+                                            ? "this account has no vote on %s, which excludes the member, the API key's issuer and recent members"
+                                            : "on %s vote those who were members when it was made")
                             .formatted(proposal.id()));
         }
         PoolState next = with(state, proposal.withVote(vote.accountId(), vote.inFavour()));
@@ -305,12 +317,16 @@ public final class VoteRules {
         Result tally = result.get().withLogIndex(index);
         PoolState decided = decide(state, proposal, tally, "");
         if (tally.outcome() != Outcome.ADOPTED) {
-            return RuleResult.accept(decided);
+            return RuleResult.accept(
+                    tally.outcome() == Outcome.REJECTED
+                            ? KeyApprovalRules.onRejected(decided, proposal, close.atMillis())
+                            : decided);
         }
         RuleResult done = MotionRules.carryOut(decided, proposal, close.atMillis());
         Refusal refusal = done.refusal();
         return refusal == null
-                ? done
+                ? done.then(
+                        next -> RecallRules.afterVote(decided, next, proposal, close.atMillis()))
                 : RuleResult.accept(
                         decide(
                                 state,

@@ -52,6 +52,9 @@ public final class EntryText {
             case "device_removed" -> "{member} removed device {device}";
             case "replacement_requested" ->
                     "{member} asked to replace all signing keys on {effective_at}";
+            case "approval_required" ->
+                    "Device {device} of {member} needs the members' approval; the API key came from {issuers}";
+            case "replacement_approved" -> "{actor} approved device {device} of {member}";
             case "replacement_cancelled" -> "{actor} cancelled the key replacement of {member}";
             case "replacement_completed" -> "Device {device} replaced all signing keys of {member}";
             case "api_key_recovered" -> "{member} recovered access with the new API key {key}";
@@ -60,6 +63,7 @@ public final class EntryText {
                             + switch (entry.text("kind")) {
                                 case "policy" -> "set {changes}";
                                 case "overturn" -> "overturn entry {subject}";
+                                case "approve_key" -> "approve the signing key {subject}";
                                 default -> "{kind} {subject}";
                             };
             case "ballot" ->
@@ -154,7 +158,7 @@ public final class EntryText {
                     entry.values(field).entrySet().stream()
                             .map(change -> change.getKey() + "=" + change.getValue())
                             .collect(Collectors.joining(", "));
-            case "overrides" -> String.join(", ", entry.texts(field));
+            case "overrides", "issuers" -> String.join(", ", entry.texts(field));
             case "effective_at", "expires_at" -> HumanFormat.timestamp(entry.number(field));
             case "yes", "no", "members", "uses", "sources_added", "sources_removed", "min_stages" ->
                     Long.toString(entry.number(field));

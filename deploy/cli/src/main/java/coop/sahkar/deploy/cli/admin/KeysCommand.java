@@ -165,7 +165,15 @@ public final class KeysCommand extends Subcommand {
     private static Table table(List<KeyMessage> keys) {
         Table table =
                 new Table(
-                        "KEY", "ACCOUNT", "ROLE", "TIER", "CREATED", "STATE", "LABEL", "SERVED BY");
+                        "KEY",
+                        "ACCOUNT",
+                        "ROLE",
+                        "TIER",
+                        "CREATED",
+                        "STATE",
+                        "LABEL",
+                        "SERVED BY",
+                        "CREATED BY");
         keys.forEach(key ->
                 table.row(
                         key.getId(),
@@ -177,7 +185,8 @@ public final class KeysCommand extends Subcommand {
                         key.getLabel(),
                         key.getServedByCount() == 0
                                 ? "any"
-                                : String.join(",", key.getServedByList())));
+                                : String.join(",", key.getServedByList()),
+                        key.getCreatedBy().isEmpty() ? "unknown" : key.getCreatedBy()));
         return table;
     }
 
@@ -204,6 +213,7 @@ public final class KeysCommand extends Subcommand {
         fields.put("label", key.getLabel());
         fields.put("served_by", key.getServedByList());
         fields.put("created_at", HumanFormat.timestamp(key.getCreatedAtMillis()));
+        fields.put("created_by", key.getCreatedBy());
         fields.put("good", key.getRevokedAtMillis() == 0);
         return fields;
     }

@@ -54,6 +54,13 @@ final class MotionOptions {
             description = "propose: undo an operator's action, by its index in 'sahkar record'.")
     private String overturn = "";
 
+    @Option(
+            names = "--approve-key",
+            paramLabel = "NAME[:DEVICE]",
+            description =
+                    "propose: approve a member's new signing key. Confirm the device id with them first.")
+    private String approveKey = "";
+
     List<Motion> given() {
         return Stream.of(
                         new Motion(Motion.Kind.PUBLISH, publish),
@@ -63,7 +70,8 @@ final class MotionOptions {
                         new Motion(Motion.Kind.EXPEL, expel),
                         new Motion(Motion.Kind.APPOINT, appoint),
                         new Motion(Motion.Kind.RECALL, recall),
-                        new Motion(Motion.Kind.OVERTURN, overturn))
+                        new Motion(Motion.Kind.OVERTURN, overturn),
+                        new Motion(Motion.Kind.APPROVE_KEY, approveKey))
                 .filter(motion -> !motion.subject().isBlank())
                 .toList();
     }
