@@ -424,7 +424,7 @@ class OperatorAbuseTest {
                 .allMatch(JsonNode::booleanValue);
         assertThat(refusal(sign("thief", "asha", new Statement.NewApiKey("0".repeat(64)))))
                 .contains("no signing key");
-        assertThat(PoolBackup.read(PoolBackup.write(state()))).isEqualTo(state());
+        assertThat(PoolBackup.read(PoolBackup.write(state(), 1))).isEqualTo(state());
     }
 
     @Test
@@ -617,6 +617,17 @@ class OperatorAbuseTest {
                 .containsExactly("member", "service", "member", "operator");
         assertThat(creators(recover(UNSIGNED))).containsExactly(UNSIGNED);
         assertThat(state().accounts().access().membersInvite()).isFalse();
+    }
+
+    @Test
+    void signingInDoesNotSaveAnOperatorKeyFromItsCreatorsRecall() {
+        ok(register(issueKey("puppet", "operator"), "puppet", false));
+        assertThat(role(recover("puppet"))).isEqualTo("operator");
+
+        adopt("recall", OPERATOR, List.of("asha", "bela", "chen", UNSIGNED));
+
+        assertThat(role(recover("puppet"))).isEqualTo("member");
+        assertThat(state().accounts().operators()).isEmpty();
     }
 
     @Test

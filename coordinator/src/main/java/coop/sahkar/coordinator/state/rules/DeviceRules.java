@@ -15,6 +15,7 @@ import coop.sahkar.governance.vote.Statement;
 import coop.sahkar.proto.Sha256;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 
@@ -151,16 +152,33 @@ final class DeviceRules {
         return AccountRules.addKey(
                         next,
                         new ApiKey(
-                                id,
-                                hash,
-                                account.id(),
-                                RECOVERED_LABEL,
-                                signed.atMillis(),
-                                0,
-                                Optional.of(operator ? Role.OPERATOR : Role.MEMBER),
-                                ""),
+                                        id,
+                                        hash,
+                                        account.id(),
+                                        RECOVERED_LABEL,
+                                        signed.atMillis(),
+                                        0,
+                                        Optional.of(operator ? Role.OPERATOR : Role.MEMBER),
+                                        "")
+                                .withIssuers(operator ? sponsors(state, account) : List.of()),
                         limit)
                 .then(signed.entry("api_key_recovered").put("key", id)::appendTo);
+    }
+
+    /**
+     * Returns the accounts whose recall would end an operator's role. A new operator key inherits
+     * them, or whoever created the account could sign in and keep the role after a recall.
+     */
+    private static List<String> sponsors(PoolState state, Account account) {
+        return state.accounts().keysOf(account.id()).stream()
+                .filter(key ->
+                        key.isActive() && key.isOwn() && key.roleFor(account) == Role.OPERATOR)
+                .map(key ->
+                        key.issuers().stream()
+                                .filter(state.accounts().accounts()::containsKey)
+                                .toList())
+                .min(Comparator.comparingInt(List::size))
+                .orElseThrow();
     }
 
     /**
