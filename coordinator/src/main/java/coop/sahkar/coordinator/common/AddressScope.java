@@ -1,15 +1,18 @@
 package coop.sahkar.coordinator.common;
 
+import java.net.Inet4Address;
 import java.net.InetAddress;
 import java.net.NetworkInterface;
 import java.net.SocketException;
 import java.net.UnknownHostException;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.Locale;
+import java.util.regex.Pattern;
 
 /** The area within which an address is usable, from the narrowest to the widest. */
 public enum AddressScope {
-    /** Loopback and wildcard addresses. */
+    /** Loopback addresses, and those that name no single host. */
     MACHINE,
     /** Link-local addresses, which routers do not forward. */
     LINK,
@@ -18,38 +21,80 @@ public enum AddressScope {
     /** All other addresses. */
     INTERNET;
 
+    /** The IPv6 prefixes that an IPv4 address follows: mapped, compatible, NAT64 and 6to4. */
+    private static final List<String> IPV4_PREFIXES =
+            List.of(
+                    "00000000000000000000ffff",
+                    "000000000000000000000000",
+                    "0064ff9b0000000000000000",
+                    "2002");
+
+    /** Resolvers disagree on whether these are octal, hexadecimal or decimal. */
+    private static final Pattern AMBIGUOUS_NUMBER =
+            Pattern.compile("(?=(.*\\.)?0[0-9x])(0x[0-9a-f]*|[0-9]+)(\\.(0x[0-9a-f]*|[0-9]+))*");
+
+    /** Single labels, and the domains that are reserved for private networks or used by routers. */
+    private static final Pattern PRIVATE_NAME =
+            Pattern.compile("[^.]+|.*\\.(local|localdomain|lan|home|internal|home\\.arpa)");
+
     /** True if an address of this scope can be used from the other scope. */
     public boolean covers(AddressScope other) {
         return compareTo(other) >= 0;
     }
 
+    /** Returns the narrower of the two scopes. */
+    public AddressScope atMost(AddressScope limit) {
+        return covers(limit) ? limit : this;
+    }
+
     /** Classifies an address by its value alone. */
     public static AddressScope of(InetAddress address) {
-        if (address.isLoopbackAddress() || address.isAnyLocalAddress()) {
+        if (address.isLoopbackAddress()
+                || address.isAnyLocalAddress()
+                || address.isMulticastAddress()) {
             return MACHINE;
         }
         if (address.isLinkLocalAddress()) {
             return LINK;
         }
-        byte[] bytes = address.getAddress();
-        boolean carrierNat = bytes.length == 4 && bytes[0] == 100 && (bytes[1] & 0xc0) == 64;
-        boolean uniqueLocal = bytes.length == 16 && (bytes[0] & 0xfe) == 0xfc;
-        return address.isSiteLocalAddress() || carrierNat || uniqueLocal ? NETWORK : INTERNET;
+        String hex = HexFormat.of().formatHex(address.getAddress());
+        if (address instanceof Inet4Address) {
+            if (hex.startsWith("00") || hex.startsWith("f")) { // 0.0.0.0/8 and 240.0.0.0/4
+                return MACHINE;
+            }
+            // 100.64.0.0/10 and 192.0.0.0/24
+            return address.isSiteLocalAddress() || hex.matches("(64[4-7]|c00000).*")
+                    ? NETWORK
+                    : INTERNET;
+        }
+        for (String prefix : IPV4_PREFIXES) {
+            if (hex.startsWith(prefix)) {
+                int ipv4 = HexFormat.fromHexDigits(hex, prefix.length(), prefix.length() + 8);
+                return of(InetAddress.ofLiteral(Integer.toUnsignedString(ipv4)));
+            }
+        }
+        // fc00::/7 and 64:ff9b:1::/48
+        return address.isSiteLocalAddress() || hex.matches("(f[cd]|0064ff9b0001).*")
+                ? NETWORK
+                : INTERNET;
     }
 
     /**
-     * Classifies {@code host:port} without a DNS lookup. A host name other than {@code localhost}
-     * counts as {@link #INTERNET}.
+     * Classifies {@code host:port} without a DNS lookup. A host name counts as {@link #INTERNET},
+     * unless only a machine or a private network can resolve it.
      */
     public static AddressScope ofEndpoint(String endpoint) {
-        String host = host(endpoint).toLowerCase(Locale.ROOT);
-        if (host.isEmpty() || host.equals("localhost") || host.endsWith(".localhost")) {
+        String host = host(endpoint).toLowerCase(Locale.ROOT).replaceFirst("\\.$", "");
+        if (host.isEmpty()
+                || host.equals("localhost")
+                || host.endsWith(".localhost")
+                || AMBIGUOUS_NUMBER.matcher(host).matches()) {
             return MACHINE;
         }
         try {
-            return of(InetAddress.ofLiteral(host));
+            return of(InetAddress.ofLiteral(host.replaceFirst("%.*", "")));
         } catch (IllegalArgumentException e) {
-            return INTERNET;
+            return PRIVATE_NAME.matcher(host).matches() ? NETWORK : INTERNET;
         }
     }
 
@@ -58,22 +103,12 @@ public enum AddressScope {
         return isOnThisMachine(origin) ? MACHINE : of(origin);
     }
 
-    /**
-     * Returns the scope for which a successful probe of {@code host:port} from this machine is
-     * evidence. A probe of one of this machine's own addresses passes no firewall, so it proves
-     * nothing about the internet. May block for a DNS lookup.
-     */
-    public static AddressScope ofProbed(String endpoint) {
-        AddressScope literal = ofEndpoint(endpoint);
-        if (literal != INTERNET) {
-            return literal;
-        }
+    /** Returns the addresses of {@code host:port}; none if it is unknown. May block for DNS. */
+    public static List<InetAddress> resolve(String endpoint) {
         try {
-            InetAddress address = InetAddress.getByName(host(endpoint));
-            // Debian maps the machine's host name to 127.0.1.1; its network may resolve it too.
-            return isOnThisMachine(address) ? NETWORK : of(address);
+            return List.of(InetAddress.getAllByName(host(endpoint)));
         } catch (UnknownHostException e) {
-            return MACHINE;
+            return List.of();
         }
     }
 
@@ -83,7 +118,8 @@ public enum AddressScope {
         return shared.isEmpty() ? endpoints : shared;
     }
 
-    private static boolean isOnThisMachine(InetAddress address) {
+    /** True if the address leads to this machine. */
+    public static boolean isOnThisMachine(InetAddress address) {
         try {
             return of(address) == MACHINE || NetworkInterface.getByInetAddress(address) != null;
         } catch (SocketException e) {

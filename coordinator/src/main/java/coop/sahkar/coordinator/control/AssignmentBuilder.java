@@ -179,9 +179,7 @@ final class AssignmentBuilder {
 
     private String sourceUrl(WorkerPresence worker) {
         WorkerRecord record = state.workers().get(worker.workerId());
-        return worker.reach() == Reach.DIRECT && record != null
-                ? PEER_SCHEME + record.endpoint()
-                : PEER_SCHEME + worker.relayEndpoint();
+        return PEER_SCHEME + worker.endpointOr(record == null ? "" : record.endpoint());
     }
 
     /**
@@ -193,7 +191,7 @@ final class AssignmentBuilder {
         if (source == null || source.reach() != Reach.RELAYED) {
             return false;
         }
-        String relayed = PEER_SCHEME + source.relayEndpoint();
+        String relayed = PEER_SCHEME + source.endpoint();
         return shards(workerId).stream()
                 .anyMatch(s ->
                         s.getSourcesList().contains(relayed)

@@ -151,11 +151,12 @@ public final class DirectLinksService extends DirectLinksGrpc.DirectLinksImplBas
             RendezvousRequest peer, PeerOrigin origin, int sourcePort, PeerOrigin viewer) {
         RendezvousReply.Builder reply = RendezvousReply.newBuilder().setPort(peer.getPort());
         // From further away, a private or loopback address would name a host in the viewer's own
-        // home.
-        if (AddressScope.of(origin.address()).covers(viewer.scope())) {
+        // home. If the peer itself is further away, the address is a proxy's.
+        AddressScope scope = AddressScope.of(origin.address());
+        if (scope.covers(viewer.scope()) && scope.covers(origin.scope())) {
             reply.setObservedAddress(origin.address().getHostAddress()).setObservedPort(sourcePort);
         }
-        if (origin.address().equals(viewer.address())) {
+        if (origin.sharesAddressWith(viewer)) {
             reply.addAllLanAddresses(peer.getLanAddressesList());
         }
         return reply.build();

@@ -28,10 +28,7 @@ final class LatencyAdapter {
             WorkerRecord peer = state.workers().get(id);
             WorkerPresence status = presence.get(id);
             if (peer != null && status != null) {
-                String endpoint =
-                        status.reach() == WorkerPresence.Reach.RELAYED
-                                ? status.relayEndpoint()
-                                : peer.endpoint();
+                String endpoint = status.endpointOr(peer.endpoint());
                 measure.addPeers(PeerEndpoint.newBuilder().setWorkerId(id).setEndpoint(endpoint));
             }
         }

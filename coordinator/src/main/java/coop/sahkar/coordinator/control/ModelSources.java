@@ -47,9 +47,7 @@ public final class ModelSources {
         PublisherOffer offer = offers.apply(model.id()).orElse(null);
         String direct = offer == null ? "" : NODE_SCHEME + offer.endpoint();
         if (offer != null) {
-            if (offer.isDirectFor(worker)) {
-                sources.add(direct);
-            }
+            offer.endpointFor(worker).ifPresent(own -> sources.add(NODE_SCHEME + own));
             for (String relay : relays.get()) {
                 sources.add(NODE_SCHEME + new RelayEndpoint(relay, offer.id()));
             }
@@ -67,9 +65,9 @@ public final class ModelSources {
         if (worker.scope() == AddressScope.MACHINE) {
             return true;
         }
-        AddressScope scope = AddressScope.ofEndpoint(source.split("/", 4)[2]);
-        return ModelRecord.isWebSource(source)
-                ? scope != AddressScope.MACHINE
-                : scope.covers(worker.scope()) && !isDown.test(source);
+        AddressScope scope =
+                AddressScope.ofEndpoint(source.split("[/?#]", 4)[2].replaceFirst(".*@", ""));
+        return scope.covers(worker.scope())
+                && (ModelRecord.isWebSource(source) || !isDown.test(source));
     }
 }

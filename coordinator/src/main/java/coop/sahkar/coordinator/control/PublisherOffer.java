@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.control;
 
 import coop.sahkar.coordinator.common.AddressScope;
+import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -9,22 +10,25 @@ import org.jspecify.annotations.Nullable;
  * @param id the publisher's target id in the relay
  * @param endpoint the publisher's own {@code host:port}
  * @param origin where the publisher connected from
- * @param verifiedScope the scope in which the endpoint is reachable; null if the probe failed
+ * @param verified where this coordinator has reached it; null if the probe failed
  */
 record PublisherOffer(
         String id,
         String modelId,
         String endpoint,
         PeerOrigin origin,
-        @Nullable AddressScope verifiedScope) {
+        @Nullable DirectEndpoint verified) {
 
-    /** True if a worker should try the publisher's own endpoint before the relay. */
-    boolean isDirectFor(PeerOrigin worker) {
-        if (verifiedScope != null && verifiedScope.covers(worker.scope())) {
-            return true;
+    /** Returns the publisher's own endpoint, if a worker should try that before the relay. */
+    Optional<String> endpointFor(PeerOrigin worker) {
+        if (verified != null && verified.scope().covers(worker.scope())) {
+            return Optional.of(verified.endpoint());
         }
         boolean behindSameRouter =
-                origin.scope() != AddressScope.MACHINE && origin.address().equals(worker.address());
-        return behindSameRouter && AddressScope.ofEndpoint(endpoint).covers(AddressScope.NETWORK);
+                origin.scope() != AddressScope.MACHINE && origin.sharesAddressWith(worker);
+        return Optional.of(endpoint)
+                .filter(own ->
+                        behindSameRouter
+                                && AddressScope.ofEndpoint(own).covers(AddressScope.NETWORK));
     }
 }

@@ -1,7 +1,6 @@
 package coop.sahkar.coordinator.control;
 
 import com.google.protobuf.ByteString;
-import coop.sahkar.coordinator.common.AddressScope;
 import coop.sahkar.coordinator.relay.RelayManager;
 import coop.sahkar.coordinator.relay.RelayTokens;
 import coop.sahkar.proto.Limits;
@@ -111,19 +110,23 @@ public final class PublisherService extends PublishersGrpc.PublishersImplBase {
         return URI.create("sahkar://" + endpoint);
     }
 
-    /** Returns the scope in which the endpoint accepts connections; null if there is none. */
-    private static @Nullable AddressScope probe(String endpoint, PeerOrigin origin) {
-        if (!AddressScope.ofEndpoint(endpoint).covers(origin.scope())) {
-            return null; // from here, that address would lead to a different machine
-        }
-        URI address = parse(endpoint);
+    /** Returns where the publisher accepts connections; null if there is no such address. */
+    private static @Nullable DirectEndpoint probe(String endpoint, PeerOrigin origin) {
+        return DirectEndpoint.resolve(endpoint, origin, origin.scope(), false).stream()
+                .filter(candidate -> acceptsConnections(candidate.endpoint()))
+                .findFirst()
+                .orElse(null);
+    }
+
+    private static boolean acceptsConnections(String endpoint) {
         try (Socket socket = new Socket()) {
+            URI address = parse(endpoint);
             socket.connect(
                     new InetSocketAddress(address.getHost(), address.getPort()),
                     PROBE_TIMEOUT_MILLIS);
-            return AddressScope.ofProbed(endpoint);
+            return true;
         } catch (IOException | IllegalArgumentException e) {
-            return null;
+            return false;
         }
     }
 
@@ -214,9 +217,9 @@ public final class PublisherService extends PublishersGrpc.PublishersImplBase {
         }
         return offers.stream()
                 .flatMap(offer ->
-                        offer.verifiedScope() == null
+                        offer.verified() == null
                                 ? relay.proxyEndpoint(offer.id()).stream()
-                                : Stream.of(offer.endpoint()))
+                                : Stream.of(offer.verified().endpoint()))
                 .toList();
     }
 }

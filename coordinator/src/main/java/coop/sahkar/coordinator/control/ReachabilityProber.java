@@ -9,11 +9,13 @@ import coop.sahkar.proto.v1.WhoRequest;
 import io.grpc.ManagedChannel;
 import io.grpc.StatusRuntimeException;
 import io.grpc.netty.shaded.io.netty.channel.ChannelOption;
+import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 
 /**
  * Checks that workers are reachable at their advertised endpoints, with bounded concurrency, by
@@ -50,34 +52,47 @@ final class ReachabilityProber {
      * Probes a worker until it is reachable or the result is no longer needed. Blocks; call it on
      * virtual threads only.
      *
-     * @param endpoint {@code host:port}
+     * @param advertised the worker's {@code host:port}, for messages
+     * @param candidates supplies the addresses that may be probed, before each attempt
      * @param shouldProbe whether to probe again
-     * @param onResult receives each probe's error; empty on success, which ends the probing
+     * @param onFailure receives the error of each failed attempt
+     * @return where the worker responds; empty if the probing was given up
      */
-    void probeUntilReachable(
+    Optional<DirectEndpoint> probeUntilReachable(
             String workerId,
-            String endpoint,
+            String advertised,
+            Supplier<List<DirectEndpoint>> candidates,
             BooleanSupplier shouldProbe,
-            Consumer<Optional<String>> onResult) {
+            Consumer<String> onFailure) {
         long backoffMillis = INITIAL_BACKOFF_MILLIS;
         while (shouldProbe.getAsBoolean()) {
-            Optional<String> error = probe(workerId, endpoint);
-            onResult.accept(error);
-            if (error.isEmpty()) {
-                return;
+            String failure = outOfScope(advertised);
+            for (DirectEndpoint candidate : candidates.get()) {
+                Optional<String> error = probe(workerId, candidate.endpoint());
+                if (error.isEmpty()) {
+                    return Optional.of(candidate);
+                }
+                failure = error.get();
             }
+            onFailure.accept(failure);
             try {
                 time.sleep(backoffMillis, TimeUnit.MILLISECONDS);
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
-                return;
+                break;
             }
             backoffMillis = Math.min(2 * backoffMillis, MAX_BACKOFF_MILLIS);
         }
+        return Optional.empty();
+    }
+
+    /** The reason for relaying a worker that has no address in the pool's scope. */
+    static String outOfScope(String endpoint) {
+        return "not every machine of the pool can use the address " + endpoint;
     }
 
     /** Returns why a worker is unreachable at its endpoint; empty if it is reachable. */
-    private Optional<String> probe(String workerId, String endpoint) {
+    Optional<String> probe(String workerId, String endpoint) {
         try {
             permits.acquire();
         } catch (InterruptedException e) {

@@ -2,7 +2,6 @@ package coop.sahkar.coordinator.control;
 
 import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.capacity.PoolCapacity;
-import coop.sahkar.coordinator.common.AddressScope;
 import coop.sahkar.coordinator.liveness.LeaseTable;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
@@ -79,8 +78,7 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
     private long clockSentAtMillis;
     private final @Nullable NodeName peerName;
     private final PeerOrigin origin;
-    private String probedEndpoint = "";
-    private @Nullable AddressScope endpointScope; // null until a probe succeeds
+    private @Nullable DirectEndpoint direct; // null until an endpoint is accepted
     private SortedSet<Long> sentRevocations = new TreeSet<>();
     private @Nullable WorkerReport earlyReport;
     private @Nullable Assignment sentAssignment;
@@ -204,7 +202,10 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
         }
         phase = Phase.ADMITTED;
         admittedAtMillis = service.liveness().clockMillis();
-        lease = leases().attached(id, supportsMultipleStages, admittedAtMillis);
+        synchronized (leases()) { // no snapshot may show an endpoint before it is checked
+            lease = leases().attached(id, supportsMultipleStages, admittedAtMillis);
+            leases().setProbedReach(id, lease, Reach.TESTING);
+        }
         leases().setExtendedSampling(id, lease, extendedSampling);
         leases().setTailKey(id, lease, tailKey);
         leases().setTraits(id, lease, traits(false, 0));
@@ -212,7 +213,7 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
         sentCoordinators = List.copyOf(welcome.getCoordinatorsList());
         send(CoordinatorMessage.newBuilder().setWelcome(welcome).build());
         initReachability();
-        if (earlyReport != null) {
+        if (phase == Phase.ADMITTED && earlyReport != null) {
             applyReport(earlyReport);
             earlyReport = null;
         }
@@ -220,16 +221,23 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
 
     /** A worker that requested a reachability probe gets no routes until the probe has a result. */
     private void initReachability() {
-        switch (relayMode) {
-            case RELAY_WISH_AUTO -> leases().setProbedReach(workerId, lease, Reach.TESTING);
-            case RELAY_WISH_ALWAYS ->
-                    updateReachability(Optional.of("it is configured to always use the relay"));
-            case RELAY_WISH_NEVER, RELAY_WISH_UNSPECIFIED, UNRECOGNIZED -> {}
+        if (relayMode == RelayWish.RELAY_WISH_ALWAYS) {
+            updateReachability(Optional.of("it is configured to always use the relay"));
+        } else {
+            checkEndpointScope();
         }
     }
 
-    synchronized boolean needsReachabilityProbe() {
-        return phase == Phase.ADMITTED && relayMode == RelayWish.RELAY_WISH_AUTO;
+    /** True for {@code --relay never}, and for a worker that is too old to use a relay. */
+    synchronized boolean refusesRelay() {
+        return relayMode != RelayWish.RELAY_WISH_AUTO && relayMode != RelayWish.RELAY_WISH_ALWAYS;
+    }
+
+    /** Without a relay, only a host name is probed: its dynamic DNS record may be outdated. */
+    synchronized boolean needsProbe(String advertised) {
+        return phase == Phase.ADMITTED
+                && (relayMode == RelayWish.RELAY_WISH_AUTO
+                        || (direct != null && !direct.endpoint().equals(advertised)));
     }
 
     /** Handles a failed reachability probe, which will be repeated. */
@@ -239,23 +247,38 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
         }
     }
 
-    /** Records that the worker responds at an endpoint that is usable within the given scope. */
-    synchronized void onProbeSucceeded(String endpoint, AddressScope scope) {
-        probedEndpoint = endpoint;
-        endpointScope = scope;
+    /** Records the address at which others dial the worker. */
+    synchronized void setDirectEndpoint(DirectEndpoint endpoint) {
+        direct = endpoint;
         checkEndpointScope();
     }
 
-    /** Relays a worker that this coordinator can reach, if some other workers cannot. */
+    /** Hands the worker's endpoint out only while every other worker can use it. */
     synchronized void checkEndpointScope() {
-        if (phase == Phase.ADMITTED && endpointScope != null) {
-            updateReachability(
-                    endpointScope.covers(service.poolScope())
-                            ? Optional.empty()
-                            : Optional.of(
-                                    "some workers are on other machines or networks, and may not reach "
-                                            + probedEndpoint));
+        if (phase != Phase.ADMITTED || direct == null) {
+            return;
         }
+        if (direct.scope().covers(service.poolScope())) {
+            leases().setDirectEndpoint(workerId, lease, direct.endpoint());
+            if (refusesRelay()) {
+                service.requestSend();
+            } else {
+                updateReachability(Optional.empty());
+            }
+        } else if (refusesRelay()) {
+            refuseEndpoint(direct.endpoint());
+        } else {
+            updateReachability(Optional.of(ReachabilityProber.outOfScope(direct.endpoint())));
+        }
+    }
+
+    /** Refuses a worker that takes no relay, and whose endpoint others must not dial. */
+    void refuseEndpoint(String endpoint) {
+        refuse(
+                Problem.of(
+                        Problem.Kind.INVALID_REQUEST,
+                        "%s, which could lead other workers to a host in their own homes. Start this worker without '--relay never', or with --listen and --advertise for an address that all of them reach"
+                                .formatted(ReachabilityProber.outOfScope(endpoint))));
     }
 
     private void updateReachability(Optional<String> error) {

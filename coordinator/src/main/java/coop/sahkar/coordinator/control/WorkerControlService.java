@@ -37,6 +37,7 @@ import coop.sahkar.proto.v1.WorkerMessage;
 import io.grpc.Status;
 import io.grpc.stub.StreamObserver;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -235,6 +236,9 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
                 connection.refuse(exclusionProblem(exclusion));
                 return;
             }
+            if (connection.refusesRelay() && !acceptWithoutRelay(connection, worker)) {
+                return;
+            }
             WorkerRecord existing = log.state().workers().get(worker.id());
             if (existing != null && !existing.endpoint().equals(worker.endpoint())) {
                 // Otherwise the old stream's shards would count as served at the new endpoint.
@@ -260,11 +264,49 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
         connection.admit(worker.id(), welcome(worker.id(), connection.origin()));
         requestSend();
         scheduleDelayedSend();
+        probe(connection, worker);
+    }
+
+    /** Refuses a worker that takes no relay, unless others may dial its endpoint. */
+    private boolean acceptWithoutRelay(WorkerConnection connection, WorkerRecord worker) {
+        AddressScope needed = neededScope(connection);
+        boolean oneMachine = needed == AddressScope.MACHINE;
+        Optional<DirectEndpoint> usable =
+                DirectEndpoint.resolve(worker.endpoint(), connection.origin(), needed, true)
+                        .stream()
+                        .filter(each ->
+                                !each.needsProbe()
+                                        || (!oneMachine
+                                                && prober.probe(worker.id(), each.endpoint())
+                                                        .isEmpty()))
+                        .findFirst();
+        if (usable.isEmpty() && !oneMachine) {
+            connection.refuseEndpoint(worker.endpoint());
+            return false;
+        }
+        connection.setDirectEndpoint(
+                usable.orElse(new DirectEndpoint(worker.endpoint(), needed, false)));
+        return true;
+    }
+
+    private void probe(WorkerConnection connection, WorkerRecord worker) {
         prober.probeUntilReachable(
-                worker.id(),
-                worker.endpoint(),
-                connection::needsReachabilityProbe,
-                error -> onProbeResult(connection, worker.endpoint(), error));
+                        worker.id(),
+                        worker.endpoint(),
+                        () ->
+                                DirectEndpoint.resolve(
+                                        worker.endpoint(),
+                                        connection.origin(),
+                                        poolScope(),
+                                        connection.refusesRelay()),
+                        () -> connection.needsProbe(worker.endpoint()),
+                        error -> onProbeFailed(connection, error))
+                .ifPresent(connection::setDirectEndpoint);
+    }
+
+    /** The pool's scope once this worker has joined it. */
+    private AddressScope neededScope(WorkerConnection connection) {
+        return Collections.max(List.of(poolScope(), connection.origin().scope()));
     }
 
     /** Ends the worker's earlier stream, which {@code displace} takes out of the admitted ones. */
@@ -282,21 +324,19 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
         }
     }
 
-    private void onProbeResult(
-            WorkerConnection connection, String endpoint, Optional<String> error) {
-        if (error.isEmpty()) {
-            connection.onProbeSucceeded(endpoint, AddressScope.ofProbed(endpoint));
-        } else {
-            // Behind a TCP proxy on this machine, a remote worker appears to be local.
-            if (AddressScope.ofEndpoint(coordinators.own()) != AddressScope.MACHINE
-                    && connection.origin().scope() == AddressScope.MACHINE) {
-                widenPoolScope(AddressScope.NETWORK);
-            }
-            connection.onProbeFailed(error.get());
+    private void onProbeFailed(WorkerConnection connection, String error) {
+        if (connection.refusesRelay()) {
+            return;
         }
+        // Through a tunnel that ends on this machine, a remote worker appears to be local.
+        if (AddressScope.ofEndpoint(coordinators.own()) != AddressScope.MACHINE
+                && connection.origin().scope() == AddressScope.MACHINE) {
+            widenPoolScope(AddressScope.NETWORK);
+        }
+        connection.onProbeFailed(error);
     }
 
-    /** Moves the workers whose endpoints are not usable from this scope to the relay. */
+    /** Relays or refuses the workers whose endpoints are not usable from this scope. */
     private void widenPoolScope(AddressScope scope) {
         AddressScope previous = poolScope.getAndUpdate(old -> old.covers(scope) ? old : scope);
         if (!previous.covers(scope)) {

@@ -58,6 +58,7 @@ public final class LeaseTable {
         WorkerTraits traits = WorkerTraits.NONE;
         DonorStatus donor = DonorStatus.NONE;
         Reach probedReach = Reach.DIRECT;
+        String directEndpoint = "";
         String relayEndpoint = "";
         final Reservations reservations = new Reservations();
         final Deque<Long> attachedAtMillis = new ArrayDeque<>();
@@ -249,6 +250,15 @@ public final class LeaseTable {
         }
     }
 
+    /** Records that others may dial a worker at this {@code host:port}. */
+    public synchronized void setDirectEndpoint(String workerId, long streamId, String endpoint) {
+        Lease lease = currentLease(workerId, streamId);
+        if (lease != null) {
+            lease.probedReach = Reach.DIRECT;
+            lease.directEndpoint = endpoint;
+        }
+    }
+
     /**
      * Records that a worker opened or closed a relay.
      *
@@ -423,7 +433,9 @@ public final class LeaseTable {
                 lease.generation,
                 lease.reservations.unreported(),
                 reach(lease),
-                lease.relayEndpoint,
+                lease.probedReach == Reach.DIRECT && !lease.directEndpoint.isEmpty()
+                        ? lease.directEndpoint
+                        : lease.relayEndpoint,
                 lease.multiStage,
                 state == State.CONNECTED || state == State.LEAVING ? lease.onDisk : List.of(),
                 lease.diskBytes,

@@ -13,7 +13,7 @@ import java.util.Map;
  * @param generation the newest placement generation it has acknowledged
  * @param unreported the load that its last report does not reflect yet, by shard
  * @param reach how other workers reach it
- * @param relayEndpoint its relay address at this coordinator; empty if it has none
+ * @param endpoint the direct or relay address that this coordinator has checked; empty if none
  * @param multiStage whether it can serve several stages of a route whose workers all support that
  * @param onDisk the shards on its disk as last reported; empty unless it is connected
  * @param diskBytes its disk capacity for shards, including those stored; 0 if not reported
@@ -28,7 +28,7 @@ public record WorkerPresence(
         long generation,
         Map<ShardKey, UnreportedLoad> unreported,
         Reach reach,
-        String relayEndpoint,
+        String endpoint,
         boolean multiStage,
         List<HeldShard> onDisk,
         long diskBytes,
@@ -79,7 +79,7 @@ public record WorkerPresence(
             long generation,
             Map<ShardKey, UnreportedLoad> unreported,
             Reach reach,
-            String relayEndpoint,
+            String endpoint,
             boolean multiStage,
             List<HeldShard> onDisk,
             long diskBytes) {
@@ -91,7 +91,7 @@ public record WorkerPresence(
                 generation,
                 unreported,
                 reach,
-                relayEndpoint,
+                endpoint,
                 multiStage,
                 onDisk,
                 diskBytes,
@@ -108,7 +108,7 @@ public record WorkerPresence(
             long generation,
             Map<ShardKey, UnreportedLoad> unreported,
             Reach reach,
-            String relayEndpoint) {
+            String endpoint) {
         this(
                 workerId,
                 state,
@@ -117,7 +117,7 @@ public record WorkerPresence(
                 generation,
                 unreported,
                 reach,
-                relayEndpoint,
+                endpoint,
                 false,
                 List.of(),
                 0);
@@ -132,6 +132,14 @@ public record WorkerPresence(
             long generation,
             Map<ShardKey, UnreportedLoad> unreported) {
         this(workerId, state, lastHeardMillis, shards, generation, unreported, Reach.DIRECT, "");
+    }
+
+    /**
+     * Returns the address that others dial. The registered one is only what the worker has told
+     * some coordinator, so the checked one takes precedence.
+     */
+    public String endpointOr(String fallback) {
+        return endpoint.isEmpty() ? fallback : endpoint;
     }
 
     public WorkerPresence {

@@ -4,12 +4,10 @@ import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
-import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.PoolView;
-import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.proto.MarkedText;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
@@ -116,7 +114,7 @@ public final class PoolRouteRepairer implements RouteRepairer {
                 .filter(stage -> images(current).allows(stage.workerId(), stage.span()))
                 .filter(stage -> !excluded.contains(stage.workerId()))
                 .filter(stage -> stillHoldsSession(liveness.of(stage.workerId()), current, stage))
-                .map(stage -> withCurrentEndpoint(state, liveness.of(stage.workerId()), stage))
+                .map(stage -> withCurrentEndpoint(liveness.of(stage.workerId()), stage))
                 .toList();
     }
 
@@ -254,16 +252,10 @@ public final class PoolRouteRepairer implements RouteRepairer {
                 && (shard.serving() || shard.phase() == ShardStatus.Phase.DRAINING);
     }
 
-    /** Updates a stage's endpoint, which may have changed if the worker reconnected. */
-    private static RouteStage withCurrentEndpoint(
-            PoolState state, WorkerPresence presence, RouteStage stage) {
-        WorkerRecord worker = state.workers().get(stage.workerId());
-        if (presence.reach() == Reach.RELAYED) {
-            return new RouteStage(stage.workerId(), presence.relayEndpoint(), stage.span());
-        }
-        return worker == null
-                ? stage
-                : new RouteStage(stage.workerId(), worker.endpoint(), stage.span());
+    /** Updates a stage's endpoint, if the worker has reconnected and its new one is checked. */
+    private static RouteStage withCurrentEndpoint(WorkerPresence presence, RouteStage stage) {
+        return new RouteStage(
+                stage.workerId(), presence.endpointOr(stage.endpoint()), stage.span());
     }
 
     private SignedRoute sign(PoolState state, Ticket current, List<StageOffer> route, int epoch) {

@@ -80,7 +80,7 @@ final class StageOffers {
             WorkerRecord worker, ModelRecord model, WorkerPresence status, ShardStatus shard) {
         return new StageOffer(
                 worker.id(),
-                status.reach() == Reach.RELAYED ? status.relayEndpoint() : worker.endpoint(),
+                status.endpointOr(worker.endpoint()),
                 shard.span(),
                 computeMicros(worker, model, shard),
                 shard.kvCells(),

@@ -6,6 +6,7 @@ import coop.sahkar.coordinator.common.AddressScope;
 import coop.sahkar.proto.v1.RendezvousReply;
 import coop.sahkar.proto.v1.RendezvousRequest;
 import java.net.InetAddress;
+import java.util.List;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
@@ -16,7 +17,7 @@ class DirectLinksServiceTest {
 
     private static PeerOrigin at(String address) {
         InetAddress origin = InetAddress.ofLiteral(address);
-        return new PeerOrigin(origin, AddressScope.of(origin));
+        return new PeerOrigin(origin, AddressScope.of(origin), false);
     }
 
     @ParameterizedTest
@@ -33,5 +34,18 @@ class DirectLinksServiceTest {
 
         assertThat(reply.getObservedAddress()).isEqualTo(observed);
         assertThat(reply.getLanAddressesCount()).isEqualTo(lanAddresses);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"127.0.0.2, ''", "10.0.0.5, ''", "198.51.100.1, 198.51.100.1"})
+    void workersBehindOneProxyAreNotInOneHome(String proxy, String observed) {
+        PeerOrigin proxied =
+                new PeerOrigin(InetAddress.ofLiteral(proxy), AddressScope.INTERNET, true);
+        for (PeerOrigin viewer : List.of(proxied, PeerOrigin.LOCAL)) {
+            RendezvousReply reply = DirectLinksService.describe(PEER, proxied, 40_000, viewer);
+
+            assertThat(reply.getObservedAddress()).isEqualTo(observed);
+            assertThat(reply.getLanAddressesList()).isEmpty();
+        }
     }
 }

@@ -74,9 +74,31 @@ class ModelSourcesTest {
         assertThat(sources.of(model, HOME)).containsExactly(web);
     }
 
+    @Test
+    void aWebServerIsOfferedOnlyWithinItsScope() {
+        String[] office = {
+            "http://10.0.0.1/m.gguf", "http://u@10.0.0.1/m.gguf", "http://nas.local/m.gguf"
+        };
+        assertThat(sources.of(model(office), OFFICE)).containsExactly(office);
+        assertThat(sources.of(model(office), HOME)).isEmpty();
+    }
+
+    @Test
+    void aProxyIsNotASharedRouter() {
+        PeerOrigin proxied = new PeerOrigin(HOME.address(), AddressScope.INTERNET, true);
+        assertThat(sources.of(offer("192.168.1.5:5000", proxied, null), proxied))
+                .containsExactly(VIA_A, VIA_B);
+    }
+
     private ModelRecord offer(String endpoint, PeerOrigin origin, @Nullable AddressScope verified) {
         ModelRecord model = model("sahkar://" + endpoint);
-        offer = new PublisherOffer(ID, model.id(), endpoint, origin, verified);
+        offer =
+                new PublisherOffer(
+                        ID,
+                        model.id(),
+                        endpoint,
+                        origin,
+                        verified == null ? null : new DirectEndpoint(endpoint, verified, true));
         return model;
     }
 
@@ -86,6 +108,6 @@ class ModelSourcesTest {
 
     private static PeerOrigin from(String literal) {
         InetAddress address = InetAddress.ofLiteral(literal);
-        return new PeerOrigin(address, AddressScope.of(address));
+        return new PeerOrigin(address, AddressScope.of(address), false);
     }
 }

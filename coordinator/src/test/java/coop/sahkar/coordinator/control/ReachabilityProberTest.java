@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.control;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.coordinator.common.AddressScope;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.ReachGrpc;
 import coop.sahkar.proto.v1.WhoReply;
@@ -71,10 +72,17 @@ class ReachabilityProberTest {
     }
 
     private Thread startProbing(String workerId, int port) {
+        DirectEndpoint candidate =
+                new DirectEndpoint("127.0.0.1:" + port, AddressScope.MACHINE, true);
         Thread thread =
                 Thread.startVirtualThread(() ->
                         prober.probeUntilReachable(
-                                workerId, "127.0.0.1:" + port, wanted::get, verdicts::add));
+                                        workerId,
+                                        candidate.endpoint(),
+                                        () -> List.of(candidate),
+                                        wanted::get,
+                                        error -> verdicts.add(Optional.of(error)))
+                                .ifPresent(_ -> verdicts.add(Optional.empty())));
         probeThread = thread;
         return thread;
     }

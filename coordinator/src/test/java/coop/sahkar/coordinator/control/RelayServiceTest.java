@@ -208,7 +208,7 @@ class RelayServiceTest {
     }
 
     private String endpoint(String worker) {
-        return presence(worker).relayEndpoint();
+        return presence(worker).endpoint();
     }
 
     private ByteString token(String worker) {

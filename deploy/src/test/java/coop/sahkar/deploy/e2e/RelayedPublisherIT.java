@@ -32,10 +32,12 @@ import coop.sahkar.worker.store.publish.Publisher;
 import io.grpc.stub.StreamObserver;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
+import java.nio.channels.ServerSocketChannel;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Predicate;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -101,7 +103,13 @@ class RelayedPublisherIT {
             pool.serve(2);
             await("direct workers").until(() -> allAre(pool, ReachState.REACH_STATE_DIRECT));
 
-            Welcome welcome = attachAndLeave(pool, "203.0.113.9");
+            Welcome welcome =
+                    attachAndLeave(
+                                    pool,
+                                    RelayWish.RELAY_WISH_ALWAYS,
+                                    "127.0.0.1:1",
+                                    CoordinatorMessage::hasWelcome)
+                            .getWelcome();
             assertThat(welcome.getCoordinatorsList()).as("no loopback address").isEmpty();
             await("relayed workers").until(() -> allAre(pool, ReachState.REACH_STATE_RELAYED));
             try (TokenStream stream = pool.client().stream(Questions.steady(pool.model()))) {
@@ -113,39 +121,75 @@ class RelayedPublisherIT {
         }
     }
 
+    @Test
+    void aLoopbackAddressFromElsewhereIsNeitherDialedNorHandedOut() throws Exception {
+        try (InProcessPool pool = InProcessPool.start(scratch, ManualTime.START);
+                ServerSocketChannel bystander = ServerSocketChannel.open()) {
+            bystander.bind(new InetSocketAddress("127.0.0.1", 0)).configureBlocking(false);
+            pool.serve(1);
+            for (String host : List.of("127.0.0.1", "localhost", "2130706433", "[::ffff:7f00:1]")) {
+                String endpoint = host + ":" + bystander.socket().getLocalPort();
+                assertThat(
+                                attachAndLeave(
+                                                pool,
+                                                RelayWish.RELAY_WISH_NEVER,
+                                                endpoint,
+                                                _ -> true)
+                                        .getRefused()
+                                        .getMessage())
+                        .contains(endpoint, "without '--relay never'");
+                assertThat(
+                                attachAndLeave(
+                                                pool,
+                                                RelayWish.RELAY_WISH_AUTO,
+                                                endpoint,
+                                                CoordinatorMessage::hasReachability)
+                                        .getReachability()
+                                        .getReason())
+                        .contains("not every machine of the pool can use");
+            }
+            assertThat(bystander.accept()).isNull();
+        }
+    }
+
     private static boolean allAre(InProcessPool pool, ReachState reach) {
         return pool.status().getWorkersList().stream()
                 .filter(worker -> !worker.getHello().getWorkerId().equals(REMOTE_WORKER))
                 .allMatch(worker -> worker.getReach() == reach);
     }
 
-    /** Calls the control service as if from another address, without any connection. */
-    private static Welcome attachAndLeave(InProcessPool pool, String origin) {
+    /** Calls the control service as if from the internet, and returns the first wanted reply. */
+    private static CoordinatorMessage attachAndLeave(
+            InProcessPool pool,
+            RelayWish relay,
+            String endpoint,
+            Predicate<CoordinatorMessage> wanted) {
         WorkerControlService service =
                 service(pool.coordinators().getFirst(), WorkerControlService.class);
-        CompletableFuture<Welcome> welcome = new CompletableFuture<>();
+        CompletableFuture<CoordinatorMessage> reply = new CompletableFuture<>();
         StreamObserver<CoordinatorMessage> replies =
                 new StreamObserver<>() {
                     @Override
                     public void onNext(CoordinatorMessage message) {
-                        if (message.hasWelcome()) {
-                            welcome.complete(message.getWelcome());
+                        if (wanted.test(message)) {
+                            reply.complete(message);
                         }
                     }
 
                     @Override
                     public void onError(Throwable failure) {
-                        welcome.completeExceptionally(failure);
+                        reply.completeExceptionally(failure);
                     }
 
                     @Override
                     public void onCompleted() {
-                        welcome.completeExceptionally(new AssertionError("refused"));
+                        reply.completeExceptionally(new AssertionError("refused"));
                     }
                 };
         ServiceRequestContext context =
                 ServiceRequestContext.builder(HttpRequest.of(HttpMethod.POST, "/"))
-                        .remoteAddress(new InetSocketAddress(InetAddress.ofLiteral(origin), 1))
+                        .remoteAddress(
+                                new InetSocketAddress(InetAddress.ofLiteral("203.0.113.9"), 1))
                         .build();
         StreamObserver<WorkerMessage> requests;
         try (var _ = context.push()) {
@@ -156,9 +200,11 @@ class RelayedPublisherIT {
                         .setProtocol(ProtocolVersions.ours())
                         .setWorkerId(REMOTE_WORKER)
                         .setMemoryBytes(1)
-                        .setRelay(RelayWish.RELAY_WISH_ALWAYS);
+                        .setEndpoint(endpoint)
+                        .setRelay(relay);
         requests.onNext(WorkerMessage.newBuilder().setHello(hello).build());
-        Welcome result = welcome.orTimeout(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS).join();
+        CoordinatorMessage result =
+                reply.orTimeout(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS).join();
         requests.onNext(
                 WorkerMessage.newBuilder().setLeaving(WorkerLeaving.getDefaultInstance()).build());
         requests.onCompleted();

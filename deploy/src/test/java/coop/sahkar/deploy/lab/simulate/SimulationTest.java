@@ -326,7 +326,7 @@ class SimulationTest {
                                         seen.generation(),
                                         seen.unreported(),
                                         seen.reach(),
-                                        seen.relayEndpoint(),
+                                        seen.endpoint(),
                                         seen.multiStage(),
                                         List.of(),
                                         0)));

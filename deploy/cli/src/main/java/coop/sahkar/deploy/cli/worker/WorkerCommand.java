@@ -128,6 +128,7 @@ public final class WorkerCommand extends Subcommand {
             defaultValue = "auto",
             description = {
                 "When peers reach this worker through a coordinator relay, over connections that the worker opened: always, never, or auto (when the coordinator cannot connect to it, as behind NAT or a firewall).",
+                "With never, the pool refuses a loopback or private address that some of its workers cannot use.",
                 "With auto, relayed links become direct where the routers allow it, which shows this machine's address to its neighbours.",
                 "Default: ${DEFAULT-VALUE}."
             })
