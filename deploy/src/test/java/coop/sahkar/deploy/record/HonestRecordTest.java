@@ -2,7 +2,6 @@ package coop.sahkar.deploy.record;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.state.Exclusion;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
@@ -32,10 +31,13 @@ import java.util.Set;
 import java.util.TreeSet;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 
 /** Whatever the state machine accepts must verify, in a new pool and in upgraded ones. */
 class HonestRecordTest {
-    private static final int STEPS = 500;
+    private static final int STEPS = 400;
+    private static final int STEPS_PER_RUN = 50;
+    private static final long DAY_MILLIS = Duration.ofDays(1).toMillis();
     private static final long START = Instant.parse("2027-01-01T00:00:00Z").toEpochMilli();
     private static final List<String> NAMES = List.of("ann", "ben", "cem", "dev", "eva");
     private static final List<String> SETTINGS =
@@ -47,38 +49,49 @@ class HonestRecordTest {
                     "votes.open_minutes=90",
                     "about.name= Forest ",
                     "about.name=",
+                    "aliases.default=tiny",
+                    "aliases.default=none",
+                    "models.min_keep_alive_seconds=60",
                     "tiers.gold.tokens_per_day=7",
                     "tiers.gold=none",
                     "tiers.gold.context_tokens=99999999999",
                     "tiers.member.tokens_per_day=none");
 
     private final Random random = new Random(Long.getLong("sahkar.test.seed", 1));
+    @TempDir private Path folder = Path.of("");
 
     @Test
     void randomHistoriesVerifyAndEveryEntryHasADescription() throws IOException {
         List<PoolState> states = new ArrayList<>(List.of(PoolState.EMPTY));
-        for (int format = 1; format <= 4; format++) {
-            states.add(
-                    PoolBackup.read(
-                            Files.readAllBytes(
-                                    Path.of("src/test/resources/released/" + format, "backup"))));
+        for (int format = 1; format <= 8; format++) {
+            states.add(TestRecord.released(format));
         }
-        ModelRecord model = states.getLast().models().firstEntry().getValue();
+        ModelRecord model = states.get(4).models().firstEntry().getValue();
         Set<String> events = new TreeSet<>();
         int secretVotes = 0;
         for (PoolState initial : states) {
             PoolHistory pool = new PoolHistory(initial, START);
+            Path resumed = Files.createTempDirectory(folder, "");
             NAMES.forEach(pool::addAccount);
             for (int step = 0; step < STEPS; step++) {
                 step(pool, "id-" + step, model);
+                if (step % STEPS_PER_RUN == 0) {
+                    assertThat(new TestRecord(pool).verify(resumed).findings().problems())
+                            .isEmpty();
+                }
             }
             MerkleLog record =
                     RecordRules.restored(pool.state(), pool.nowMillis()).governance().record();
-            Findings findings = new Findings();
-            RecordVerifier verifier = new RecordVerifier(record, findings);
-
-            assertThat(verifier.verify(pool.checkpoint(record), _ -> {})).isTrue();
-            verifier.ledger().compare(RecordVerifierTest.liveLedger(pool));
+            TestRecord restored = new TestRecord(pool);
+            restored.entries.add(record.entry(record.size() - 1));
+            IncrementalVerifier.Result result = restored.verify(resumed);
+            Findings findings = result.findings();
+            assertThat(result.resumedSize()).isPositive();
+            assertThat(findings)
+                    .usingRecursiveComparison()
+                    .isEqualTo(restored.verify(Files.createTempDirectory(folder, "")).findings());
+            result.verifier().ledger().compare(RecordVerifierTest.liveLedger(pool), findings);
+            result.verifier().comparePolicy(pool.state().settings().all(), record.size(), findings);
 
             assertThat(findings.problems()).isEmpty();
             secretVotes += findings.count(Findings.Count.SECRET_VOTES);
@@ -129,6 +142,10 @@ class HonestRecordTest {
                                     new Actor(pick(NAMES), "urgent", "", pool.nowMillis()),
                                     operatorCommand(pool, id, name, model)));
         }
+        // As the leader's WithdrawalLoop does.
+        pool.state().models().values().stream()
+                .filter(published -> published.isWithdrawn(pool.nowMillis() - DAY_MILLIS))
+                .forEach(due -> pool.apply(new Command.WithdrawModel(due.id())));
         if (pool.record().size() > size && random.nextInt(3) == 0) {
             vote(pool, "undo-" + id, new Motion(Motion.Kind.OVERTURN, "0" + size));
         }

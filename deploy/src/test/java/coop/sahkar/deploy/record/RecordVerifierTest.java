@@ -7,21 +7,17 @@ import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.deploy.lab.load.PoolHistory;
 import coop.sahkar.deploy.record.Findings.Count;
 import coop.sahkar.governance.ledger.Work;
-import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.governance.vote.Motion;
 import coop.sahkar.governance.vote.Proposal;
+import coop.sahkar.governance.vote.SigningKey;
 import coop.sahkar.governance.vote.Statement;
 import coop.sahkar.proto.record.Checkpoint;
 import coop.sahkar.proto.v1.LedgerAccount;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
-import java.util.regex.Pattern;
-import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -30,14 +26,10 @@ import org.junit.jupiter.params.provider.CsvSource;
 /** A coordinator alters an honest record, and signs the result. Patterns use ' for a JSON quote. */
 class RecordVerifierTest {
     private static final PoolHistory POOL = history();
-    private static final List<String> ORIGIN = List.of("pool.example:7311");
 
-    private final List<String> entries =
-            new ArrayList<>(
-                    IntStream.range(0, POOL.record().size())
-                            .mapToObj(POOL.record()::entry)
-                            .toList());
-    private final Findings findings = new Findings();
+    private final TestRecord record = new TestRecord(POOL);
+    private final List<String> entries = record.entries;
+    private Findings findings = new Findings();
     @TempDir private Path folder = Path.of("");
 
     private static PoolHistory history() {
@@ -65,7 +57,7 @@ class RecordVerifierTest {
     }
 
     @Test
-    void countsWhatItCouldAndCouldNotCheck() {
+    void countsWhatItCouldAndCouldNotCheck() throws IOException {
         entries.add("{\"type\":\"future\",\"at\":1}");
         verify();
 
@@ -114,40 +106,43 @@ class RecordVerifierTest {
                     posting | :12 | :-12 | negative
                     posting | :12 | :1.5 | not an integer
                     """)
-    void namesTheAlteredEntry(String type, String pattern, String replacement, String problem) {
-        int index = alter(type, pattern, replacement);
+    void namesTheAlteredEntry(String type, String pattern, String replacement, String problem)
+            throws IOException {
+        int index = record.alter(type, pattern, replacement);
         verify();
         assertFirstProblem(index, problem);
     }
 
     @Test
-    void namesAReplayedBallot() {
-        int first = find("ballot", "false");
+    void namesAReplayedBallot() throws IOException {
+        int first = record.find("ballot", "false");
         entries.add(first + 2, entries.get(first));
         verify();
         assertFirstProblem(first + 2, "replayed");
     }
 
     @Test
-    void ballotsExposeAnAlteredProposal() {
-        int proposal = alter("proposal", "Forest", "Desert");
+    void ballotsExposeAnAlteredProposal() throws IOException {
+        int proposal = record.alter("proposal", "Forest", "Desert");
         verify();
-        assertFirstProblem(find("ballot", "p1"), "proposal in entry " + proposal);
+        assertFirstProblem(record.find("ballot", "p1"), "proposal in entry " + proposal);
     }
 
     @Test
-    void theRecountExposesADroppedBallot() {
-        entries.remove(find("ballot", "'ben'"));
+    void theRecountExposesADroppedBallot() throws IOException {
+        entries.remove(record.find("ballot", "'ben'"));
         verify();
-        assertFirstProblem(find("result", "p1"), "closed before");
+        assertFirstProblem(record.find("result", "p1"), "closed before");
     }
 
     @Test
-    void theCheckpointMustCoverTheEntriesAndComeFromACoordinator() {
-        alter("posting", ":12", ":6");
-        Checkpoint foreign = new PoolHistory(PoolState.EMPTY, 1).checkpoint(log());
+    void theCheckpointMustCoverTheEntriesAndComeFromACoordinator() throws IOException {
+        record.alter("posting", ":12", ":6");
+        Checkpoint foreign = new PoolHistory(PoolState.EMPTY, 1).checkpoint(record.log());
         for (Checkpoint wrong : List.of(POOL.checkpoint(POOL.record()), foreign)) {
-            assertThat(new RecordVerifier(log(), findings).verify(wrong, _ -> {})).isFalse();
+            var result = TestRecord.verify(folder, TestRecord.ORIGIN, wrong, record::page);
+            assertThat(result.previousSize()).isZero();
+            findings.addAll(result.findings());
         }
         assertThat(findings.problems())
                 .hasSize(2)
@@ -156,59 +151,45 @@ class RecordVerifierTest {
     }
 
     @Test
-    void theLiveLedgerExposesAShiftedCharge() {
-        alter("posting", "'ann'", "'ben'");
-        verify().ledger().compare(liveLedger(POOL));
+    void theLiveLedgerExposesAShiftedCharge() throws IOException {
+        record.alter("posting", "'ann'", "'ben'");
+        verify().ledger().compare(liveLedger(POOL), findings);
         assertThat(findings.problems()).singleElement().asString().contains("ben has spent 12");
     }
 
     @Test
-    void aPostingMayBeNegativeAndTheLiveLedgerMayBeAhead() {
+    void aPostingMayBeNegativeAndTheLiveLedgerMayBeAhead() throws IOException {
         List<LedgerAccount> live = List.of(account("ann", 0, 15), account("ben", 15, 0));
 
         entries.add(
                 "{'type':'posting','at':1,'earned':{'ben':12,'worker/w1':-12},'spent':{}}"
                         .replace('\'', '"'));
-        assertThat(verify().ledger().compare(live)).isEqualTo(3);
+        assertThat(verify().ledger().compare(live, findings)).isEqualTo(3);
         assertThat(findings.problems()).isEmpty();
     }
 
     @Test
-    void anEarlierRunExposesAPostingThatStillBalancesEvenAtAnotherAddress() throws IOException {
-        Baselines baselines = saveBaseline();
-        int index = alter("posting", ":12", ":6");
-        assertThat(
-                        baselines
-                                .find(List.of("other.example:1"), log().leafHash(0))
-                                .orElseThrow()
-                                .checkPrefixOf(log(), findings))
-                .isFalse();
-        assertFirstProblem(index, "changed since the last run");
+    void theFastPathAcceptsValidSignaturesOnly() {
+        LogEntry ballot = LogEntry.parse(0, entries.get(record.find("ballot", "signer")));
+        LogEntry device = LogEntry.parse(0, entries.get(record.find("device_added", "signer")));
+        SigningKey key = new SigningKey(device.text("public_key"));
+        String text = ballot.text("statement");
+        String signature = ballot.text("signature");
+        SignatureVerifier verifier = new SignatureVerifier();
+
+        assertThat(verifier.verifiesFast(key, text, signature)).isTrue();
+        assertThat(verifier.verifies(key, text, signature)).isTrue();
+        assertThat(verifier.verifies(key, text + " ", signature)).isFalse();
+        assertThat(List.of(signature + "==", "A".repeat(86), "?"))
+                .noneMatch(wrong -> verifier.verifies(key, text, wrong));
     }
 
     @Test
-    void aNewPoolIdConflictsOnlyAtAKnownOriginUntilItIsAccepted() throws IOException {
-        Baselines baselines = saveBaseline();
-        alter("start", "'nonce':'", "'nonce':'f");
-        Checkpoint replaced = POOL.checkpoint(log());
-        assertThat(baselines.find(List.of("other.example:1"), replaced.poolId())).isEmpty();
-        var previous = baselines.find(ORIGIN, replaced.poolId());
-        assertThat(previous.orElseThrow().checkPrefixOf(log(), findings)).isFalse();
-        assertFirstProblem(0, "id has changed");
-
-        baselines.save(ORIGIN, replaced, log(), previous, false);
-        assertThat(baselines.find(ORIGIN, replaced.poolId())).isEqualTo(previous);
-        assertThat(baselines.acceptConflicts()).containsExactly(replaced);
-        assertThat(baselines.find(ORIGIN, replaced.poolId()).orElseThrow().checkpoint())
-                .isEqualTo(replaced);
-    }
-
-    @Test
-    void textFromTheRecordCannotControlTheTerminal() {
+    void textFromTheRecordCannotControlTheTerminal() throws IOException {
         String entry =
                 "{'type':'ballot','at':1,'proposal':'p1','member':'a\\u001b[2J\\n\\u202e$1{at}','in_favour':true}"
                         .replace('\'', '"');
-        entries.add(find("ballot", "p1"), entry);
+        entries.add(record.find("ballot", "p1"), entry);
         verify();
         assertThat(EntryText.describe(entry)).endsWith("a [2J  $1{at} voted for p1 (unsigned)");
         assertFirstProblem(entries.indexOf(entry), "a [2J  $1{at} may not vote");
@@ -233,43 +214,10 @@ class RecordVerifierTest {
                 .build();
     }
 
-    private Baselines saveBaseline() throws IOException {
-        Baselines baselines = new Baselines(folder);
-        baselines.save(ORIGIN, POOL.checkpoint(log()), log(), Optional.empty(), true);
-        return baselines;
-    }
-
-    private int find(String type, String pattern) {
-        Pattern wanted = Pattern.compile(pattern.replace('\'', '"'));
-        return IntStream.range(0, entries.size())
-                .filter(i ->
-                        LogEntry.parse(i, entries.get(i)).type().equals(type)
-                                && wanted.matcher(entries.get(i)).find())
-                .findFirst()
-                .orElseThrow();
-    }
-
-    private int alter(String type, String pattern, String replacement) {
-        int index = find(type, pattern);
-        entries.set(
-                index,
-                entries.get(index)
-                        .replaceAll(pattern.replace('\'', '"'), replacement.replace('\'', '"')));
-        return index;
-    }
-
-    private MerkleLog log() {
-        MerkleLog log = MerkleLog.EMPTY;
-        for (String entry : entries) {
-            log = log.append(entry);
-        }
-        return log;
-    }
-
-    private RecordVerifier verify() {
-        RecordVerifier verifier = new RecordVerifier(log(), findings);
-        assertThat(verifier.verify(POOL.checkpoint(log()), _ -> {})).isTrue();
-        return verifier;
+    private RecordVerifier verify() throws IOException {
+        IncrementalVerifier.Result result = record.verify(folder);
+        findings = result.findings();
+        return result.verifier();
     }
 
     private void assertFirstProblem(int index, String text) {

@@ -3,17 +3,25 @@ package coop.sahkar.deploy.record;
 import static coop.sahkar.deploy.record.LogEntry.require;
 
 import coop.sahkar.deploy.record.Findings.Count;
-import coop.sahkar.governance.PolicySettings;
-import coop.sahkar.governance.record.MerkleLog;
+import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
+import java.util.SortedMap;
+import java.util.SortedSet;
 import java.util.TreeMap;
 import java.util.TreeSet;
-import java.util.regex.Pattern;
-import java.util.stream.Stream;
+import java.util.function.IntFunction;
 import org.jspecify.annotations.Nullable;
 
-/** Replays the policy, and checks that actions have the approval that they claim or need. */
+/**
+ * Checks that actions have the approval that they claim or need, and that adopted proposals are
+ * carried out.
+ *
+ * <p>One command writes a result and its effects, so the effects follow the result directly. When a
+ * proposal is adopted, the replayed state determines which entries it requires. The first entry of
+ * a later command settles it: any that are still missing are reported.
+ */
 final class ActionReplay {
     private static final Set<String> RESERVED_FOR_MEMBERS =
             Set.of(
@@ -23,100 +31,257 @@ final class ActionReplay {
                     "publish",
                     "withdraw",
                     "cancel_withdrawal");
-    private static final Pattern MODEL_ID = Pattern.compile("[^/]+@[0-9a-f]{64}");
 
-    private final MerkleLog record;
-    private final Findings findings;
-    private final Map<String, String> settings = new TreeMap<>();
+    /** Entry types that are never the effect of a proposal. */
+    private static final Set<String> LATER_COMMANDS =
+            Set.of("proposal", "ballot", "result", "posting");
 
-    /** Adopted models that are not published yet, by proposal id. */
-    private final Map<String, String> approvedModels = new TreeMap<>();
+    /**
+     * An adopted proposal that is not settled.
+     *
+     * @param original the entry that it overturns, if any
+     * @param missing what has not happened yet, by the event and target of the required entry
+     */
+    private record Adoption(
+            LogEntry proposal,
+            LogEntry result,
+            @Nullable LogEntry original,
+            SortedMap<String, String> missing) {
+        String id() {
+            return proposal.text("id");
+        }
+
+        void expect(String event, String target, String problem) {
+            missing.put(event + " " + target, problem.formatted(target));
+        }
+    }
+
+    private PolicyReplay policy = new PolicyReplay();
+    private ModelReplay models = new ModelReplay();
+    private SortedSet<String> operators = new TreeSet<>();
+
+    /** The tier of each account whose tier was changed. */
+    private SortedMap<String, String> tiers = new TreeMap<>();
 
     /**
      * Accounts whose operator key may come from another operator, whose recall then affects them.
      */
-    private final Set<String> delegates = new TreeSet<>();
+    private SortedSet<String> delegates = new TreeSet<>();
 
-    /** The latest adopted proposal. Its effects follow its result without a gap. */
-    private @Nullable LogEntry adopted;
+    private @Nullable Adoption adoption;
 
-    private int nextEffect;
+    /** The settled proposals that had all of their immediate effects. */
+    private int carriedOut;
 
-    ActionReplay(MerkleLog record, Findings findings) {
-        this.record = record;
-        this.findings = findings;
-    }
-
-    Map<String, String> settings() {
-        return settings;
+    PolicyReplay policy() {
+        return policy;
     }
 
     void start(LogEntry start) {
-        settings.putAll(start.values("settings"));
-        delegates.addAll(start.texts("operators"));
+        policy.start(start);
+        start.texts("models").forEach(models::add);
+        operators.addAll(start.texts("operators"));
+        delegates.addAll(operators);
     }
 
-    void onAdopted(LogEntry proposal, int resultIndex) {
-        adopted = proposal;
-        nextEffect = resultIndex + 1;
+    /** Call this for every entry, before any other method. */
+    void onEntry(LogEntry entry, Findings findings) {
+        long atMillis = entry.number("at");
+        if (adoption != null
+                && (LATER_COMMANDS.contains(entry.type())
+                        || (atMillis != adoption.result().number("at")
+                                && !adoption.id().equals(entry.text("proposal"))))) {
+            carriedOut += settle(adoption, findings) ? 1 : 0;
+            adoption = null;
+        }
+        models.onEntry(atMillis);
+    }
+
+    /** Reports on the proposals that are unsettled or unfinished at the end of the record. */
+    void conclude(Findings findings) {
+        int last = adoption != null && settle(adoption, findings) ? 1 : 0;
+        findings.add(
+                Count.CARRIED_OUT_PROPOSALS,
+                Math.max(0, carriedOut + last - models.conclude(findings)));
+    }
+
+    private static boolean settle(Adoption adopted, Findings findings) {
+        if (!adopted.missing().isEmpty()) {
+            findings.report(
+                    adopted.result().index(),
+                    "proposal %s was adopted but not carried out: %s"
+                            .formatted(
+                                    adopted.id(), String.join("; ", adopted.missing().values())));
+        }
+        return adopted.missing().isEmpty();
+    }
+
+    /**
+     * Derives the entries that an adopted proposal requires.
+     *
+     * @param earlier returns an earlier entry by its index
+     */
+    void onAdopted(
+            LogEntry proposal,
+            LogEntry result,
+            MemberReplay members,
+            IntFunction<LogEntry> earlier) {
+        if (proposal.flag("secret") && result.index() == proposal.index() + 1) {
+            return; // It was decided before the record started.
+        }
         String kind = proposal.text("kind");
-        if (kind.equals("publish") || kind.equals("replace")) {
-            approvedModels.put(proposal.text("id"), proposal.text("subject"));
-        } else if (kind.equals("withdraw")) {
-            approvedModels.values().removeIf(proposal.text("subject")::equals);
-        } else if (kind.equals("overturn") && overturned(proposal).event().equals("withdraw")) {
-            approvedModels.put(proposal.text("id"), overturned(proposal).target());
+        String subject = proposal.text("subject");
+        LogEntry original = kind.equals("overturn") ? earlier.apply(overturned(proposal)) : null;
+        Adoption adopted = new Adoption(proposal, result, original, new TreeMap<>());
+        adoption = adopted;
+        switch (kind) {
+            case "policy" -> expectSettings(adopted, proposal.values("changes"));
+            case "publish" -> expectPublication(adopted, subject);
+            case "replace" -> models.approve(adopted.id(), subject, result.number("at"));
+            case "withdraw" -> expectWithdrawal(adopted, subject);
+            case "admit" ->
+                    admitted(subject).stream()
+                            .filter(name -> !members.get(name).voting())
+                            .forEach(name ->
+                                    adopted.expect("member_joined", name, "%s got no vote"));
+            case "expel" -> {
+                adopted.expect("member_left", subject, "%s kept their vote");
+                expectRecall(adopted, subject, members);
+            }
+            case "appoint" -> adopted.expect("appoint", subject, "%s was not made an operator");
+            case "recall" -> expectRecall(adopted, subject, members);
+            case "overturn" -> expectUndo(adopted, Objects.requireNonNull(original), members);
+            default -> {}
         }
     }
 
-    void apply(LogEntry action) {
+    private static List<String> admitted(String subject) {
+        return List.of(subject.split(",", -1));
+    }
+
+    private static int overturned(LogEntry proposal) {
+        int index = Integer.parseInt(proposal.text("subject"));
+        require(index >= 0 && index < proposal.index(), "its proposal overturns no earlier entry");
+        return index;
+    }
+
+    private void expectSettings(Adoption adopted, Map<String, String> values) {
+        policy.mustChange(values)
+                .forEach(name -> adopted.expect("policy", name, "%s was not changed"));
+    }
+
+    private void expectPublication(Adoption adopted, String model) {
+        if (models.isPublished(model)) {
+            adopted.expect("cancel_withdrawal", model, "the withdrawal of %s was not cancelled");
+        } else {
+            models.approve(adopted.id(), model, adopted.result().number("at"));
+        }
+    }
+
+    private void expectWithdrawal(Adoption adopted, String model) {
+        if (!models.revokeApproval(model)) {
+            adopted.expect("withdraw", model, "%s was not withdrawn");
+        }
+    }
+
+    private void expectRecall(Adoption adopted, String name, MemberReplay members) {
+        if (operators.contains(name)) {
+            adopted.expect("recall", name, "%s kept the operator role");
+        }
+    }
+
+    /** A key's holder may have revoked it without an entry, so no revocation is required. */
+    private void expectUndo(Adoption adopted, LogEntry original, MemberReplay members) {
+        String subject = original.target();
+        String event = original.event();
+        adopted.expect(
+                "overturn", Integer.toString(original.index()), "entry %s was not overturned");
+        switch (event) {
+            case "policy" -> expectSettings(adopted, original.values("before"));
+            case "publish", "cancel_withdrawal" -> expectWithdrawal(adopted, subject);
+            case "withdraw" -> expectPublication(adopted, subject);
+            case "draft_model", "context_length", "pinned" ->
+                    adopted.expect(event, subject, "the setting of %s was not restored");
+            case "change_tier" -> {
+                if (!original.text("before").equals(tiers.get(subject))) {
+                    adopted.expect(event, subject, "the tier of %s was not restored");
+                }
+            }
+            case "exclude_worker" ->
+                    adopted.expect("readmit_worker", subject, "%s was not readmitted");
+            case "readmit_worker" ->
+                    adopted.expect("exclude_worker", subject, "%s was not excluded");
+            case "appoint" -> expectRecall(adopted, subject, members);
+            case "replacement_requested" -> expectCancellation(adopted, subject);
+            default -> {}
+        }
+    }
+
+    private static void expectCancellation(Adoption adopted, String member) {
+        adopted.expect(
+                "replacement_cancelled", member, "the key replacement of %s was not cancelled");
+    }
+
+    /**
+     * Checks an action, or another entry that a vote can cause, and then applies it in any case.
+     */
+    void apply(LogEntry action, Findings findings) {
+        try {
+            check(action, findings);
+        } finally {
+            models.apply(action);
+            switch (action.event()) {
+                case "policy" -> policy.change(action);
+                case "issue_key" -> delegates.add(action.target());
+                case "appoint" -> operators.add(action.target());
+                case "recall" -> operators.remove(action.target());
+                case "change_tier" -> tiers.put(action.target(), action.text("value"));
+                default -> {}
+            }
+        }
+    }
+
+    private void check(LogEntry action, Findings findings) {
         String id = action.text("proposal");
         if (id.isEmpty()) {
             require(
-                    !RESERVED_FOR_MEMBERS.contains(action.event())
-                            || !"on".equals(settings.get("votes.members_decide")),
+                    !RESERVED_FOR_MEMBERS.contains(action.event()) || !policy.membersDecide(),
                     "only a vote may do this while the members decide");
+            if (adoption != null && action.event().equals("replacement_cancelled")) {
+                fulfil(adoption, action);
+            }
         } else if (action.event().equals("publish")) {
-            checkPublication(action, id);
-        } else {
-            require(
-                    adopted != null
-                            && adopted.text("id").equals(id)
-                            && action.index() == nextEffect++
-                            && isEffect(action, adopted),
-                    "it does not match an adopted proposal " + id);
-            approvedModels.remove(id, action.target());
+            models.checkPublication(action, findings);
+        } else if (adoption != null && adoption.id().equals(id) && isEffect(action, adoption)) {
+            fulfil(adoption, action);
             findings.increment(Count.ADOPTED_ACTIONS);
-        }
-        if (action.event().equals("policy")) {
-            settings.putAll(action.values("changes"));
-        } else if (action.event().equals("issue_key")) {
-            delegates.add(action.target());
+        } else {
+            throw new IllegalArgumentException("it does not match an adopted proposal " + id);
         }
     }
 
-    private void checkPublication(LogEntry action, String proposalId) {
-        String approved = approvedModels.remove(proposalId);
-        boolean exact = action.target().equals(approved);
-        require(
-                exact || (approved != null && !MODEL_ID.matcher(approved).matches()),
-                "proposal %s did not adopt this model".formatted(proposalId));
-        findings.increment(exact ? Count.ADOPTED_ACTIONS : Count.MODEL_REFERENCES);
+    private static void fulfil(Adoption adopted, LogEntry action) {
+        Set<String> targets =
+                action.event().equals("policy")
+                        ? action.values("changes").keySet()
+                        : Set.of(action.target());
+        targets.forEach(target -> adopted.missing().remove(action.event() + " " + target));
     }
 
-    private boolean isEffect(LogEntry action, LogEntry proposal) {
+    private boolean isEffect(LogEntry action, Adoption adopted) {
+        LogEntry proposal = adopted.proposal();
         String subject = proposal.text("subject");
         return switch (proposal.text("kind")) {
-            case "policy" -> appliesSettings(action, proposal.values("changes"));
+            case "policy" -> policy.appliesOnly(action, proposal.values("changes"));
             case "publish" -> matches(action, "cancel_withdrawal", subject);
-            case "withdraw" -> matches(action, "withdraw", subject);
+            case "withdraw" -> withdraws(action, subject);
             case "admit" ->
-                    Stream.of(subject.split(",", -1))
+                    admitted(subject).stream()
                             .anyMatch(name -> matches(action, "member_joined", name));
             case "expel" -> matches(action, "member_left", subject) || recalls(action, subject);
             case "appoint" -> matches(action, "appoint", subject);
             case "recall" -> recalls(action, subject);
-            case "overturn" -> undoes(action, overturned(proposal));
+            case "overturn" -> undoes(action, Objects.requireNonNull(adopted.original()));
             default -> false;
         };
     }
@@ -127,8 +292,8 @@ final class ActionReplay {
             return true;
         }
         return switch (original.event()) {
-            case "policy" -> appliesSettings(action, original.values("before"));
-            case "publish", "cancel_withdrawal" -> matches(action, "withdraw", subject);
+            case "policy" -> policy.appliesOnly(action, original.values("before"));
+            case "publish", "cancel_withdrawal" -> withdraws(action, subject);
             case "withdraw" -> matches(action, "cancel_withdrawal", subject);
             case "draft_model", "context_length", "pinned", "change_tier" ->
                     matches(action, original.event(), subject)
@@ -146,10 +311,11 @@ final class ActionReplay {
         };
     }
 
-    private LogEntry overturned(LogEntry proposal) {
-        int index = Integer.parseInt(proposal.text("subject"));
-        require(index >= 0 && index < proposal.index(), "its proposal overturns no earlier entry");
-        return LogEntry.parse(index, record.entry(index));
+    /** A longer notice than the policy's could put the withdrawal off indefinitely. */
+    private boolean withdraws(LogEntry action, String model) {
+        return matches(action, "withdraw", model)
+                && action.number("effective_at") - action.number("at")
+                        == 1_000 * Long.parseLong(policy.get("pool.withdrawal_notice_seconds"));
     }
 
     private boolean recalls(LogEntry action, String subject) {
@@ -159,45 +325,5 @@ final class ActionReplay {
 
     private static boolean matches(LogEntry action, String event, String target) {
         return action.event().equals(event) && action.target().equals(target);
-    }
-
-    private boolean appliesSettings(LogEntry action, Map<String, String> proposed) {
-        return action.event().equals("policy")
-                && action.values("changes").entrySet().stream()
-                        .allMatch(
-                                change -> isProposed(change.getKey(), change.getValue(), proposed));
-    }
-
-    private boolean isProposed(String name, String value, Map<String, String> proposed) {
-        String wanted = proposed.get(name);
-        if (wanted != null && isSameValue(name, wanted, value)) {
-            return true;
-        }
-        if (!name.startsWith("tiers.")) {
-            return false;
-        }
-        // Removing a tier clears all of its limits, and a new tier's other limits are 0.
-        String tier = name.substring(0, name.lastIndexOf('.'));
-        boolean created =
-                wanted == null
-                        && settings.getOrDefault(name, "").isEmpty()
-                        && proposed.keySet().stream().anyMatch(key -> key.startsWith(tier + "."));
-        return (created || proposed.containsKey(tier)) && (value.isEmpty() || value.equals("0"));
-    }
-
-    /** A proposal holds a value as it was typed, and an action holds it as it is stored. */
-    private static boolean isSameValue(String name, String typed, String stored) {
-        String normalized = PolicySettings.normalize(name, typed);
-        boolean removed = stored.isEmpty() && normalized.equals("none");
-        if (removed || typed.equals(stored) || normalized.equals(stored)) {
-            return true;
-        }
-        try {
-            long number = typed.equals("none") ? 0 : Long.parseLong(typed);
-            long actual = Long.parseLong(stored);
-            return actual == number || actual == Math.min(number, Integer.MAX_VALUE);
-        } catch (NumberFormatException _) {
-            return false;
-        }
     }
 }

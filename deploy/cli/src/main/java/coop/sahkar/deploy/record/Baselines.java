@@ -1,19 +1,26 @@
 package coop.sahkar.deploy.record;
 
-import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.proto.record.Checkpoint;
+import coop.sahkar.proto.record.Merkle;
 import coop.sahkar.proto.tls.PrivateFiles;
+import java.io.BufferedReader;
+import java.io.BufferedWriter;
 import java.io.IOException;
+import java.io.Writer;
+import java.nio.channels.Channels;
+import java.nio.channels.FileChannel;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
+import java.nio.file.StandardOpenOption;
 import java.util.ArrayList;
 import java.util.Collections;
+import java.util.Iterator;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.IntFunction;
 import java.util.stream.Collectors;
-import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
 /**
@@ -29,37 +36,45 @@ public final class Baselines {
     private static final int HEADER_LINES = 2;
     private static final int MAX_ORIGINS = 64;
 
-    /** The record as one verification saw it. */
-    public record Baseline(List<String> origins, Checkpoint checkpoint, List<String> leaves) {
+    /** A hash in hex, and a line feed. */
+    private static final int LEAF_LINE_BYTES = 2 * Merkle.HASH_BYTES + 1;
+
+    /** The record as one verification saw it. Its leaf hashes stay in the file. */
+    record Baseline(List<String> origins, Checkpoint checkpoint, Path file) {
         /** Reports every difference other than appended entries; returns true if there is none. */
-        public boolean checkPrefixOf(MerkleLog record, Findings findings) {
-            if (!checkpoint.poolId().equals(record.leafHash(0))) {
+        boolean checkPrefixOf(LeafFile leaves, IntFunction<String> entries, Findings findings)
+                throws IOException {
+            if (!checkpoint.poolId().equals(leaves.get(0))) {
                 findings.report(
                         0,
                         "the pool's id has changed: its record was replaced, or this is another pool");
                 return false;
             }
-            if (record.size() < leaves.size()) {
+            if (leaves.size() < checkpoint.size()) {
                 findings.report(
                         null,
                         "the record has shrunk from %s to %s entries"
-                                .formatted(leaves.size(), record.size()));
+                                .formatted(checkpoint.size(), leaves.size()));
             }
-            int[] changed =
-                    IntStream.range(0, Math.min(leaves.size(), record.size()))
-                            .filter(index -> !leaves.get(index).equals(record.leafHash(index)))
-                            .toArray();
-            if (changed.length > 0) {
+            int changed = 0;
+            int first = 0;
+            try (BufferedReader in = Files.newBufferedReader(file, StandardCharsets.ISO_8859_1)) {
+                Iterator<String> seen = in.lines().skip(HEADER_LINES).iterator();
+                for (int index = 0; index < leaves.size() && seen.hasNext(); index++) {
+                    if (!leaves.get(index).equals(seen.next()) && changed++ == 0) {
+                        first = index;
+                    }
+                }
+            }
+            if (changed > 0) {
                 findings.report(
-                        changed[0],
+                        first,
                         "it has changed since the last run%s, and now reads: %s"
                                 .formatted(
-                                        changed.length == 1
-                                                ? ""
-                                                : " (the first of " + changed.length + ")",
-                                        EntryText.describe(record.entry(changed[0]))));
+                                        changed == 1 ? "" : " (the first of " + changed + ")",
+                                        EntryText.describe(entries.apply(first))));
             }
-            return changed.length == 0 && record.size() >= leaves.size();
+            return changed == 0 && leaves.size() >= checkpoint.size();
         }
     }
 
@@ -70,7 +85,7 @@ public final class Baselines {
     }
 
     /** Finds the baseline of the pool at one of these origins, or else that of this pool id. */
-    public Optional<Baseline> find(List<String> origins, String poolId) throws IOException {
+    Optional<Baseline> find(List<String> origins, String poolId) throws IOException {
         for (Path file : list(CURRENT)) {
             Baseline baseline = read(file);
             if (!Collections.disjoint(baseline.origins(), origins)) {
@@ -85,31 +100,42 @@ public final class Baselines {
      * Saves a record as the new baseline, or as a conflict if it is inconsistent with the previous
      * one.
      */
-    public void save(
+    void save(
             List<String> origins,
             Checkpoint checkpoint,
-            MerkleLog record,
+            LeafFile leaves,
             Optional<Baseline> previous,
             boolean consistent)
             throws IOException {
-        List<String> lines = new ArrayList<>();
-        lines.add(
+        String allOrigins =
                 Stream.concat(
                                 origins.stream(),
                                 previous.stream().flatMap(old -> old.origins().stream()))
                         .distinct()
                         .limit(MAX_ORIGINS)
-                        .collect(Collectors.joining(" ")));
-        lines.add(checkpoint.toLine());
-        IntStream.range(0, record.size()).mapToObj(record::leafHash).forEach(lines::add);
+                        .collect(Collectors.joining(" "));
         String poolId = previous.map(Baseline::checkpoint).orElse(checkpoint).poolId();
-        PrivateFiles.folder(folder);
+        Path file = folder.resolve(poolId + (consistent ? CURRENT : CONFLICT));
+        Path staged = folder.resolve(checkpoint.poolId() + ".new");
+        PrivateFiles.write(
+                staged,
+                (allOrigins + "\n" + checkpoint.toLine() + "\n").getBytes(StandardCharsets.UTF_8));
+        try (FileChannel channel = FileChannel.open(staged, StandardOpenOption.APPEND);
+                Writer out =
+                        new BufferedWriter(Channels.newWriter(channel, StandardCharsets.UTF_8))) {
+            for (int index = 0; index < leaves.size(); index++) {
+                out.append(leaves.get(index)).append('\n');
+            }
+            out.flush();
+            channel.force(true);
+        } catch (IOException e) {
+            Files.deleteIfExists(staged);
+            throw e;
+        }
         if (consistent) {
             archive(folder.resolve(poolId + CONFLICT));
         }
-        PrivateFiles.write(
-                folder.resolve(poolId + (consistent ? CURRENT : CONFLICT)),
-                (String.join("\n", lines) + "\n").getBytes(StandardCharsets.UTF_8));
+        Files.move(staged, file, StandardCopyOption.ATOMIC_MOVE);
     }
 
     /**
@@ -148,15 +174,15 @@ public final class Baselines {
     }
 
     private static Baseline read(Path file) throws IOException {
-        try {
-            List<String> lines = Files.readAllLines(file, StandardCharsets.ISO_8859_1);
+        try (BufferedReader in = Files.newBufferedReader(file, StandardCharsets.ISO_8859_1)) {
+            List<String> header = in.lines().limit(HEADER_LINES).toList();
             Checkpoint checkpoint =
-                    Checkpoint.parse(lines.size() < HEADER_LINES ? "" : lines.get(1));
-            List<String> leaves = lines.subList(HEADER_LINES, lines.size());
-            if (leaves.size() != checkpoint.size()) {
-                throw new IllegalArgumentException("wrong number of hashes");
+                    Checkpoint.parse(header.size() < HEADER_LINES ? "" : header.getLast());
+            long headerBytes = String.join("", header).length() + HEADER_LINES;
+            if (Files.size(file) < headerBytes + (long) checkpoint.size() * LEAF_LINE_BYTES) {
+                throw new IllegalArgumentException("hashes are missing");
             }
-            return new Baseline(List.of(lines.getFirst().split(" ", -1)), checkpoint, leaves);
+            return new Baseline(List.of(header.getFirst().split(" ", -1)), checkpoint, file);
         } catch (IllegalArgumentException e) {
             throw new IOException(file + " is damaged; delete it", e);
         }

@@ -16,11 +16,14 @@ public final class Findings {
         SIGNED_BALLOTS(true, "signed ballots"),
         RECOUNTED_VOTES(true, "votes recounted"),
         ADOPTED_ACTIONS(true, "actions that match an adopted proposal"),
+        CARRIED_OUT_PROPOSALS(true, "adopted proposals, carried out or superseded"),
+        POLICY_SETTINGS(true, "live settings that match the recorded policy"),
         POSTINGS(true, "balanced ledger postings"),
         UNSIGNED_BALLOTS(false, "unsigned ballots, which only their members can confirm"),
         SECRET_VOTES(false, "votes with secret ballots, from before the record"),
         IMPOSSIBLE_PROPOSALS(false, "proposals that passed, but were declared impossible"),
         MODEL_REFERENCES(false, "models adopted by name or URL, not by hash"),
+        CHANGING_SETTINGS(false, "live settings, because the policy changed during this run"),
         UNKNOWN_ENTRIES(false, "entries of an unknown type; upgrade Sahkar");
 
         private final boolean checked;
@@ -52,8 +55,12 @@ public final class Findings {
         }
     }
 
-    private final List<Problem> problems = new ArrayList<>();
-    private final Map<Count, Integer> counts = new EnumMap<>(Count.class);
+    /** An adopted proposal that is not carried out yet, for a legitimate reason. */
+    public record Pending(String proposal, String reason) {}
+
+    private List<Problem> problems = new ArrayList<>();
+    private List<Pending> pending = new ArrayList<>();
+    private Map<Count, Integer> counts = new EnumMap<>(Count.class);
     private int problemCount;
 
     void report(@Nullable Integer entry, String message) {
@@ -63,7 +70,26 @@ public final class Findings {
     }
 
     void increment(Count count) {
-        counts.merge(count, 1, Integer::sum);
+        add(count, 1);
+    }
+
+    void add(Count count, int amount) {
+        counts.merge(count, amount, Integer::sum);
+    }
+
+    /** Adds the problems and counts of another report. */
+    void addAll(Findings other) {
+        other.problems.forEach(problem -> report(problem.entry(), problem.message()));
+        problemCount += other.problemCount - other.problems.size();
+        other.counts.forEach(this::add);
+    }
+
+    void addPending(String proposal, String reason) {
+        pending.add(new Pending(EntryText.printable(proposal), EntryText.printable(reason)));
+    }
+
+    public List<Pending> pending() {
+        return List.copyOf(pending);
     }
 
     public int count(Count count) {

@@ -4,43 +4,49 @@ import static coop.sahkar.deploy.record.LogEntry.require;
 
 import coop.sahkar.deploy.record.Findings.Count;
 import coop.sahkar.proto.v1.LedgerAccount;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.SortedMap;
 import java.util.TreeMap;
 
 /** Adds up the record's postings, and compares the totals with the live ledger. */
 public final class LedgerReplay {
-    private final SortedMap<String, Long> earned = new TreeMap<>();
-    private final SortedMap<String, Long> spent = new TreeMap<>();
-    private final Findings findings;
+    private Map<String, Long> earned = new HashMap<>();
+    private Map<String, Long> spent = new HashMap<>();
     private long postedMicros;
 
-    LedgerReplay(Findings findings) {
-        this.findings = findings;
-    }
+    LedgerReplay() {}
 
     /** A posting holds differences, which may be negative; an account's totals may not. */
-    void post(LogEntry posting) {
+    void post(LogEntry posting, Findings findings) {
         Map<String, Long> credits = posting.amounts("earned");
         Map<String, Long> debits = posting.amounts("spent");
-        credits.forEach((name, micros) -> earned.merge(name, micros, Math::addExact));
-        debits.forEach((name, micros) -> spent.merge(name, micros, Math::addExact));
-        postedMicros = Math.addExact(postedMicros, sum(credits));
+        long lowestTotal = Math.min(add(credits, earned), add(debits, spent));
+        long earnedMicros = sum(credits);
+        long spentMicros = sum(debits);
+        postedMicros = Math.addExact(postedMicros, earnedMicros);
         require(
-                sum(credits) == sum(debits),
+                earnedMicros == spentMicros,
                 "the posting does not balance: %s micro-credits earned, %s spent"
-                        .formatted(sum(credits), sum(debits)));
-        require(
-                credits.keySet().stream().allMatch(name -> earned.getOrDefault(name, 0L) >= 0)
-                        && debits.keySet().stream()
-                                .allMatch(name -> spent.getOrDefault(name, 0L) >= 0),
-                "the posting makes an account's total negative");
+                        .formatted(earnedMicros, spentMicros));
+        require(lowestTotal >= 0, "the posting makes an account's total negative");
         findings.increment(Count.POSTINGS);
     }
 
+    /** Returns the lowest new total, or 0 if that is lower. */
+    private static long add(Map<String, Long> amounts, Map<String, Long> totals) {
+        long lowest = 0;
+        for (Map.Entry<String, Long> amount : amounts.entrySet()) {
+            lowest =
+                    Math.min(
+                            lowest,
+                            totals.merge(amount.getKey(), amount.getValue(), Math::addExact));
+        }
+        return lowest;
+    }
+
     static long sum(Map<String, Long> amounts) {
-        return amounts.values().stream().reduce(0L, Math::addExact);
+        return amounts.values().stream().mapToLong(Long::longValue).reduce(0, Math::addExact);
     }
 
     /** The total earnings of all postings. */
@@ -55,7 +61,7 @@ public final class LedgerReplay {
      *
      * @return the earnings that are not posted yet, in micro-credits
      */
-    public long compare(List<LedgerAccount> live) {
+    public long compare(List<LedgerAccount> live, Findings findings) {
         Map<String, Long> liveEarned = new TreeMap<>();
         Map<String, Long> liveSpent = new TreeMap<>();
         for (LedgerAccount account : live) {
@@ -67,8 +73,8 @@ public final class LedgerReplay {
                         null, "the live ledger has a wrong balance for " + account.getName());
             }
         }
-        compareTotals("earned", earned, liveEarned);
-        compareTotals("spent", spent, liveSpent);
+        compareTotals("earned", earned, liveEarned, findings);
+        compareTotals("spent", spent, liveSpent, findings);
         if (live.stream().mapToLong(LedgerAccount::getBalanceMicros).sum() != 0) {
             findings.report(null, "the balances of the live ledger do not sum to zero");
         }
@@ -80,15 +86,17 @@ public final class LedgerReplay {
         return unposted;
     }
 
-    private void compareTotals(String verb, Map<String, Long> posted, Map<String, Long> live) {
-        posted.forEach((name, micros) -> {
-            long current = live.getOrDefault(name, 0L);
-            if (current < micros) {
-                findings.report(
-                        null,
-                        "%s has %s %s micro-credits in the record, but only %s in the live ledger"
-                                .formatted(name, verb, micros, current));
-            }
-        });
+    private static void compareTotals(
+            String verb, Map<String, Long> posted, Map<String, Long> live, Findings findings) {
+        new TreeMap<>(posted)
+                .forEach((name, micros) -> {
+                    long current = live.getOrDefault(name, 0L);
+                    if (current < micros) {
+                        findings.report(
+                                null,
+                                "%s has %s %s micro-credits in the record, but only %s in the live ledger"
+                                        .formatted(name, verb, micros, current));
+                    }
+                });
     }
 }

@@ -5,7 +5,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.function.Function;
 import tools.jackson.core.JacksonException;
-import tools.jackson.core.StreamReadFeature;
+import tools.jackson.core.json.JsonFactory;
+import tools.jackson.databind.DeserializationFeature;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
 
@@ -13,9 +14,17 @@ import tools.jackson.databind.json.JsonMapper;
  * A parsed entry of the public record. A malformed field throws {@link IllegalArgumentException}.
  */
 record LogEntry(int index, JsonNode json) {
-    /** A duplicate key could mean different things to different parsers. */
+    /**
+     * A duplicate key could mean different things to different parsers. A posting has too many keys
+     * for the parser's table of names.
+     */
     private static final JsonMapper JSON =
-            JsonMapper.builder().enable(StreamReadFeature.STRICT_DUPLICATE_DETECTION).build();
+            JsonMapper.builder(
+                            JsonFactory.builder()
+                                    .disable(JsonFactory.Feature.CANONICALIZE_PROPERTY_NAMES)
+                                    .build())
+                    .enable(DeserializationFeature.FAIL_ON_READING_DUP_TREE_KEY)
+                    .build();
 
     static LogEntry parse(int index, String line) {
         try {
@@ -67,7 +76,9 @@ record LogEntry(int index, JsonNode json) {
     }
 
     private static long number(String field, JsonNode value) {
-        require(value.isIntegralNumber() && value.canConvertToLong(), field + " is not an integer");
+        if (!value.isIntegralNumber() || !value.canConvertToLong()) {
+            throw new IllegalArgumentException(field + " is not an integer");
+        }
         return value.asLong();
     }
 
@@ -96,7 +107,7 @@ record LogEntry(int index, JsonNode json) {
 
     private <T> Map<String, T> map(String field, Function<JsonNode, T> reader) {
         require(json.path(field).isObject(), field + " is not an object");
-        Map<String, T> map = new LinkedHashMap<>();
+        Map<String, T> map = LinkedHashMap.newLinkedHashMap(json.path(field).size());
         json.path(field)
                 .properties()
                 .forEach(pair -> map.put(pair.getKey(), reader.apply(pair.getValue())));

@@ -16,11 +16,31 @@ import java.util.function.UnaryOperator;
 
 /** Replays who has a vote and which devices sign for them, and verifies their statements. */
 final class MemberReplay {
-    private final String poolId;
-    private final SortedMap<String, Member> members = new TreeMap<>();
+    private final transient SignatureVerifier signatures = new SignatureVerifier();
+    private String poolId = "";
+    private SortedMap<String, Member> members = new TreeMap<>();
 
-    MemberReplay(String poolId) {
-        this.poolId = poolId;
+    String poolId() {
+        return poolId;
+    }
+
+    void setPoolId(String id) {
+        poolId = id;
+    }
+
+    /**
+     * Whether a current device of the entry's member signed its statement. Several threads may call
+     * this ahead of the replay, which then finds the result cached.
+     */
+    boolean isSigned(LogEntry entry) {
+        return get(entry.target()).devices().stream()
+                .filter(key -> key.id().equals(entry.text("signer")))
+                .anyMatch(key ->
+                        signatures.verifies(key, entry.text("statement"), entry.text("signature")));
+    }
+
+    void endPage() {
+        signatures.trim();
     }
 
     Member get(String name) {
@@ -42,11 +62,7 @@ final class MemberReplay {
         String name = entry.target();
         Member member = get(name);
         String text = entry.text("statement");
-        require(
-                member.devices().stream()
-                        .filter(key -> key.id().equals(entry.text("signer")))
-                        .anyMatch(key -> key.verifies(text, entry.text("signature"))),
-                "it has no valid signature from a device of " + name);
+        require(isSigned(entry), "it has no valid signature from a device of " + name);
         Statement statement = Statement.parse(text);
         require(
                 statement.pool().equals(poolId) && statement.member().equals(name),

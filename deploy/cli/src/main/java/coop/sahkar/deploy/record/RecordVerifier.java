@@ -3,69 +3,119 @@ package coop.sahkar.deploy.record;
 import static coop.sahkar.deploy.record.LogEntry.require;
 
 import coop.sahkar.deploy.record.Findings.Count;
-import coop.sahkar.governance.record.MerkleLog;
+import coop.sahkar.governance.record.MerkleFrontier;
 import coop.sahkar.proto.record.Checkpoint;
+import coop.sahkar.proto.record.Merkle;
+import java.nio.charset.StandardCharsets;
 import java.util.Base64;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
-import java.util.function.IntConsumer;
+import java.util.function.IntFunction;
+import java.util.stream.IntStream;
+import org.jspecify.annotations.Nullable;
 
 /**
- * Replays a downloaded record without I/O. An invalid entry is reported and the replay continues,
- * so later problems may be consequences of the first.
+ * Replays the record page by page, without I/O. An invalid entry is reported and the replay
+ * continues, so later problems may be consequences of the first.
+ *
+ * <p>{@link IncrementalVerifier} saves the fields of this class, and of the objects in them, as
+ * JSON. That is why they are not final, and do not refer to each other.
  */
 public final class RecordVerifier {
-    private final MerkleLog record;
-    private final Findings findings;
-    private final MemberReplay members;
-    private final VoteReplay votes;
-    private final ActionReplay actions;
-    private final LedgerReplay ledger;
-    private final Map<String, byte[]> coordinatorKeys = new TreeMap<>();
+    private MerkleFrontier frontier = MerkleFrontier.EMPTY;
+    private Findings findings = new Findings();
+    private MemberReplay members = new MemberReplay();
+    private VoteReplay votes = new VoteReplay();
+    private ActionReplay actions = new ActionReplay();
+    private LedgerReplay ledger = new LedgerReplay();
+    private Map<String, byte[]> coordinatorKeys = new TreeMap<>();
 
     /** Whether all entries so far could describe the state from which the record started. */
     private boolean inInitialState = true;
 
-    /** Creates a verifier for a record with at least one entry. */
-    public RecordVerifier(MerkleLog record, Findings findings) {
-        this.record = record;
-        this.findings = findings;
-        members = new MemberReplay(record.leafHash(0));
-        votes = new VoteReplay(members, findings);
-        actions = new ActionReplay(record, findings);
-        ledger = new LedgerReplay(findings);
+    /** An entry's leaf hash, and the entry unless it is malformed. */
+    private record Parsed(byte[] hash, @Nullable LogEntry entry) {}
+
+    RecordVerifier() {}
+
+    /** The number of replayed entries. */
+    int size() {
+        return frontier.size();
     }
 
     /**
-     * Checks every entry and the checkpoint. Call it once.
+     * Replays the next entries, and returns their leaf hashes. Hashing, parsing and signatures run
+     * on all cores first.
      *
-     * @param progress receives the number of checked entries
-     * @return whether a coordinator signed exactly these entries, valid or not
+     * @param earlier returns an entry of an earlier page, which an adopted proposal overturns
      */
-    public boolean verify(Checkpoint checkpoint, IntConsumer progress) {
-        boolean matches =
-                checkpoint.size() == record.size()
-                        && checkpoint.poolId().equals(record.leafHash(0))
-                        && checkpoint
-                                .rootHash()
-                                .equals(HexFormat.of().formatHex(record.rootHash()));
-        if (!matches) {
-            findings.report(null, "the entries do not match the checkpoint's root hash");
-        }
-        for (int index = 0; index < record.size(); index++) {
+    List<byte[]> append(List<String> page, IntFunction<String> earlier) {
+        int first = size();
+        IntFunction<LogEntry> lookup =
+                index ->
+                        LogEntry.parse(
+                                index,
+                                index < first ? earlier.apply(index) : page.get(index - first));
+        List<Parsed> parsed =
+                IntStream.range(0, page.size())
+                        .parallel()
+                        .mapToObj(offset -> prepare(first + offset, page.get(offset)))
+                        .toList();
+        for (Parsed next : parsed) {
+            int index = size();
+            String hash = HexFormat.of().formatHex(next.hash());
+            if (index == 0) {
+                members.setPoolId(hash);
+            }
             try {
-                replay(LogEntry.parse(index, record.entry(index)));
+                // Parsing a malformed entry again throws its problem.
+                replay(next.entry() == null ? lookup.apply(index) : next.entry(), hash, lookup);
             } catch (IllegalArgumentException | ArithmeticException e) {
                 findings.report(index, String.valueOf(e.getMessage()));
             }
-            progress.accept(index + 1);
+            frontier = frontier.append(next.hash());
         }
+        members.endPage();
+        return parsed.stream().map(Parsed::hash).toList();
+    }
+
+    private Parsed prepare(int index, String line) {
+        byte[] hash = Merkle.leafHash(line.getBytes(StandardCharsets.UTF_8));
+        try {
+            LogEntry entry = LogEntry.parse(index, line);
+            var _ = entry.has("signature") && members.isSigned(entry);
+            return new Parsed(hash, entry);
+        } catch (IllegalArgumentException _) {
+            return new Parsed(hash, null);
+        }
+    }
+
+    /** Whether the replayed entries are exactly those of a checkpoint. */
+    boolean matches(Checkpoint checkpoint) {
+        return checkpoint.size() == size()
+                && checkpoint.poolId().equals(members.poolId())
+                && checkpoint.rootHash().equals(HexFormat.of().formatHex(frontier.rootHash()));
+    }
+
+    /**
+     * Checks the checkpoint, and adds everything that was found to a report. The replay can
+     * continue afterwards.
+     *
+     * @return whether a coordinator signed exactly these entries, valid or not
+     */
+    boolean conclude(Checkpoint checkpoint, Findings report) {
+        boolean matches = matches(checkpoint);
+        if (!matches) {
+            report.report(null, "the entries do not match the checkpoint's root hash");
+        }
+        report.addAll(findings);
+        actions.conclude(report);
         byte[] key = coordinatorKeys.get(checkpoint.keyId());
         boolean signed = key != null && checkpoint.isSignedBy(key);
         if (!signed) {
-            findings.report(null, "no coordinator key in the record signed the checkpoint");
+            report.report(null, "no coordinator key in the record signed the checkpoint");
         }
         return matches && signed;
     }
@@ -74,7 +124,22 @@ public final class RecordVerifier {
         return ledger;
     }
 
-    private void replay(LogEntry entry) {
+    /**
+     * Compares the recorded policy with the live one, unless it changed while it was read.
+     *
+     * @param live read before the checkpoint of the replayed entries
+     * @param sizeBefore the record's size before {@code live} was read
+     */
+    public void comparePolicy(Map<String, String> live, int sizeBefore, Findings report) {
+        if (actions.policy().lastChangeEntry() < sizeBefore) {
+            actions.policy().compare(live, report);
+        } else {
+            report.add(Count.CHANGING_SETTINGS, live.size());
+        }
+    }
+
+    private void replay(LogEntry entry, String hash, IntFunction<LogEntry> earlier) {
+        actions.onEntry(entry, findings);
         String type = entry.type();
         require(
                 type.equals("start") == (entry.index() == 0),
@@ -97,26 +162,26 @@ public final class RecordVerifier {
                             Base64.getUrlDecoder().decode(entry.text("public_key")));
             case "member_joined", "member_left" -> {
                 members.setVoting(entry.target(), type.equals("member_joined"));
-                actions.apply(entry);
+                actions.apply(entry, findings);
             }
             case "device_added" -> members.addDevice(entry);
             case "device_removed" -> members.removeDevice(entry);
             case "replacement_requested" -> members.requestReplacement(entry);
             case "replacement_cancelled" -> {
                 members.cancelReplacement(entry);
-                actions.apply(entry);
+                actions.apply(entry, findings);
             }
             case "replacement_completed" -> members.completeReplacement(entry);
             // Its statement holds the key's hash, and is not published.
             case "api_key_recovered" -> {}
-            case "proposal" ->
-                    votes.open(entry, record.leafHash(entry.index()), actions.settings());
-            case "ballot" -> votes.cast(entry);
+            case "proposal" -> votes.open(entry, hash, members, actions.policy());
+            case "ballot" -> votes.cast(entry, members, findings);
             case "result" ->
-                    votes.close(entry)
-                            .ifPresent(proposal -> actions.onAdopted(proposal, entry.index()));
-            case "action" -> actions.apply(entry);
-            case "posting" -> ledger.post(entry);
+                    votes.close(entry, findings)
+                            .ifPresent(
+                                    adopted -> actions.onAdopted(adopted, entry, members, earlier));
+            case "action" -> actions.apply(entry, findings);
+            case "posting" -> ledger.post(entry, findings);
             default -> findings.increment(Count.UNKNOWN_ENTRIES);
         }
     }

@@ -26,22 +26,14 @@ final class VoteReplay {
             SortedSet<String> electorate,
             SortedMap<String, Boolean> ballots) {}
 
-    private final MemberReplay members;
-    private final Findings findings;
-    private final Map<String, OpenVote> open = new TreeMap<>();
-
-    VoteReplay(MemberReplay members, Findings findings) {
-        this.members = members;
-        this.findings = findings;
-    }
+    private Map<String, OpenVote> open = new TreeMap<>();
 
     /**
      * Opens a vote.
      *
      * @param hash the entry's leaf hash, which ballots sign
-     * @param settings the policy in force
      */
-    void open(LogEntry proposal, String hash, Map<String, String> settings) {
+    void open(LogEntry proposal, String hash, MemberReplay members, PolicyReplay policy) {
         require(open.size() <= ProposalRegistry.MAX_OPEN, "too many proposals are open");
         SortedSet<String> electorate = members.voters();
         OpenVote vote = new OpenVote(proposal, hash, electorate, new TreeMap<>());
@@ -58,15 +50,15 @@ final class VoteReplay {
                         .formatted(electorate.size(), proposal.count("members")));
         for (String rule : List.of("quorum_percent", "quorum_scale", "approval_percent")) {
             require(
-                    Long.toString(proposal.number(rule)).equals(settings.get("votes." + rule)),
+                    Long.toString(proposal.number(rule)).equals(policy.get("votes." + rule)),
                     "its %s differs from the policy".formatted(rule));
         }
         require(
-                Integer.toString(openMinutes(proposal)).equals(settings.get("votes.open_minutes")),
+                Integer.toString(openMinutes(proposal)).equals(policy.get("votes.open_minutes")),
                 "its deadline differs from the policy");
     }
 
-    void cast(LogEntry ballot) {
+    void cast(LogEntry ballot, MemberReplay members, Findings findings) {
         OpenVote vote = voteOf(ballot);
         String name = ballot.target();
         Member member = members.get(name);
@@ -96,7 +88,7 @@ final class VoteReplay {
     }
 
     /** Checks a result, and returns the proposal if it was adopted. */
-    Optional<LogEntry> close(LogEntry result) {
+    Optional<LogEntry> close(LogEntry result, Findings findings) {
         OpenVote vote = voteOf(result);
         open.remove(result.text("proposal"));
         String outcome = result.text("outcome");

@@ -35,7 +35,7 @@ import picocli.CommandLine.Parameters;
         description = {
             "Read or verify the pool's public record.",
             "",
-            "The record holds proposals, ballots, results, operators' actions and ledger postings. 'verify' downloads it, checks its signatures, recounts every vote, adds up the ledger, and checks that the entries of its last run are unchanged. Exit code 1 means that it could not be verified.",
+            "The record holds proposals, ballots, results, operators' actions and ledger postings. 'verify' checks its signatures, recounts every vote, checks that adopted proposals were carried out, and compares the policy and the ledger with it. It continues where its last run stopped, and checks that the earlier entries are unchanged. Exit code 1 means that it could not be verified.",
             "",
             "After a legitimate restore from a backup, 'accept' accepts the changes of history that 'verify' and this machine's worker have reported. The evidence stays in the data folder.",
             ""
@@ -78,6 +78,9 @@ public final class RecordCommand extends Subcommand {
     @Option(names = "--postings", description = "list: include ledger postings.")
     private boolean postings;
 
+    @Option(names = "--full", description = "verify: download and check all entries again.")
+    private boolean full;
+
     @Mixin private PoolDataOptions pool = new PoolDataOptions();
     @Mixin private ApiKeyOption key = new ApiKeyOption();
     @Mixin private OutputOption output = new OutputOption();
@@ -86,12 +89,12 @@ public final class RecordCommand extends Subcommand {
     public Integer call() {
         Path data =
                 Objects.requireNonNullElseGet(pool.data(), () -> XdgFolders.data(System.getenv()));
-        Baselines baselines = new Baselines(data.resolve("record"));
+        Path folder = data.resolve("record");
         try {
             return switch (action) {
                 case LIST -> list();
-                case VERIFY -> verify(baselines);
-                case ACCEPT -> accept(baselines, data);
+                case VERIFY -> verify(folder);
+                case ACCEPT -> accept(new Baselines(folder), data);
             };
         } catch (IOException e) {
             throw new CommandFailure(
@@ -140,9 +143,9 @@ public final class RecordCommand extends Subcommand {
         return ExitCode.OK;
     }
 
-    private int verify(Baselines baselines) throws IOException {
+    private int verify(Path folder) throws IOException {
         RecordVerification result =
-                RecordVerification.run(new MemberAccess(pool, key.value()), baselines);
+                RecordVerification.run(new MemberAccess(pool, key.value()), folder, full);
         output.print(out(), result::fields, result::text);
         return result.passed() ? ExitCode.OK : ExitCode.FAILED;
     }

@@ -1,24 +1,30 @@
 package coop.sahkar.deploy.cli.admin;
 
-import coop.sahkar.coordinator.state.rules.RecordRules;
 import coop.sahkar.deploy.cli.connect.MemberAccess;
 import coop.sahkar.deploy.cli.connect.PoolCalls;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.ExitCode;
-import coop.sahkar.deploy.terminal.Progress;
-import coop.sahkar.governance.record.MerkleLog;
+import coop.sahkar.governance.record.RecordPage;
 import coop.sahkar.proto.SpokenStatus;
 import coop.sahkar.proto.record.Checkpoint;
+import coop.sahkar.proto.v1.AccountsGrpc;
 import coop.sahkar.proto.v1.GetCheckpointRequest;
 import coop.sahkar.proto.v1.GetCheckpointResponse;
 import coop.sahkar.proto.v1.GetEntriesRequest;
 import coop.sahkar.proto.v1.GetEntriesResponse;
+import coop.sahkar.proto.v1.GetPolicyRequest;
 import coop.sahkar.proto.v1.PublicRecordGrpc;
 import io.grpc.ManagedChannel;
 import io.grpc.Status;
+import io.grpc.StatusRuntimeException;
+import io.grpc.stub.AbstractStub;
+import java.time.Duration;
 import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
+import java.util.function.Supplier;
 
 /** Reads the public record over one connection. */
 record RecordDownloader(ManagedChannel channel, String key) {
@@ -27,8 +33,8 @@ record RecordDownloader(ManagedChannel channel, String key) {
     /** A page may be one posting with every account of a full ledger. */
     private static final int MAX_MESSAGE_BYTES = 16 << 20;
 
-    /** No valid entry is shorter, which bounds the number of entries. */
-    private static final int MIN_ENTRY_BYTES = 32;
+    /** A rate-limited call is retried after 1, 2, 4 and up to 64 seconds. */
+    private static final int MAX_RETRIES = 7;
 
     /** Runs a task against the first available coordinator. */
     static <T> T call(MemberAccess access, Function<RecordDownloader, T> task) {
@@ -51,8 +57,8 @@ record RecordDownloader(ManagedChannel channel, String key) {
      *     lost entries
      */
     Checkpoint checkpoint(boolean latest) {
-        GetCheckpointResponse response =
-                stub().getCheckpoint(GetCheckpointRequest.newBuilder().setLatest(latest).build());
+        GetCheckpointRequest request = GetCheckpointRequest.newBuilder().setLatest(latest).build();
+        GetCheckpointResponse response = retrying(() -> stub().getCheckpoint(request));
         if (!response.hasCheckpoint()) {
             throw new CommandFailure(
                     ExitCode.FAILED,
@@ -80,45 +86,61 @@ record RecordDownloader(ManagedChannel channel, String key) {
         return page;
     }
 
-    /** Downloads the first {@code size} entries. */
-    MerkleLog download(int size) {
-        MerkleLog record = MerkleLog.EMPTY;
-        try (Progress progress = Progress.of("Downloading the record", size)) {
-            while (record.size() < size) {
-                List<String> page =
-                        stub().getEntries(
-                                        GetEntriesRequest.newBuilder()
-                                                .setStart(record.size())
-                                                .setEnd(size)
-                                                .build())
-                                .getEntriesList();
-                if (page.isEmpty()) {
-                    throw invalid(
-                            "only %s of the %s entries that it signed"
-                                    .formatted(record.size(), size));
+    /** Fetches one page of the entries from {@code start} and below {@code end}. */
+    List<String> entries(int start, int end) {
+        GetEntriesRequest request =
+                GetEntriesRequest.newBuilder().setStart(start).setEnd(end).build();
+        List<String> page = retrying(() -> stub().getEntries(request)).getEntriesList();
+        if (page.isEmpty()) {
+            throw invalid("no entry %s, although it signed one".formatted(start));
+        }
+        if (page.size() > Math.min(end - start, RecordPage.MAX_ENTRIES)) {
+            throw invalid("too many entries");
+        }
+        return page;
+    }
+
+    /** Fetches the live policy with a linearizable read. */
+    Map<String, String> policy() {
+        Map<String, String> settings = new TreeMap<>();
+        retrying(() ->
+                        configure(AccountsGrpc.newBlockingStub(channel))
+                                .getPolicy(GetPolicyRequest.getDefaultInstance()))
+                .getSettingsList()
+                .forEach(setting -> settings.put(setting.getName(), setting.getValue()));
+        return settings;
+    }
+
+    private static <T> T retrying(Supplier<T> call) {
+        for (int retry = 0; ; retry++) {
+            try {
+                return call.get();
+            } catch (StatusRuntimeException e) {
+                if (e.getStatus().getCode() != Status.Code.RESOURCE_EXHAUSTED
+                        || retry == MAX_RETRIES) {
+                    throw e;
                 }
-                if (record.bytes() > RecordRules.MAX_BYTES
-                        || size > RecordRules.MAX_BYTES / MIN_ENTRY_BYTES
-                        || page.size() > size - record.size()) {
-                    throw invalid("too many entries");
+                try {
+                    Thread.sleep(Duration.ofSeconds(1L << retry));
+                } catch (InterruptedException _) {
+                    Thread.currentThread().interrupt();
+                    throw e;
                 }
-                for (String entry : page) {
-                    record = record.append(entry);
-                }
-                progress.update(record.size());
             }
         }
-        return record;
     }
 
     private PublicRecordGrpc.PublicRecordBlockingStub stub() {
-        return PublicRecordGrpc.newBlockingStub(channel)
-                .withInterceptors(PoolCalls.withKey(key))
+        return configure(PublicRecordGrpc.newBlockingStub(channel));
+    }
+
+    private <S extends AbstractStub<S>> S configure(S stub) {
+        return stub.withInterceptors(PoolCalls.withKey(key))
                 .withMaxInboundMessageSize(MAX_MESSAGE_BYTES)
                 .withDeadlineAfter(TIMEOUT_SECONDS, TimeUnit.SECONDS);
     }
 
-    private static CommandFailure invalid(String response) {
+    static CommandFailure invalid(String response) {
         return new CommandFailure(
                 ExitCode.FAILED,
                 "The coordinator sent %s; try another with --coordinator, and inform the other members."

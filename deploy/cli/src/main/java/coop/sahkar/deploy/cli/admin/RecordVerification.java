@@ -3,50 +3,71 @@ package coop.sahkar.deploy.cli.admin;
 import coop.sahkar.deploy.cli.connect.MemberAccess;
 import coop.sahkar.deploy.cli.connect.PoolOptions;
 import coop.sahkar.deploy.cli.support.Json;
-import coop.sahkar.deploy.record.Baselines;
-import coop.sahkar.deploy.record.Baselines.Baseline;
+import coop.sahkar.deploy.cli.support.ResourceScope;
 import coop.sahkar.deploy.record.Findings;
 import coop.sahkar.deploy.record.Findings.Count;
-import coop.sahkar.deploy.record.RecordVerifier;
+import coop.sahkar.deploy.record.IncrementalVerifier;
 import coop.sahkar.deploy.terminal.Progress;
-import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.proto.record.Checkpoint;
 import coop.sahkar.proto.v1.LedgerAccount;
 import coop.sahkar.proto.v1.LedgerRequest;
 import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
-import java.util.Optional;
 import java.util.stream.Stream;
 
 /**
  * One run of {@code sahkar record verify}, and its report.
  *
+ * @param resumedSize the number of entries that earlier runs had replayed
  * @param previousSize the number of entries at the last run; 0 if this is the first
  * @param consistent whether those entries are unchanged
  */
 record RecordVerification(
         Checkpoint checkpoint,
         Findings findings,
+        int resumedSize,
         int previousSize,
         boolean consistent,
         long postedMicros,
         long unpostedMicros) {
-    private record Download(Checkpoint checkpoint, MerkleLog record) {}
+    /**
+     * Verifies the record. If a coordinator fails, the next one continues from the saved state.
+     *
+     * @param folder holds the saved state and the baselines
+     * @param full whether to replay the entries of earlier runs too
+     */
+    static RecordVerification run(MemberAccess access, Path folder, boolean full)
+            throws IOException {
+        try {
+            return RecordDownloader.call(
+                    access,
+                    source -> {
+                        try {
+                            return run(access, source, folder, full);
+                        } catch (IOException e) {
+                            throw new UncheckedIOException(e);
+                        }
+                    });
+        } catch (UncheckedIOException e) {
+            throw e.getCause();
+        } catch (IncrementalVerifier.ChangedEntryException e) {
+            throw RecordDownloader.invalid(String.valueOf(e.getMessage()));
+        }
+    }
 
-    static RecordVerification run(MemberAccess access, Baselines baselines) throws IOException {
-        Download download =
-                RecordDownloader.call(
-                        access,
-                        source -> {
-                            Checkpoint latest = source.checkpoint(true);
-                            return new Download(latest, source.download(latest.size()));
-                        });
-        Checkpoint checkpoint = download.checkpoint();
-        MerkleLog record = download.record();
+    private static RecordVerification run(
+            MemberAccess access, RecordDownloader source, Path folder, boolean full)
+            throws IOException {
+        // The pool keeps changing, so the order of these reads is what makes them comparable.
+        int sizeBefore = source.checkpoint(true).size();
+        Map<String, String> policy = source.policy();
+        Checkpoint checkpoint = source.checkpoint(true);
         PoolOptions pool = access.pool();
         List<LedgerAccount> live =
                 LedgerClient.read(
@@ -60,22 +81,23 @@ record RecordVerification(
                 pool.caPin().isEmpty()
                         ? pool.addresses().stream().map(Object::toString).toList()
                         : List.of(pool.caPin());
-        Optional<Baseline> previous = baselines.find(origins, checkpoint.poolId());
-        Findings findings = new Findings();
-        boolean consistent = previous.isEmpty() || previous.get().checkPrefixOf(record, findings);
-        RecordVerifier verifier = new RecordVerifier(record, findings);
-        try (Progress progress = Progress.of("Verifying the record", record.size())) {
-            if (verifier.verify(checkpoint, progress::update)) {
-                baselines.save(origins, checkpoint, record, previous, consistent);
-            }
+        try (IncrementalVerifier verifier =
+                        new IncrementalVerifier(folder, checkpoint, source::entries);
+                ResourceScope onSignal = new ResourceScope();
+                Progress progress = Progress.of("Verifying the record", checkpoint.size())) {
+            IncrementalVerifier.Result result =
+                    onSignal.add(verifier).verify(origins, full, progress::update);
+            Findings findings = result.findings();
+            result.verifier().comparePolicy(policy, sizeBefore, findings);
+            return new RecordVerification(
+                    checkpoint,
+                    findings,
+                    result.resumedSize(),
+                    result.previousSize(),
+                    result.consistent(),
+                    result.verifier().ledger().postedMicros(),
+                    result.verifier().ledger().compare(live, findings));
         }
-        return new RecordVerification(
-                checkpoint,
-                findings,
-                previous.map(baseline -> baseline.leaves().size()).orElse(0),
-                consistent,
-                verifier.ledger().postedMicros(),
-                verifier.ledger().compare(live));
     }
 
     boolean passed() {
@@ -93,6 +115,12 @@ record RecordVerification(
                             previousSize == 0
                                     ? "entries compared with an earlier run: this is the first"
                                     : "entries unchanged since the last run"));
+            if (resumedSize > 0) {
+                lines.add(
+                        row(
+                                checkpoint.size() - resumedSize,
+                                "entries downloaded in this run; --full starts over"));
+            }
             counts(true).forEach(count -> lines.add(row(findings.count(count), count.label())));
             lines.add(
                     row(
@@ -110,6 +138,22 @@ record RecordVerification(
                             ? "Show this output to the other members."
                             : "Ask the operators why. If the change is legitimate, such as a restored backup, run 'sahkar record accept'.");
         }
+        if (!findings.pending().isEmpty()) {
+            lines.add("\nAdopted, and still pending:");
+            findings.pending()
+                    .forEach(
+                            one -> lines.add("  proposal " + one.proposal() + ": " + one.reason()));
+        }
+        lines.addAll(unchecked());
+        lines.add(
+                "\nCompare this checkpoint with other members; the same size must have the same root:");
+        lines.add("  pool  " + checkpoint.poolId());
+        lines.add("  size  " + checkpoint.size());
+        lines.add("  root  " + checkpoint.rootHash());
+        return String.join("\n", lines);
+    }
+
+    private List<String> unchecked() {
         List<String> unchecked = new ArrayList<>();
         counts(false)
                 .filter(count -> findings.count(count) > 0)
@@ -121,15 +165,9 @@ record RecordVerification(
                             "credits in the live ledger that are not posted yet"));
         }
         if (!unchecked.isEmpty()) {
-            lines.add("\nNot checked:");
-            lines.addAll(unchecked);
+            unchecked.addFirst("\nNot checked:");
         }
-        lines.add(
-                "\nCompare this checkpoint with other members; the same size must have the same root:");
-        lines.add("  pool  " + checkpoint.poolId());
-        lines.add("  size  " + checkpoint.size());
-        lines.add("  root  " + checkpoint.rootHash());
-        return String.join("\n", lines);
+        return unchecked;
     }
 
     Map<String, Object> fields() {
@@ -154,6 +192,10 @@ record RecordVerification(
                         checkpoint.signature()),
                 "previous_size",
                 previousSize,
+                "resumed_size",
+                resumedSize,
+                "pending",
+                findings.pending(),
                 "checked",
                 countFields(true),
                 "not_checked",
