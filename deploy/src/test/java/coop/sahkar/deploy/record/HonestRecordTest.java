@@ -13,6 +13,8 @@ import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.Role;
 import coop.sahkar.governance.ledger.Work;
 import coop.sahkar.governance.record.MerkleLog;
+import coop.sahkar.governance.vote.KeyApproval;
+import coop.sahkar.governance.vote.Member;
 import coop.sahkar.governance.vote.Motion;
 import coop.sahkar.governance.vote.Proposal;
 import coop.sahkar.governance.vote.SigningKey;
@@ -124,6 +126,7 @@ class HonestRecordTest {
                                 "revoke_key",
                                 "change_tier",
                                 "readmit_worker",
+                                "replacement_approved",
                                 "replacement_cancelled"))
                 .allSatisfy(event -> assertThat(events).contains(event + " by vote"));
     }
@@ -134,8 +137,12 @@ class HonestRecordTest {
         switch (random.nextInt(8)) {
             case 0 -> pool.advance(Duration.ofHours(random.nextInt(120)));
             case 1 -> pool.postUsage(Map.of(name, new Work(5, 7)), Map.of("w-one", new Work(5, 7)));
-            case 2 -> pool.attempt(deviceCommand(pool, name));
-            case 3, 4 -> vote(pool, id, motion(name, model));
+            case 2 ->
+                    pool.attempt(
+                            random.nextInt(3) == 0
+                                    ? issuedReplacement(pool, id, name)
+                                    : deviceCommand(pool, name));
+            case 3, 4 -> vote(pool, id, motion(pool, name, model));
             default ->
                     pool.attempt(
                             new Command.Act(
@@ -151,13 +158,26 @@ class HonestRecordTest {
         }
     }
 
-    private Motion motion(String name, ModelRecord model) {
+    private Motion motion(PoolHistory pool, String name, ModelRecord model) {
         Motion.Kind kind = pick(List.of(Motion.Kind.values()));
         return switch (kind) {
             case POLICY, OVERTURN -> Motion.POLICY;
             case PUBLISH, REPLACE, WITHDRAW -> new Motion(kind, model.id());
+            case APPROVE_KEY ->
+                    new Motion(
+                            kind,
+                            pool.state().governance().members().entrySet().stream()
+                                    .flatMap(member ->
+                                            member.getValue().replacement().stream()
+                                                    .filter(Member.Replacement::needsApproval)
+                                                    .map(pending ->
+                                                            KeyApproval.subject(
+                                                                    member.getKey(),
+                                                                    pending.key().id())))
+                                    .findFirst()
+                                    .orElse(name));
             case ADMIT -> new Motion(kind, name + "," + pick(NAMES));
-            case EXPEL, APPOINT, RECALL, APPROVE_KEY -> new Motion(kind, name);
+            case EXPEL, APPOINT, RECALL -> new Motion(kind, name);
         };
     }
 
@@ -175,6 +195,23 @@ class HonestRecordTest {
             }
             pool.advance(Duration.ZERO);
         }
+    }
+
+    private Command issuedReplacement(PoolHistory pool, String id, String name) {
+        String issuer = NAMES.get((NAMES.indexOf(name) + 1) % NAMES.size());
+        long now = pool.nowMillis();
+        pool.attempt(
+                new Command.AddKey(
+                        new ApiKey(
+                                id,
+                                keyHash(),
+                                name,
+                                "",
+                                now,
+                                0,
+                                Optional.of(Role.MEMBER),
+                                issuer)));
+        return new Command.RegisterSigningKey(id, pool.newDevice(), true, now);
     }
 
     private Command deviceCommand(PoolHistory pool, String name) {

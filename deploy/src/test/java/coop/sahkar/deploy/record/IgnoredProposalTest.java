@@ -7,19 +7,25 @@ import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.deploy.lab.load.PoolHistory;
 import coop.sahkar.deploy.record.Findings.Count;
+import coop.sahkar.governance.ApiKey;
+import coop.sahkar.governance.Role;
+import coop.sahkar.governance.vote.KeyApproval;
 import coop.sahkar.governance.vote.Motion;
 import coop.sahkar.governance.vote.Proposal;
+import coop.sahkar.governance.vote.SigningKey;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** A coordinator counts the votes honestly, but does not do what the members decided. */
 class IgnoredProposalTest {
@@ -159,6 +165,98 @@ class IgnoredProposalTest {
         assertThat(findings.problems()).isEmpty();
         verifier.comparePolicy(live, pool.record().size(), findings);
         assertThat(findings.problems()).singleElement().asString().startsWith(name + " is '");
+    }
+
+    @ParameterizedTest
+    @CsvSource(
+            delimiter = '|',
+            quoteCharacter = '`',
+            textBlock =
+                    """
+                    replacement_approved | ,'proposal':'p1'    |                        | only a vote
+                    replacement_approved | 'device':'          | 'device':'0            | does not match
+                    replacement_approved | replacement_approved | future                | was not approved
+                    proposal | 'excluded':.'ben'    | 'excluded':['cem'   | without cause
+                    proposal | 'ben','eva'          | 'ben','dev'         | their own key
+                    proposal | 'approval_percent':99 | 'approval_percent':50 | its rules
+                    """)
+    void aKeyApprovalIsChecked(String type, String pattern, String replacement, String problem)
+            throws IOException {
+        adopt("p1", "approve_key", KeyApproval.subject("eva", requestWithKeyFromBen().id()));
+        pool.advance(Duration.ofDays(7));
+        TestRecord record = new TestRecord(pool);
+        assertThat(record.entries.getLast()).contains("replacement_completed");
+        assertThat(verify(record).problems()).isEmpty();
+
+        record.alter(type, pattern, replacement == null ? "" : replacement);
+
+        assertThat(verify(record).problems()).first().asString().contains(problem);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void aReplacementWithAnIssuedKeyCannotSkipTheApproval(boolean hidden) throws IOException {
+        SigningKey key = requestWithKeyFromBen();
+        TestRecord record = new TestRecord(pool);
+        if (hidden) {
+            record.alter("approval_required", "'approval_required'", "'action','action':'sign_up'");
+        }
+        record.entries.add(
+                "{'type':'replacement_completed','at':9000000000,'member':'eva','device':'%s'}"
+                        .formatted(key.id())
+                        .replace('\'', '"'));
+
+        assertThat(verify(record).problems()).singleElement().asString().contains("not approve");
+    }
+
+    @Test
+    void aRequestWithAnIssuedKeyCannotDisplaceTheMembersOwn() throws IOException {
+        requestWithKeyFromBen();
+        TestRecord record = new TestRecord(pool);
+        int request = record.find("replacement_requested", "");
+        record.entries.add(
+                request, record.entries.get(request).replace(",\"key_issued_by\":\"ben\"", ""));
+
+        assertThat(verify(record).problems()).singleElement().asString().contains("displaced");
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "replacement_cancelled, the key replacement of eva was not cancelled",
+        "members_invite, members_invite was not changed"
+    })
+    void aRecallHasFurtherEffects(String effect, String problem) throws IOException {
+        set("members_invite", "off");
+        adopt("p1", "appoint", "ben");
+        requestWithKeyFromBen();
+        adopt("p2", "recall", "ben");
+        TestRecord record = new TestRecord(pool);
+        assertThat(verify(record).problems()).isEmpty();
+
+        record.entries
+                .subList(record.find("result", "p2"), record.entries.size())
+                .removeIf(line -> line.contains(effect));
+
+        assertThat(verify(record).problems()).singleElement().asString().endsWith(problem);
+    }
+
+    private SigningKey requestWithKeyFromBen() {
+        pool.advance(KeyApproval.MIN_MEMBERSHIP.plusDays(1));
+        long now = pool.nowMillis();
+        SigningKey key = pool.newDevice();
+        pool.apply(
+                new Command.AddKey(
+                        new ApiKey(
+                                "issued",
+                                "0".repeat(64),
+                                "eva",
+                                "",
+                                now,
+                                0,
+                                Optional.of(Role.MEMBER),
+                                "ben")));
+        pool.apply(new Command.RegisterSigningKey("issued", key, true, now));
+        return key;
     }
 
     private Findings verify(TestRecord record) throws IOException {

@@ -56,8 +56,7 @@ class IncrementalVerifierTest {
     @Test
     void anEarlierProblemStaysReported() throws IOException {
         TestRecord record = new TestRecord(pool);
-        record.entries.add("{\"type\":\"ballot\",\"at\":1,\"proposal\":\"\\ud800\u0938\"}");
-        record.entries.add("{\"type\":\"member_joined\",\"at\":1,\"member\":\"\\ud800\u0938\"}");
+        record.entries.add("{\"type\":\"action\",\"at\":1,\"proposal\":\"\\ud800\u0938\"}");
         List<Findings.Problem> problems = run(record).findings().problems();
 
         assertThat(run(record).findings().problems()).hasSize(1).isEqualTo(problems);

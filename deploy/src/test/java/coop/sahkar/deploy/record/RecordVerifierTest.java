@@ -171,7 +171,11 @@ class RecordVerifierTest {
     @Test
     void theFastPathAcceptsValidSignaturesOnly() {
         LogEntry ballot = LogEntry.parse(0, entries.get(record.find("ballot", "signer")));
-        LogEntry device = LogEntry.parse(0, entries.get(record.find("device_added", "signer")));
+        LogEntry device =
+                LogEntry.parse(
+                        0,
+                        entries.get(
+                                record.find("device_added", "'device':'" + ballot.text("signer"))));
         SigningKey key = new SigningKey(device.text("public_key"));
         String text = ballot.text("statement");
         String signature = ballot.text("signature");

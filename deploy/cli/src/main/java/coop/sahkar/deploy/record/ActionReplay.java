@@ -3,6 +3,7 @@ package coop.sahkar.deploy.record;
 import static coop.sahkar.deploy.record.LogEntry.require;
 
 import coop.sahkar.deploy.record.Findings.Count;
+import coop.sahkar.governance.vote.KeyApproval;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -31,6 +32,8 @@ final class ActionReplay {
                     "publish",
                     "withdraw",
                     "cancel_withdrawal");
+
+    private static final Map<String, String> MEMBERS_INVITE = Map.of("members_invite", "on");
 
     /** Entry types that are never the effect of a proposal. */
     private static final Set<String> LATER_COMMANDS =
@@ -150,6 +153,11 @@ final class ActionReplay {
             }
             case "appoint" -> adopted.expect("appoint", subject, "%s was not made an operator");
             case "recall" -> expectRecall(adopted, subject, members);
+            case "approve_key" ->
+                    adopted.expect(
+                            "replacement_approved",
+                            KeyApproval.member(subject),
+                            "the new key of %s was not approved");
             case "overturn" -> expectUndo(adopted, Objects.requireNonNull(original), members);
             default -> {}
         }
@@ -188,6 +196,26 @@ final class ActionReplay {
         if (operators.contains(name)) {
             adopted.expect("recall", name, "%s kept the operator role");
         }
+        if (operators.contains(name) || adopted.original() == null) {
+            members.replacementsIssuedBy(name)
+                    .forEach(member -> expectCancellation(adopted, member));
+        }
+    }
+
+    /** Members may invite once a vote has removed the last operator. Call it after the action. */
+    void expectMembersToInvite(LogEntry action) {
+        if (adoption != null
+                && action.event().equals("recall")
+                && action.has("proposal")
+                && operators.isEmpty()) {
+            expectSettings(adoption, MEMBERS_INVITE);
+        }
+    }
+
+    /** Returns the index of the adopted proposal that an entry names. */
+    int adoptedProposalEntry(LogEntry effect) {
+        require(effect.has("proposal"), "only a vote may do this");
+        return Objects.requireNonNull(adoption).proposal().index();
     }
 
     /** A key's holder may have revoked it without an entry, so no revocation is required. */
@@ -212,7 +240,8 @@ final class ActionReplay {
             case "readmit_worker" ->
                     adopted.expect("exclude_worker", subject, "%s was not excluded");
             case "appoint" -> expectRecall(adopted, subject, members);
-            case "replacement_requested" -> expectCancellation(adopted, subject);
+            case "replacement_requested", "approval_required" ->
+                    expectCancellation(adopted, subject);
             default -> {}
         }
     }
@@ -281,6 +310,10 @@ final class ActionReplay {
             case "expel" -> matches(action, "member_left", subject) || recalls(action, subject);
             case "appoint" -> matches(action, "appoint", subject);
             case "recall" -> recalls(action, subject);
+            case "approve_key" ->
+                    action.event().equals("replacement_approved")
+                            && subject.equals(
+                                    KeyApproval.subject(action.target(), action.text("device")));
             case "overturn" -> undoes(action, Objects.requireNonNull(adopted.original()));
             default -> false;
         };
@@ -301,12 +334,13 @@ final class ActionReplay {
             case "exclude_worker" -> matches(action, "readmit_worker", subject);
             case "readmit_worker" -> matches(action, "exclude_worker", subject);
             case "issue_key" ->
-                    matches(action, "recall", subject)
+                    recalls(action, subject)
                             || (matches(action, "revoke_key", subject)
                                     && action.text("key").equals(original.text("key")));
             case "revoke_key" -> matches(action, "appoint", subject);
             case "appoint" -> recalls(action, subject);
-            case "replacement_requested" -> matches(action, "replacement_cancelled", subject);
+            case "replacement_requested", "approval_required" ->
+                    matches(action, "replacement_cancelled", subject);
             default -> false;
         };
     }
@@ -320,7 +354,8 @@ final class ActionReplay {
 
     private boolean recalls(LogEntry action, String subject) {
         return matches(action, "recall", subject)
-                || (action.event().equals("recall") && delegates.contains(action.target()));
+                || (action.event().equals("recall") && delegates.contains(action.target()))
+                || (operators.isEmpty() && policy.appliesOnly(action, MEMBERS_INVITE));
     }
 
     private static boolean matches(LogEntry action, String event, String target) {

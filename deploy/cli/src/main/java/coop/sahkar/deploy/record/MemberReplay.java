@@ -2,6 +2,7 @@ package coop.sahkar.deploy.record;
 
 import static coop.sahkar.deploy.record.LogEntry.require;
 
+import coop.sahkar.governance.vote.KeyApproval;
 import coop.sahkar.governance.vote.Member;
 import coop.sahkar.governance.vote.SigningKey;
 import coop.sahkar.governance.vote.Statement;
@@ -19,6 +20,15 @@ final class MemberReplay {
     private final transient SignatureVerifier signatures = new SignatureVerifier();
     private String poolId = "";
     private SortedMap<String, Member> members = new TreeMap<>();
+
+    /** When each member last got a vote, which is never before the account was created. */
+    private SortedMap<String, Long> joinedAtMillis = new TreeMap<>();
+
+    /** The members whose latest replacement request names the issuer of its API key. */
+    private SortedSet<String> requestedWithIssuedKey = new TreeSet<>();
+
+    /** The members whose latest replacement request displaced one that needed no approval. */
+    private SortedSet<String> displacedOwnRequest = new TreeSet<>();
 
     String poolId() {
         return poolId;
@@ -53,7 +63,8 @@ final class MemberReplay {
         return voters;
     }
 
-    void setVoting(String name, boolean voting) {
+    void setVoting(String name, boolean voting, long atMillis) {
+        joinedAtMillis.put(name, atMillis);
         update(name, member -> member.withVoting(voting));
     }
 
@@ -101,20 +112,81 @@ final class MemberReplay {
         long effectiveAt = Math.addExact(entry.number("at"), Member.REPLACEMENT_WAIT.toMillis());
         require(entry.number("effective_at") == effectiveAt, "its waiting time is wrong");
         var pending = new Member.Replacement(publicKey(entry), effectiveAt, entry.index());
+        String name = entry.target();
+        include(requestedWithIssuedKey, name, entry.has("key_issued_by"));
+        include(
+                displacedOwnRequest,
+                name,
+                get(name).replacement().filter(old -> old.issuers().isEmpty()).isPresent());
+        update(name, member -> member.withReplacement(Optional.of(pending)));
+    }
+
+    private static void include(SortedSet<String> names, String name, boolean included) {
+        var _ = included ? names.add(name) : names.remove(name);
+    }
+
+    /** An upgrade writes this entry for older requests, which were allowed to displace others. */
+    void requireApproval(LogEntry entry) {
+        Member.Replacement pending = pending(entry).requiringApproval(entry.texts("issuers"));
         update(entry.target(), member -> member.withReplacement(Optional.of(pending)));
+        require(
+                entry.index() > pending.entry() + 1
+                        || !displacedOwnRequest.contains(entry.target()),
+                "a request with an issued API key displaced the member's own");
+    }
+
+    void approveReplacement(LogEntry entry, int proposalEntry) {
+        Member.Replacement pending = pending(entry);
+        require(pending.entry() < proposalEntry, "its proposal is older than the request");
+        update(entry.target(), member -> member.withReplacement(Optional.of(pending.asApproved())));
+    }
+
+    /** Returns the members whose pending replacement used an API key from this account. */
+    List<String> replacementsIssuedBy(String issuer) {
+        return members.keySet().stream()
+                .filter(name ->
+                        get(name).replacement().stream()
+                                .anyMatch(pending -> pending.issuers().contains(issuer)))
+                .toList();
+    }
+
+    /** Whether a voter may be left out of the vote on a member's pending replacement. */
+    boolean mayExclude(String voter, String member, boolean membersDecide) {
+        Member.Replacement pending = get(member).replacement().orElse(null);
+        if (pending == null) {
+            return false;
+        }
+        long establishedAtMillis =
+                pending.effectiveAtMillis()
+                        - Member.REPLACEMENT_WAIT.plus(KeyApproval.MIN_MEMBERSHIP).toMillis();
+        return voter.equals(member)
+                || pending.issuers().contains(voter)
+                || (!membersDecide && joinedAtMillis.getOrDefault(voter, 0L) > establishedAtMillis);
     }
 
     void cancelReplacement(LogEntry entry) {
         update(entry.target(), member -> member.withReplacement(Optional.empty()));
     }
 
-    void completeReplacement(LogEntry entry) {
-        Member.Replacement pending =
-                get(entry.target())
-                        .replacement()
-                        .filter(request -> request.key().id().equals(entry.text("device")))
-                        .orElseThrow(() ->
-                                new IllegalArgumentException("no such replacement is pending"));
+    /** Returns the pending replacement that an entry is about. */
+    private Member.Replacement pending(LogEntry entry) {
+        return get(entry.target())
+                .replacement()
+                .filter(request -> request.key().id().equals(entry.text("device")))
+                .orElseThrow(() -> new IllegalArgumentException("no such replacement is pending"));
+    }
+
+    /**
+     * Replaces a member's keys.
+     *
+     * @param approvals whether the pool is known to require approvals
+     */
+    void completeReplacement(LogEntry entry, boolean approvals) {
+        Member.Replacement pending = pending(entry);
+        boolean issued =
+                pending.needsApproval()
+                        || (approvals && requestedWithIssuedKey.contains(entry.target()));
+        require(!issued || pending.approved(), "the members did not approve this replacement");
         require(entry.number("at") >= pending.effectiveAtMillis(), "the waiting time was not over");
         update(entry.target(), member -> member.replacedBy(pending.key(), entry.index()));
     }

@@ -11,6 +11,7 @@ import java.util.Base64;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.IntFunction;
 import java.util.stream.IntStream;
@@ -24,6 +25,10 @@ import org.jspecify.annotations.Nullable;
  * JSON. That is why they are not final, and do not refer to each other.
  */
 public final class RecordVerifier {
+    /** The start entry has no feature level, but these events imply level 18. */
+    private static final Set<String> MEMBER_RIGHTS_EVENTS =
+            Set.of("raise_level", "create_invitation", "sign_up", "approval_required");
+
     private MerkleFrontier frontier = MerkleFrontier.EMPTY;
     private Findings findings = new Findings();
     private MemberReplay members = new MemberReplay();
@@ -34,6 +39,9 @@ public final class RecordVerifier {
 
     /** Whether all entries so far could describe the state from which the record started. */
     private boolean inInitialState = true;
+
+    /** Whether the pool is known to have reached feature level 18. */
+    private boolean hasMemberRights;
 
     /** An entry's leaf hash, and the entry unless it is malformed. */
     private record Parsed(byte[] hash, @Nullable LogEntry entry) {}
@@ -138,8 +146,7 @@ public final class RecordVerifier {
         }
     }
 
-    private void replay(LogEntry entry, String hash, IntFunction<LogEntry> earlier) {
-        actions.onEntry(entry, findings);
+    private void checkPosition(LogEntry entry) {
         String type = entry.type();
         require(
                 type.equals("start") == (entry.index() == 0),
@@ -151,9 +158,17 @@ public final class RecordVerifier {
         } else {
             inInitialState &= List.of("start", "coordinator_key", "result").contains(type);
         }
+        hasMemberRights |= MEMBER_RIGHTS_EVENTS.contains(entry.event());
+    }
+
+    private void replay(LogEntry entry, String hash, IntFunction<LogEntry> earlier) {
+        actions.onEntry(entry, findings);
+        checkPosition(entry);
+        String type = entry.type();
         switch (type) {
             case "start" -> {
-                entry.texts("members").forEach(name -> members.setVoting(name, true));
+                entry.texts("members")
+                        .forEach(name -> members.setVoting(name, true, entry.number("at")));
                 actions.start(entry);
             }
             case "coordinator_key" ->
@@ -161,7 +176,7 @@ public final class RecordVerifier {
                             entry.text("key_id"),
                             Base64.getUrlDecoder().decode(entry.text("public_key")));
             case "member_joined", "member_left" -> {
-                members.setVoting(entry.target(), type.equals("member_joined"));
+                members.setVoting(entry.target(), type.equals("member_joined"), entry.number("at"));
                 actions.apply(entry, findings);
             }
             case "device_added" -> members.addDevice(entry);
@@ -171,7 +186,12 @@ public final class RecordVerifier {
                 members.cancelReplacement(entry);
                 actions.apply(entry, findings);
             }
-            case "replacement_completed" -> members.completeReplacement(entry);
+            case "approval_required" -> members.requireApproval(entry);
+            case "replacement_approved" -> {
+                actions.apply(entry, findings);
+                members.approveReplacement(entry, actions.adoptedProposalEntry(entry));
+            }
+            case "replacement_completed" -> members.completeReplacement(entry, hasMemberRights);
             // Its statement holds the key's hash, and is not published.
             case "api_key_recovered" -> {}
             case "proposal" -> votes.open(entry, hash, members, actions.policy());
@@ -180,7 +200,12 @@ public final class RecordVerifier {
                     votes.close(entry, findings)
                             .ifPresent(
                                     adopted -> actions.onAdopted(adopted, entry, members, earlier));
-            case "action" -> actions.apply(entry, findings);
+            case "action" -> {
+                actions.apply(entry, findings);
+                if (hasMemberRights) {
+                    actions.expectMembersToInvite(entry);
+                }
+            }
             case "posting" -> ledger.post(entry, findings);
             default -> findings.increment(Count.UNKNOWN_ENTRIES);
         }

@@ -3,6 +3,7 @@ package coop.sahkar.deploy.record;
 import static coop.sahkar.deploy.record.LogEntry.require;
 
 import coop.sahkar.deploy.record.Findings.Count;
+import coop.sahkar.governance.vote.KeyApproval;
 import coop.sahkar.governance.vote.Member;
 import coop.sahkar.governance.vote.Proposal;
 import coop.sahkar.governance.vote.ProposalRegistry;
@@ -43,11 +44,19 @@ final class VoteReplay {
         if (proposal.flag("secret")) {
             return;
         }
-        require(electorate.contains(proposal.text("author")), "its author has no vote");
+        boolean keyApproval = proposal.text("kind").equals("approve_key");
+        if (keyApproval) {
+            proposal.texts("excluded").forEach(electorate::remove);
+        }
+        require(members.get(proposal.text("author")).voting(), "its author has no vote");
         require(
                 proposal.count("members") == electorate.size(),
                 "the electorate has %s members, not %s"
                         .formatted(electorate.size(), proposal.count("members")));
+        if (keyApproval) {
+            checkKeyApproval(proposal, electorate, members, policy.membersDecide());
+            return;
+        }
         for (String rule : List.of("quorum_percent", "quorum_scale", "approval_percent")) {
             require(
                     Long.toString(proposal.number(rule)).equals(policy.get("votes." + rule)),
@@ -56,6 +65,34 @@ final class VoteReplay {
         require(
                 Integer.toString(openMinutes(proposal)).equals(policy.get("votes.open_minutes")),
                 "its deadline differs from the policy");
+    }
+
+    private static void checkKeyApproval(
+            LogEntry proposal,
+            SortedSet<String> electorate,
+            MemberReplay members,
+            boolean membersDecide) {
+        String member = KeyApproval.member(proposal.text("subject"));
+        require(!electorate.contains(member), member + " may not vote on their own key");
+        for (String voter : proposal.texts("excluded")) {
+            require(
+                    members.mayExclude(voter, member, membersDecide),
+                    "it excludes " + voter + " without cause");
+        }
+        List<VotingRules> allowed =
+                membersDecide
+                        ? List.of(KeyApproval.MAJORITY)
+                        : List.of(KeyApproval.NO_OBJECTION, KeyApproval.UNANIMITY);
+        require(allowed.contains(rules(proposal)), "its rules are not those of a key approval");
+    }
+
+    private static VotingRules rules(LogEntry proposal) {
+        return new VotingRules(
+                false,
+                openMinutes(proposal),
+                proposal.count("quorum_percent"),
+                proposal.count("approval_percent"),
+                proposal.count("quorum_scale"));
     }
 
     void cast(LogEntry ballot, MemberReplay members, Findings findings) {
@@ -118,20 +155,13 @@ final class VoteReplay {
 
     private static Proposal.Result recount(OpenVote vote, long atMillis) {
         LogEntry entry = vote.proposal();
-        VotingRules rules =
-                new VotingRules(
-                        false,
-                        openMinutes(entry),
-                        entry.count("quorum_percent"),
-                        entry.count("approval_percent"),
-                        entry.count("quorum_scale"));
         return new Proposal(
                         "",
                         "",
                         "",
                         List.of(),
                         entry.number("at"),
-                        rules,
+                        rules(entry),
                         vote.ballots(),
                         Optional.empty())
                 .tally(vote.electorate(), atMillis)
