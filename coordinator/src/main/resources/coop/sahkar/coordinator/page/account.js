@@ -8,6 +8,7 @@ import { AccountStatus } from "./governance.js";
 import { bidiIsolate, formatBytes, formatCredits, formatNumber, formatTime, t } from "./i18n.js";
 import { Invitations } from "./invitations.js";
 import { LendMachine } from "./join.js";
+import { describeCreator } from "./keys.js";
 import { h, useState } from "./lib.js";
 import { hasMemberRole } from "./membership.js";
 import { ConfirmButton, useAction, useFetch } from "./requests.js";
@@ -15,7 +16,7 @@ import { renderMachineName } from "./ring.js";
 import { describeServedBy, ServedByInput, servedByField } from "./served-by.js";
 import { Snippets } from "./snippets.js";
 
-/** @typedef {{ id: string, label: string, created_at: number, current: boolean, served_by: string[] }} OwnKey */
+/** @typedef {{ id: string, label: string, created_at: number, created_by: string, current: boolean, served_by: string[] }} OwnKey */
 /** @typedef {{ id: string, name: string, memory_bytes: number, joined_at: number, connected: boolean, unclaimed_micros: number }} OwnMachine */
 
 const POLL_MILLIS = 5_000;
@@ -117,7 +118,7 @@ function OwnKeys() {
         key.current && [" ", h("span", { class: "good" }, t("thisBrowser"))],
         h("small", {}, describeServedBy(key.served_by)),
       ],
-      formatTime(key.created_at),
+      [formatTime(key.created_at), h("small", {}, describeCreator(key.created_by))],
       // Revoking the only key would lock the user out for good.
       keys.length === 1
         ? h("small", {}, t("onlyKey"))

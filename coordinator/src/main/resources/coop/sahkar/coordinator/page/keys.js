@@ -14,12 +14,18 @@ import { describeServedBy, ServedByInput, servedByField } from "./served-by.js";
  * @property {"member" | "guest" | "service" | "operator"} role
  * @property {string} tier
  * @property {string} label
+ * @property {string} created_by
  * @property {string[]} served_by
  * @property {number} created_at
  * @property {number | null} revoked_at
  */
 
 const ROLES = /** @type {const} */ (["member", "service", "operator"]);
+
+/** @param {string} name empty if the pool does not know who created the key */
+export function describeCreator(name) {
+  return name ? t("keyCreatedBy", { who: bidiIsolate(name) }) : t("keyCreatorUnknown");
+}
 
 /** @param {{ onCreated: () => void }} props */
 function NewKeyForm({ onCreated }) {
@@ -88,7 +94,7 @@ export function Keys({ membersDecide }) {
         h("small", {}, describeServedBy(apiKey.served_by)),
       ],
       t(`role_${apiKey.role}`),
-      formatTime(apiKey.created_at),
+      [formatTime(apiKey.created_at), h("small", {}, describeCreator(apiKey.created_by))],
       apiKey.revoked_at === null
         ? h(ConfirmButton, {
             label: t("revoke"),

@@ -15,7 +15,10 @@ const PAGE_SIZE = 50;
 /** @param {ListedMember} member */
 function renderMember({ name, devices, replacement }) {
   const note = replacement
-    ? t("memberReplacing", { when: formatTime(replacement.effective_at) })
+    ? t(replacement.needs_approval ? "memberAwaitsApproval" : "memberReplacing", {
+        device: replacement.device,
+        when: formatTime(replacement.effective_at),
+      })
     : devices.length === 0 && t("memberUnsigned");
   return h("li", { key: name }, name, note && h("small", {}, ` (${note})`));
 }

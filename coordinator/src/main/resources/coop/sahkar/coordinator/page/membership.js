@@ -85,17 +85,16 @@ export function ReplacementWarning({ membership }) {
   if (!member.replacement) {
     return null;
   }
-  const { device, effective_at } = member.replacement;
+  const { device, effective_at, needs_approval } = member.replacement;
   const values = { device, when: formatTime(effective_at) };
+  const here = device === key?.id;
+  const scheduled = here ? "replacementHere" : "replacementElsewhere";
+  const awaiting = here ? "replacementAwaitsHere" : "replacementAwaitsElsewhere";
   const cancel = () => action.run(() => submitStatement("cancel-replacement").then(reload));
   return h(
     "div",
     { class: "error replacement-warning", role: "alert" },
-    h(
-      "p",
-      {},
-      h("strong", {}, t(device === key?.id ? "replacementHere" : "replacementElsewhere", values)),
-    ),
+    h("p", {}, h("strong", {}, t(needs_approval ? awaiting : scheduled, values))),
     signs
       ? h(
           "button",

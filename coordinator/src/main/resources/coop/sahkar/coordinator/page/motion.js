@@ -17,6 +17,7 @@ const SUBJECT_LABELS = /** @type {const} */ ({
   replace: "subjectModelReference",
   withdraw: "model",
   overturn: "subjectEntry",
+  approve_key: "subjectDevice",
 });
 
 /** @typedef {keyof typeof SUBJECT_LABELS} Kind */
@@ -27,6 +28,7 @@ const ELIGIBLE = {
   expel: (member) => member.votes,
   appoint: (member) => member.votes && !member.operator,
   recall: (member) => member.operator,
+  approve_key: (member) => member.replacement?.needs_approval === true,
 };
 
 const MAX_SUBJECT_CHARS = 1024;
@@ -37,10 +39,12 @@ export function MotionForm({ members, propose }) {
   const action = useAction();
   /** @type {{ id: string }[]} */
   const models = useFetch(kind === "withdraw" ? "v1/models" : "").value?.data ?? [];
+  const subjectOf = (/** @type {ListedMember} */ { name, replacement }) =>
+    kind === "approve_key" ? `${name}:${replacement?.device}` : name;
   const suggestions =
     kind === "withdraw"
       ? models.map((model) => model.id)
-      : members.filter((member) => ELIGIBLE[kind]?.(member)).map((member) => member.name);
+      : members.filter((member) => ELIGIBLE[kind]?.(member)).map(subjectOf);
   const subjectInput = useRef(/** @type {HTMLInputElement | null} */ (null));
   const submit = (/** @type {any} */ event) => {
     event.preventDefault();

@@ -200,6 +200,8 @@ export function Proposal({ listed, signedIn, membership, onVoted }) {
       signedIn &&
       proposal.kind === "overturn" &&
       h(ContestedEntry, { index: Number(proposal.subject) }),
+    open && proposal.kind === "approve_key" && h("p", {}, t("approveKeyHint")),
+    open && ["recall", "expel"].includes(proposal.kind) && h("p", {}, t("recallHint")),
     proposal.overridden_at !== null &&
       h("p", {}, t("overriddenAt", { index: String(proposal.overridden_at) })),
     h(TallyBar, { proposal }),
@@ -215,7 +217,11 @@ export function Proposal({ listed, signedIn, membership, onVoted }) {
       membership?.member.votes &&
       membership.member.own_key &&
       !proposal.may_vote &&
-      h("p", { class: "muted" }, t("joinedAfterProposal")),
+      h(
+        "p",
+        { class: "muted" },
+        t(proposal.kind === "approve_key" ? "approveKeyExcluded" : "joinedAfterProposal"),
+      ),
     proposal.log_index !== null &&
       h("p", { class: "muted" }, t("inLog", { index: formatNumber(proposal.log_index) })),
   );

@@ -27,6 +27,10 @@ function formatAmounts(amounts) {
 
 /** What a proposal asks for, other than settings. @param {string} kind @param {string} [subject] */
 export function describeMotion(kind, subject = "") {
+  if (kind === "approve_key") {
+    const [member, device] = subject.split(":").map(bidiIsolate);
+    return t("motion_approve_key", { member, device });
+  }
   const values = {
     subject: bidiIsolate(
       kind === "admit"
@@ -60,6 +64,8 @@ function summarize(entry) {
         earned: formatAmounts(entry.earned),
         spent: formatAmounts(entry.spent),
       });
+    case "approval_required":
+      return t("entry_approval_required", { ...values, issuers: formatList(entry.issuers) });
     case "proposal":
       return t("entry_proposal", { ...values, motion: describeMotion(entry.kind, entry.subject) });
     case "ballot":

@@ -19,7 +19,7 @@ import { LocalError } from "./requests.js";
  * @property {string} name
  * @property {boolean} votes
  * @property {string[]} devices
- * @property {{ device: string, effective_at: number } | null} replacement
+ * @property {{ device: string, effective_at: number, needs_approval?: boolean } | null} replacement
  * @property {string} pool_id
  * @property {number} sequence the sequence number of the member's last statement
  * @property {boolean} own_key false if another account issued this browser's API key

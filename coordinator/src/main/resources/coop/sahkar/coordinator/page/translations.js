@@ -540,6 +540,8 @@ export const TEXTS = {
   apiKeys: ["API keys", "API कुंजियाँ"],
   created: ["Created", "कब बनी"],
   thisBrowser: ["this browser", "यह ब्राउज़र"],
+  keyCreatedBy: ["created by {who}", "{who} ने बनाई"],
+  keyCreatorUnknown: ["creator unknown", "बनाने वाला अज्ञात"],
   onlyKey: [
     "To revoke your only key, create another first.",
     "अपनी इकलौती कुंजी रद्द करने से पहले दूसरी बनाएँ।",
@@ -612,6 +614,14 @@ export const TEXTS = {
   replacementElsewhere: [
     "Device {device} will replace all your signing keys ({when}). If you did not request this, cancel it now, or that device will vote in your name.",
     "डिवाइस {device} आपकी सारी हस्ताक्षर कुंजियों की जगह ले लेगा ({when})। यह अनुरोध आपका नहीं है तो इसे अभी रद्द करें, वरना वह डिवाइस आपके नाम से मत देगा।",
+  ],
+  replacementAwaitsHere: [
+    "Another account issued your API key, so the members must approve this browser’s key. Give a member its device id, {device}, and ask them to propose that. It takes effect no earlier than {when}.",
+    "आपकी API कुंजी किसी और खाते ने जारी की है, इसलिए इस ब्राउज़र की कुंजी को सदस्यों की मंज़ूरी चाहिए। किसी सदस्य को इसकी डिवाइस आईडी {device} दें और प्रस्ताव रखने को कहें। यह {when} से पहले लागू नहीं होगी।",
+  ],
+  replacementAwaitsElsewhere: [
+    "Device {device} will replace all your signing keys if the members approve it, no earlier than {when}. If you did not request this, cancel it now.",
+    "सदस्यों की मंज़ूरी मिलने पर डिवाइस {device} आपकी सारी हस्ताक्षर कुंजियों की जगह ले लेगा, पर {when} से पहले नहीं। यह अनुरोध आपका नहीं है तो इसे अभी रद्द करें।",
   ],
   replacementCancel: ["Cancel the replacement", "कुंजी बदलना रद्द करें"],
   replacementHowToCancel: [
@@ -701,6 +711,18 @@ export const TEXTS = {
     "मान्य होने के लिए ज़रूरी मत: {needed}। मतदान {when} तक, या जब बाकी मतों से नतीजा न बदल सके।",
   ],
   yourVote: ["Your vote; you can change it until the end.", "आपका मत; अंत तक बदल सकते हैं।"],
+  approveKeyHint: [
+    "Vote yes only if this member has told you the device id in person or by phone. That device will vote in their name.",
+    "हाँ में मत तभी दें जब इस सदस्य ने खुद मिलकर या फ़ोन पर आपको डिवाइस आईडी बताई हो। वह डिवाइस उनके नाम से मत देगा।",
+  ],
+  approveKeyExcluded: [
+    "You have no vote on this: the member, the API key’s issuer and recent members are excluded.",
+    "इस पर आपका मत नहीं है: संबंधित सदस्य, API कुंजी जारी करने वाला और नए सदस्य इसमें शामिल नहीं हैं।",
+  ],
+  recallHint: [
+    "The API keys that this account issued for others will be revoked. If this removes the last operator, every member may then invite.",
+    "इस खाते ने दूसरों के लिए जो API कुंजियाँ जारी की हैं, वे रद्द हो जाएँगी। इससे आखिरी संचालक हटता है तो हर सदस्य आमंत्रण दे सकेगा।",
+  ],
   joinedAfterProposal: [
     "You became a member or replaced your signing keys after this was proposed, so you have no vote on it.",
     "आप इस प्रस्ताव के बाद सदस्य बने या आपकी हस्ताक्षर कुंजियाँ बाद में बदलीं, इसलिए इस पर आपका मत नहीं है।",
@@ -752,11 +774,16 @@ export const TEXTS = {
   ],
   subjectAccounts: ["Accounts, separated by commas", "खाते, अल्पविराम से अलग"],
   subjectModelReference: ["The model’s hub name or URL", "हब पर मॉडल का नाम या URL"],
+  subjectDevice: [
+    "Member and device id, as NAME:DEVICE",
+    "सदस्य और डिवाइस आईडी, NAME:DEVICE के रूप में",
+  ],
   subjectEntry: ["Entry number in the record", "अभिलेख में प्रविष्टि की संख्या"],
   kind_admit: ["Admit members", "सदस्य बनाएँ"],
   kind_expel: ["Expel a member", "सदस्य को निकालें"],
   kind_appoint: ["Appoint an operator", "संचालक नियुक्त करें"],
   kind_recall: ["Recall an operator", "संचालक को पद से हटाएँ"],
+  kind_approve_key: ["Approve a member’s new signing key", "सदस्य की नई हस्ताक्षर कुंजी मंज़ूर करें"],
   kind_publish: ["Publish a model", "मॉडल प्रकाशित करें"],
   kind_replace: ["Replace a model’s weights", "मॉडल के वेट बदलें"],
   kind_withdraw: ["Withdraw a model", "मॉडल हटाएँ"],
@@ -769,6 +796,10 @@ export const TEXTS = {
   ],
   motion_appoint: ["Appoint {subject} as an operator", "{subject} को संचालक बनाया जाए"],
   motion_recall: ["Recall {subject} as an operator", "{subject} को संचालक पद से हटाया जाए"],
+  motion_approve_key: [
+    "Approve device {device} as the new signing key of {member}",
+    "डिवाइस {device} को {member} की नई हस्ताक्षर कुंजी के रूप में मंज़ूर किया जाए",
+  ],
   motion_publish: ["Publish the model {subject}", "मॉडल {subject} प्रकाशित किया जाए"],
   motion_replace: ["Move the model’s name to {subject}", "मॉडल का नाम {subject} को दिया जाए"],
   motion_withdraw: ["Withdraw the model {subject}", "मॉडल {subject} हटाया जाए"],
@@ -782,6 +813,10 @@ export const TEXTS = {
   members_operators: ["Operators: {count}", "संचालक: {count}"],
   members_candidates: ["Candidates for admission: {count}", "सदस्यता के उम्मीदवार: {count}"],
   memberUnsigned: ["no signing key", "हस्ताक्षर कुंजी नहीं"],
+  memberAwaitsApproval: [
+    "device {device} awaits the members’ approval",
+    "डिवाइस {device} को सदस्यों की मंज़ूरी का इंतज़ार है",
+  ],
   memberReplacing: ["key replacement due {when}", "कुंजी बदलने का समय: {when}"],
 
   record: ["The public record", "सार्वजनिक अभिलेख"],
@@ -858,6 +893,14 @@ export const TEXTS = {
   entry_replacement_requested: [
     "Device {device} asked to replace the signing keys of {member}, effective {when}.",
     "डिवाइस {device} ने {member} की हस्ताक्षर कुंजियाँ बदलने का अनुरोध किया, जो {when} से लागू होगा।",
+  ],
+  entry_approval_required: [
+    "Device {device} of {member} needs the members’ approval, because the API key came from {issuers}.",
+    "{member} के डिवाइस {device} को सदस्यों की मंज़ूरी चाहिए, क्योंकि API कुंजी {issuers} से मिली थी।",
+  ],
+  entry_replacement_approved: [
+    "The members approved device {device} as the new signing key of {member}.",
+    "सदस्यों ने डिवाइस {device} को {member} की नई हस्ताक्षर कुंजी के रूप में मंज़ूर किया।",
   ],
   entry_replacement_cancelled: [
     "The replacement of the signing keys of {member} was cancelled.",

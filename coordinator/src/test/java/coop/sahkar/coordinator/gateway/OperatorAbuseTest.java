@@ -631,6 +631,16 @@ class OperatorAbuseTest {
     }
 
     @Test
+    void overturningAnAppointmentRevokesIssuedKeysAndAVoteRestoresOne() {
+        String issued = issueKey("asha", "");
+
+        adopt("overturn", lastEntryWith("\"action\":\"appoint\""));
+        assertThat(role(issued)).isEqualTo(REVOKED);
+        adopt("overturn", lastEntryWith("\"action\":\"revoke_key\""));
+        assertThat(role(issued)).isEqualTo("member");
+    }
+
+    @Test
     void anOperatorCanHandOverToASuccessorWithoutAVote() {
         String successor = issueKey("asha", "operator");
 
@@ -787,6 +797,13 @@ class OperatorAbuseTest {
             ok(signs(name, name) ? vote(name, id, true) : unsignedVote(key(name), id, true));
         }
         return close(id);
+    }
+
+    private String lastEntryWith(String text) {
+        List<String> entries = entries();
+        return Integer.toString(
+                entries.lastIndexOf(
+                        entries.stream().filter(entry -> entry.contains(text)).toList().getLast()));
     }
 
     private boolean signs(String device, String member) {

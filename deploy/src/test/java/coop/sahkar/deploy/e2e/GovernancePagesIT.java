@@ -242,6 +242,35 @@ class GovernancePagesIT extends InBrowser {
     }
 
     @Test
+    void aMemberApprovesAReplacementWithAnIssuedKey(@TempDir Path folder) throws Exception {
+        try (InProcessPool pool = InProcessPool.start(folder, ManualTime.START);
+                Visitor kiran = join(pool, "kiran");
+                Visitor lata = join(pool, "lata");
+                Visitor phone = visitor(pool, 360, 740, ColorScheme.LIGHT)) {
+            phone.setApiKey(pool.createKey("kiran"));
+            phone.open("/account");
+            phone.page().getByText("created by \u2068operator-of-the-host").waitFor();
+            phone.page().getByText("Replace my signing keys").click();
+            phone.page().getByText("Yes, I am sure").click();
+            phone.page().getByText("the members must approve this browser").waitFor();
+            phone.assertNoProblems();
+            phone.screenshot("approval-needed");
+
+            propose(lata, "approve_key", "kiran", "He called me");
+            card(lata, "He called me").getByText("in person or by phone").waitFor();
+            lata.screenshot("approval");
+            kiran.open("/together");
+            kiran.page().getByText("if the members approve it").waitFor();
+            card(kiran, "He called me").getByText("You have no vote on this").waitFor();
+            vote(lata, "He called me", "Yes");
+            card(lata, "He called me").getByText("adopted").waitFor();
+
+            assertThat(readRecord(lata))
+                    .contains("came from operator-of-the-host", "The members approved device");
+        }
+    }
+
+    @Test
     void anOperatorsReasonsForModelsAndMachinesAreRecorded(@TempDir Path folder) throws Exception {
         try (InProcessPool pool = InProcessPool.start(folder, ManualTime.START);
                 Visitor jai = visitor(pool, 1000, 800, ColorScheme.LIGHT)) {

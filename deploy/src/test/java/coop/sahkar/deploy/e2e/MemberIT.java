@@ -137,6 +137,37 @@ class MemberIT {
     }
 
     @Test
+    void aReplacementWithAnIssuedKeyNeedsAnotherMembersApproval() {
+        String issued = succeed("omar", "keys", "create", "--account", "asha").strip();
+        assertThat(succeed("asha", "keys"))
+                .containsPattern("sign-up +any +asha")
+                .containsPattern("any +omar");
+        succeed("laptop", "join", link, "--key", issued);
+
+        String notice = run("laptop", "member", "replace").err();
+        String subject = notice.replaceFirst("(?s).*--approve-key (asha:\\w{16}).*", "$1");
+        assertThat(succeed("bela", "member", "list")).contains("after approval of " + subject);
+        String id =
+                succeed(
+                                "bela",
+                                "vote",
+                                "propose",
+                                "--reason",
+                                "she called",
+                                "--approve-key",
+                                subject)
+                        .strip();
+        assertThat(succeed("bela", "vote", "show", id)).contains(subject, "by phone");
+        assertThat(fail("omar", "vote", "yes", id)).contains("has no vote on");
+        succeed("bela", "vote", "yes", id);
+
+        await().until(() -> state().assembly().openProposals().isEmpty());
+        assertThat(run("laptop", "member").err()).contains("will be replaced at");
+        assertThat(succeed("bela", "record")).contains("came from omar", "approved device");
+        succeed("bela", "record", "verify");
+    }
+
+    @Test
     void onlyTheHolderOfAMachinesKeyClaimsItsCredits() throws Exception {
         enrol("asha", "w1");
         enrol("gone", "w2");

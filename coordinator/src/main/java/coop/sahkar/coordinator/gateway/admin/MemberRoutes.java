@@ -66,12 +66,7 @@ public final class MemberRoutes {
     /** Describes the caller's vote and devices, with what a client needs to sign a statement. */
     private HttpResponse standing(AdminRequest request) {
         Caller caller = request.caller();
-        PoolState state = accounts.latestState();
-        ObjectNode json = standing(state, caller.account());
-        json.put(
-                "replacement_needs_approval",
-                state.cluster().level() >= FeatureLevel.MEMBER_RIGHTS
-                        && caller.key().filter(key -> !key.allIssuers().isEmpty()).isPresent());
+        ObjectNode json = standing(accounts.latestState(), caller.account());
         return Json.response(200, json.put("own_key", caller.hasOwnKey()));
     }
 

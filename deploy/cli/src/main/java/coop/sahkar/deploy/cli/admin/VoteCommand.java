@@ -204,12 +204,25 @@ public final class VoteCommand extends Subcommand {
     private static String remarks(ProposalMessage proposal) {
         if (proposal.getOutcome().equals("open")) {
             return "  Quorum: %d. %s%n"
-                    .formatted(proposal.getVotesNeeded(), ballotVisibility(proposal));
+                            .formatted(proposal.getVotesNeeded(), ballotVisibility(proposal))
+                    + consequences(proposal);
         }
         return proposal.getOverriddenAt() == 0
                 ? ""
                 : "  An operator has overridden it; see entry %d in 'sahkar record'.%n"
                         .formatted(proposal.getOverriddenAt());
+    }
+
+    private static String consequences(ProposalMessage proposal) {
+        return switch (proposal.getKind()) {
+            case "approve_key" ->
+                    "  Vote yes only if this member has told you the device id in person or by phone.%n"
+                            .formatted();
+            case "recall", "expel" ->
+                    "  The API keys that this account issued for others will be revoked. If this removes the last operator, every member may then invite.%n"
+                            .formatted();
+            default -> "";
+        };
     }
 
     private static boolean hasSecretBallots(ProposalMessage proposal) {

@@ -182,7 +182,10 @@ public final class MemberCommand extends Subcommand {
                     standing.votes() ? "yes" : "no",
                     json.path("operator").asBoolean(false) ? "yes" : "no",
                     standing.devices().size(),
-                    standing.replacementTime().orElse("-"));
+                    standing.approvalSubject()
+                            .map(subject -> "after approval of " + subject)
+                            .or(standing::replacementTime)
+                            .orElse("-"));
         }
         output.print(
                 out(),

@@ -38,15 +38,20 @@ public final class MemberNotices {
                                                 ? "1 proposal awaits"
                                                 : open + " proposals await"));
             }
-            Standing.fetch(pool)
-                    .replacementTime()
-                    .ifPresent(time ->
-                            notices.add(
-                                    "Your signing keys will be replaced at %s. If you did not ask for that, run 'sahkar member cancel-replacement'."
-                                            .formatted(time)));
+            Standing standing = Standing.fetch(pool);
+            standing.replacementTime().ifPresent(time -> notices.add(replacement(standing, time)));
         } catch (CommandFailure _) {
             // An older pool or a key without an account must not fail the user's command.
         }
         return notices;
+    }
+
+    private static String replacement(Standing standing, String time) {
+        return standing.approvalSubject()
+                        .map(subject ->
+                                "Your signing keys will be replaced if the members approve, no earlier than %s, because another account issued the request's API key. Ask a member to run 'sahkar vote propose --reason TEXT --approve-key %s'."
+                                        .formatted(time, subject))
+                        .orElse("Your signing keys will be replaced at %s.".formatted(time))
+                + " If you did not request the replacement, run 'sahkar member cancel-replacement'.";
     }
 }

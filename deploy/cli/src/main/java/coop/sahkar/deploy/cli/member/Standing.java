@@ -2,6 +2,7 @@ package coop.sahkar.deploy.cli.member;
 
 import coop.sahkar.deploy.cli.connect.PoolHttp;
 import coop.sahkar.deploy.terminal.HumanFormat;
+import coop.sahkar.governance.vote.KeyApproval;
 import coop.sahkar.governance.vote.Statement;
 import java.util.List;
 import java.util.Optional;
@@ -37,6 +38,14 @@ record Standing(JsonNode json) {
                 ? Optional.of(
                         HumanFormat.timestamp(
                                 json.at("/replacement/effective_at").asLong(0) * 1_000))
+                : Optional.empty();
+    }
+
+    /** The subject of the proposal that a pending replacement still needs. */
+    Optional<String> approvalSubject() {
+        return json.at("/replacement/needs_approval").asBoolean(false)
+                ? Optional.of(
+                        KeyApproval.subject(name(), json.at("/replacement/device").asString("")))
                 : Optional.empty();
     }
 
