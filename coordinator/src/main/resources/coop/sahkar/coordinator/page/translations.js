@@ -774,10 +774,7 @@ export const TEXTS = {
   ],
   subjectAccounts: ["Accounts, separated by commas", "खाते, अल्पविराम से अलग"],
   subjectModelReference: ["The model’s hub name or URL", "हब पर मॉडल का नाम या URL"],
-  subjectDevice: [
-    "Member and device id, as NAME:DEVICE",
-    "सदस्य और डिवाइस आईडी, NAME:DEVICE के रूप में",
-  ],
+  subjectDevice: ["Member, or member:device id", "सदस्य, या सदस्य:डिवाइस आईडी"],
   subjectEntry: ["Entry number in the record", "अभिलेख में प्रविष्टि की संख्या"],
   kind_admit: ["Admit members", "सदस्य बनाएँ"],
   kind_expel: ["Expel a member", "सदस्य को निकालें"],

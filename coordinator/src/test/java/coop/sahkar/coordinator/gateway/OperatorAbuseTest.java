@@ -9,7 +9,6 @@ import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.state.CoordinatorRecord;
 import coop.sahkar.coordinator.state.Encoded;
 import coop.sahkar.coordinator.state.FeatureLevel;
-import coop.sahkar.coordinator.state.JoinTokenRecord;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.NodeRecord;
@@ -652,30 +651,14 @@ class OperatorAbuseTest {
     }
 
     @Test
-    void aRecallRevokesPublishersAndRefusesAKeyThatWasRequestedBeforeIt() {
+    void aKeyThatWasRequestedBeforeARecallIsRefusedAfterIt() {
         String omar = state().accounts().findByName(OPERATOR).orElseThrow().id();
         String asha = state().accounts().findByName("asha").orElseThrow().id();
         String hash = "ab".repeat(32);
         long now = fixture.time.unixMillis();
-        fixture.pool.log.propose(
-                new Command.IssueToken(
-                        new JoinTokenRecord(hash, Role.CLIENT, 2, now + 1_000, omar), now));
-        assertThat(
-                        fixture.pool.log.propose(
-                                new Command.EnrolNode(
-                                        new NodeRecord(
-                                                Role.CLIENT,
-                                                "c",
-                                                7,
-                                                new Encoded(new byte[] {1}),
-                                                now),
-                                        hash)))
-                .isEmpty();
 
         adopt("recall", OPERATOR);
 
-        assertThat(state().members().tokens()).isEmpty();
-        assertThat(state().members().revoked()).containsOnlyKeys(7L);
         ApiKey late =
                 new ApiKey("late", hash, asha, "", now, 0, Optional.empty(), omar)
                         .withIssuers(List.of(omar));
@@ -704,6 +687,22 @@ class OperatorAbuseTest {
 
         assertThat(state().accounts().operators()).isEmpty();
         signUp("farah", invite(key("asha"), "member"));
+    }
+
+    @Test
+    void anOperatorCannotTakeAMembersOrTheHostsName() {
+        assertThat(refusal(post("/v1/keys", key(OPERATOR), Map.of("account", Actor.HOST))))
+                .contains("choose another name");
+        ok(revokeKeyOf("asha", key(OPERATOR), ""));
+        assertThat(
+                        post(
+                                        "/v1/signup",
+                                        "none",
+                                        Map.of("name", "asha", "secret", invite("member")))
+                                .body())
+                .contains("taken");
+        assertThat(refusal(register(issueKey("asha", ""), "thief", false)))
+                .contains("has a signing key");
     }
 
     @Test

@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.state.rules;
 
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal.Reason;
+import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.state.command.Command.ChangeAccount;
 import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Account;
@@ -68,6 +69,14 @@ final class AccountRules {
         Optional<Account> existing = registry.findByName(change.name());
         if (existing.isEmpty() && registry.accounts().containsKey(change.id())) {
             return RuleResult.refuse(state, Reason.INVALID, "another account has this id already");
+        }
+        if (existing.isEmpty()
+                && change.name().equals(Actor.HOST)
+                && KeyApprovalRules.isEnabled(state)) {
+            return RuleResult.refuse(
+                    state,
+                    Reason.INVALID,
+                    "the record and the key lists use this name for a coordinator's own key; choose another name");
         }
         return putAccount(state, change.applyTo(existing));
     }

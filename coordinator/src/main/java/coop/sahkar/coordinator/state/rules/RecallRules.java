@@ -1,11 +1,7 @@
 package coop.sahkar.coordinator.state.rules;
 
-import coop.sahkar.coordinator.state.JoinTokenRecord;
-import coop.sahkar.coordinator.state.Membership;
-import coop.sahkar.coordinator.state.NodeRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.Actor;
-import coop.sahkar.coordinator.state.command.Command.RevokeNode;
 import coop.sahkar.coordinator.state.command.Command.Setting;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;
@@ -15,7 +11,6 @@ import coop.sahkar.governance.Role;
 import coop.sahkar.governance.vote.Member;
 import coop.sahkar.governance.vote.Motion;
 import coop.sahkar.governance.vote.Proposal;
-import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
@@ -28,13 +23,10 @@ import java.util.TreeSet;
 import java.util.function.Predicate;
 
 /**
- * Revokes what a former operator could still use: keys issued for others, key replacements,
- * invitations and publishers' certificates; a pure part of {@link Transition}.
+ * Revokes what a former operator could still use: keys issued for others, key replacements and
+ * invitations; a pure part of {@link Transition}.
  */
 final class RecallRules {
-    /** The lifetime of a node's certificate, after which it need not be listed as revoked. */
-    private static final Duration CERTIFICATE_LIFETIME = Duration.ofDays(30);
-
     private RecallRules() {}
 
     /**
@@ -71,8 +63,7 @@ final class RecallRules {
                                     && (!key.isOwn()
                                             || canRecover(
                                                     after.governance().member(key.accountId())));
-            Actor actor = onBehalfOfPool(state, id, atMillis);
-            state = revokePublishers(revoke(state, id, revocable, actor), id, actor);
+            state = revoke(state, id, revocable, atMillis);
         }
         return state;
     }
@@ -99,12 +90,6 @@ final class RecallRules {
                         .state();
     }
 
-    /** The revocations name no proposal, so a later vote can overturn each of them. */
-    private static Actor onBehalfOfPool(PoolState state, String accountId, long atMillis) {
-        return new Actor(
-                "", state.accounts().nameOf(accountId) + " is not an operator", "", atMillis);
-    }
-
     /**
      * Completes a command that revoked an account's last operator key. Operator keys and accounts'
      * first keys stay valid, so that an operator can hand over to a successor.
@@ -120,7 +105,7 @@ final class RecallRules {
                             state,
                             id,
                             key -> key.issuedBy().equals(id) && !isOperatorKey(after, key),
-                            onBehalfOfPool(state, id, atMillis));
+                            atMillis);
         }
         return state;
     }
@@ -138,7 +123,10 @@ final class RecallRules {
 
     /** Revokes the chosen keys, and a former operator's replacements and invitations. */
     private static PoolState revoke(
-            PoolState before, String id, Predicate<ApiKey> chosen, Actor actor) {
+            PoolState before, String id, Predicate<ApiKey> chosen, long atMillis) {
+        // The entries name no proposal, so a later vote can overturn each revocation.
+        Actor actor =
+                new Actor("", before.accounts().nameOf(id) + " is not an operator", "", atMillis);
         List<ApiKey> revoked =
                 before.accounts().keys().values().stream()
                         .filter(chosen.and(ApiKey::isActive))
@@ -172,29 +160,6 @@ final class RecallRules {
             }
         }
         return StateChange.withAccounts(state, registry);
-    }
-
-    /** Only operators can enrol a client node, which may publish models. */
-    private static PoolState revokePublishers(PoolState before, String id, Actor actor) {
-        var client = coop.sahkar.proto.tls.Role.CLIENT;
-        Membership members = before.members();
-        SortedMap<String, JoinTokenRecord> tokens = new TreeMap<>(members.tokens());
-        tokens.values().removeIf(token -> token.owner().equals(id) && token.role() == client);
-        PoolState state =
-                StateChange.withMembers(
-                        before,
-                        new Membership(
-                                tokens, members.nodes(), members.revoked(), members.excluded()));
-        long now = actor.atMillis();
-        for (NodeRecord node : members.ownedBy(id)) {
-            if (node.role() == client) {
-                RevokeNode revoke =
-                        new RevokeNode(
-                                client, node.id(), now, now + CERTIFICATE_LIFETIME.toMillis());
-                state = MotionRules.run(state, revoke, actor).state();
-            }
-        }
-        return state;
     }
 
     private static boolean isOperatorKey(PoolState state, ApiKey key) {
