@@ -175,7 +175,7 @@ final class DeviceRules {
                         key.isActive() && key.isOwn() && key.roleFor(account) == Role.OPERATOR)
                 .map(key ->
                         key.issuers().stream()
-                                .filter(state.accounts().accounts()::containsKey)
+                                .filter(id -> state.accounts().accounts().containsKey(id))
                                 .toList())
                 .min(Comparator.comparingInt(List::size))
                 .orElseThrow();

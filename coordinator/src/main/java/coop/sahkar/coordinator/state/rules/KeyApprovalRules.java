@@ -128,8 +128,8 @@ final class KeyApprovalRules {
         voters.remove(account.id());
         // An operator who can issue operator keys could make any member an issuer, to exclude them.
         if (state.membersGovern()
-                || pending.issuers().stream().filter(voters::contains).count() == 1) {
-            pending.issuers().forEach(voters::remove);
+                || pending.issuers().stream().filter(id -> voters.contains(id)).count() == 1) {
+            voters.removeIf(id -> pending.issuers().contains(id));
         }
         if (state.membersGovern()) {
             return new Electorate(voters, KeyApproval.MAJORITY);
@@ -151,7 +151,8 @@ final class KeyApprovalRules {
      * an issuer that has no account.
      */
     private static Set<String> dependents(AccountRegistry registry, List<String> issuers) {
-        List<String> accounts = issuers.stream().filter(registry.accounts()::containsKey).toList();
+        List<String> accounts =
+                issuers.stream().filter(id -> registry.accounts().containsKey(id)).toList();
         Set<String> dependent = new TreeSet<>(accounts);
         registry.keys().values().stream()
                 .filter(key -> key.isOwn() && !Collections.disjoint(key.issuers(), accounts))
@@ -168,8 +169,8 @@ final class KeyApprovalRules {
         state.accounts().accounts().values().stream()
                 .filter(account -> account.createdAtMillis() <= latestMillis)
                 .map(Account::id)
-                .filter(ids::contains)
-                .forEach(found::add);
+                .filter(id -> ids.contains(id))
+                .forEach(id -> found.add(id));
         return found;
     }
 
