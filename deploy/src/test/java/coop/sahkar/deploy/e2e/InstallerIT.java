@@ -12,12 +12,15 @@ import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.deploy.e2e.Homes.Nat;
 import coop.sahkar.deploy.network.NamespaceNetwork;
 import coop.sahkar.deploy.packaging.DonorJarsIT;
+import coop.sahkar.proto.tls.CertificateAuthority;
+import coop.sahkar.proto.tls.NodeFolder;
 import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.security.SecureRandom;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -112,6 +115,7 @@ class InstallerIT {
             asDonor(0, "drain --data ../mapper");
             mapper.finish(0);
             controlTheWorker();
+            refuseAnotherPoolsUpgrade();
             assertNothingInstalled("reuser", command, "This machine did not join.");
 
             assertThat(asDonor(0, "uninstall --delete-data")).contains("The worker has left");
@@ -161,6 +165,21 @@ class InstallerIT {
         for (Map.Entry<String, String> command : new TreeMap<>(expected).entrySet()) {
             assertThat(asDonor(0, command.getKey())).containsIgnoringCase(command.getValue());
         }
+    }
+
+    /** To a worker that has pinned another CA, this coordinator is an impostor. */
+    private void refuseAnotherPoolsUpgrade() throws Exception {
+        Path pinned = scratch.resolve("donor/.local/share/sahkar/worker/tls/ca.pem");
+        byte[] original = Files.readAllBytes(pinned);
+        NodeFolder.in(pinned.getParent().getParent())
+                .publish(
+                        CertificateAuthority.create(
+                                "forest", System.currentTimeMillis(), new SecureRandom()));
+        assertThat(asDonor(1, "upgrade"))
+                .contains(
+                        "/install.sh is refused: the certificate is not from",
+                        "not signed by your pool");
+        Files.write(pinned, original);
     }
 
     private void controlTheWorker() throws Exception {

@@ -2,19 +2,25 @@ package coop.sahkar.proto.tls;
 
 import coop.sahkar.proto.Internal;
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.security.SecureRandom;
 import java.security.cert.X509Certificate;
+import java.util.Collection;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
+import java.util.stream.Collectors;
 
 /**
  * The directory that stores a node's identity, readable only by its owner. It holds {@code
  * node-key} (the permanent identity key), {@code credentials.pem} (the TLS certificate and its
- * key), {@code ca.pem} (the public CA certificate), {@code coordinators} (their addresses) and, on
- * coordinators that issue certificates, {@code authority.pem} (the CA key).
+ * key), {@code ca.pem} (the public CA certificate), {@code coordinators} (their addresses), {@code
+ * revoked} (the revocations that a worker has seen) and, on coordinators that issue certificates,
+ * {@code authority.pem} (the CA key).
  */
 @Internal
 public final class NodeFolder {
@@ -27,6 +33,7 @@ public final class NodeFolder {
     private static final int REQUIRED_SPACE_BYTES = 64 * 1024;
 
     private static final String AUTHORITY = "authority.pem";
+    private static final String REVOKED = "revoked";
 
     private final Path folder;
 
@@ -138,6 +145,52 @@ public final class NodeFolder {
                     : List.of();
         } catch (IOException e) {
             throw unusable(file, e);
+        }
+    }
+
+    /** Reads {@link #publicCertificate}. */
+    X509Certificate authorityCertificate() throws IdentityException {
+        try {
+            return Pem.certificates(PrivateFiles.read(publicCertificate())).stream()
+                    .findFirst()
+                    .orElseThrow(() -> new GeneralSecurityException("it contains no certificate"));
+        } catch (IOException | GeneralSecurityException e) {
+            throw unusable(publicCertificate(), e);
+        }
+    }
+
+    /** The enrolments that {@link #addRevoked} has saved, oldest first. */
+    Set<Long> revoked() throws IdentityException {
+        Path file = folder.resolve(REVOKED);
+        try {
+            Set<Long> enrolments = new LinkedHashSet<>();
+            if (Files.exists(file)) {
+                Files.readAllLines(file).forEach(line -> enrolments.add(Long.parseLong(line)));
+            }
+            return enrolments;
+        } catch (IOException | NumberFormatException e) {
+            throw unusable(file, e);
+        }
+    }
+
+    /**
+     * Saves revoked enrolments for {@link DownloadSignature}, which runs without a connection to a
+     * coordinator. None is ever removed, so a revoked coordinator cannot clear its own.
+     */
+    public void addRevoked(Collection<Long> enrolments) throws IdentityException {
+        Set<Long> all = revoked();
+        if (all.size() >= Revocations.MAX_REVOKED || !all.addAll(enrolments)) {
+            return;
+        }
+        String text =
+                all.stream()
+                        .limit(Revocations.MAX_REVOKED)
+                        .map(enrolment -> enrolment + "\n")
+                        .collect(Collectors.joining());
+        try {
+            PrivateFiles.write(folder.resolve(REVOKED), text.getBytes(StandardCharsets.US_ASCII));
+        } catch (IOException e) {
+            throw unusable(folder.resolve(REVOKED), e);
         }
     }
 

@@ -13,7 +13,7 @@ import java.util.regex.Pattern;
  *
  * <p>If the pool has no publicly trusted certificate, the command downloads the script without
  * verifying the server, and runs it only if it has the SHA-256 in the command. The script contains
- * the pool's CA certificate and verifies every later download with it.
+ * the pool's CA certificate and verifies the manifest's signature with it.
  *
  * @param baseUrl the pool's URL, without a trailing slash
  * @param authority the pool's CA certificate in PEM format; empty for an unencrypted pool

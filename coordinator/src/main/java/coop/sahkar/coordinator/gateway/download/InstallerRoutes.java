@@ -16,6 +16,7 @@ import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.download.Archives.Archive;
 import coop.sahkar.coordinator.gateway.http.ApiPaths;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
+import coop.sahkar.proto.tls.DownloadSignature;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.Arrays;
@@ -68,8 +69,11 @@ public final class InstallerRoutes {
         }
         InstallerRoutes routes = new InstallerRoutes(pool, options, trusted, source);
         builder.service(ApiPaths.INSTALLER, (_, _) -> routes.describe());
-        builder.service("/install.sh", (_, _) -> text(routes.scripts().sh()));
-        builder.service("/install.ps1", (_, _) -> text(routes.scripts().powershell()));
+        builder.service(
+                "/install.sh", (context, _) -> routes.signed(context, "", routes.scripts().sh()));
+        builder.service(
+                "/install.ps1",
+                (context, _) -> routes.signed(context, "", routes.scripts().powershell()));
         builder.service("/download/manifest", (context, _) -> routes.manifest(context));
         builder.service("/download/{file}", (context, _) -> routes.download(context));
         builder.service(
@@ -104,11 +108,9 @@ public final class InstallerRoutes {
      */
     private HttpResponse manifest(ServiceRequestContext context) {
         context.setRequestTimeout(TimeoutMode.SET_FROM_NOW, TIMEOUT);
+        String names = context.queryParams().get("archives", "sahkar");
         List<CompletableFuture<Optional<Archive>>> requested =
-                Arrays.stream(context.queryParams().get("archives", "sahkar").split(","))
-                        .distinct()
-                        .map(archives::get)
-                        .toList();
+                Arrays.stream(names.split(",")).distinct().map(archives::get).toList();
         return HttpResponse.of(
                 CompletableFuture.allOf(requested.toArray(CompletableFuture<?>[]::new))
                         .thenApply(_ ->
@@ -116,8 +118,34 @@ public final class InstallerRoutes {
                                         .flatMap(archive -> archive.join().stream())
                                         .map(InstallerRoutes::manifestLine)
                                         .collect(Collectors.joining()))
-                        .thenApply(lines -> text("version " + version + "\n" + lines))
+                        .thenApply(lines ->
+                                signed(
+                                        context,
+                                        "?archives=" + names,
+                                        "version " + version + "\n" + lines))
                         .exceptionally(_ -> packingFailed()));
+    }
+
+    /**
+     * Signs the response if the request has a nonce and the pool has a CA. Otherwise the text stays
+     * the same for every request, as the checksum in an install command requires.
+     *
+     * @param query the part of the query that selects the text
+     */
+    private HttpResponse signed(ServiceRequestContext context, String query, String body) {
+        String nonce = context.queryParams().get("nonce");
+        if (nonce == null) {
+            return text(body);
+        }
+        if (!DownloadSignature.isNonce(nonce)) {
+            return OpenAiErrors.httpError(400, "Give 'nonce' as 32 lower-case hex digits.", null);
+        }
+        String target = context.path() + query;
+        return text(
+                pool.transport()
+                        .tls()
+                        .map(tls -> DownloadSignature.sign(body, target, nonce, tls.credentials()))
+                        .orElse(body));
     }
 
     static String manifestLine(Archive archive) {

@@ -75,11 +75,38 @@ function Get-Download($path, $file, $output = '--silent') {
     throw "The download of $baseUrl$path failed (curl error $LASTEXITCODE). Check the connection and run the command again."
 }
 
+# In an upgrade, the installed version verifies that one of the pool's coordinators has signed the file for this very
+# request. Only this machine's own files decide whether that is checked, never the response.
+function Get-SignedDownload($path, $file) {
+    $nonce = [Guid]::NewGuid().ToString('N')
+    $separator = if ($path.Contains('?')) { '&' } else { '?' }
+    Get-Download "$path${separator}nonce=$nonce" $file
+    if ($Action -eq 'install') { return }
+    $installed = Join-Path (Get-Current) 'bin'
+    # Releases before signed downloads lack that option, as their copy of this script shows.
+    if (-not (Get-Content -Raw -LiteralPath (Join-Path $installed 'install.ps1')).Contains('--verify-download')) { return }
+    $pinned = Join-Path $data 'worker'
+    $workerCa = Join-Path $pinned 'tls/ca.pem'
+    if (-not $authority -and -not (Test-Path -LiteralPath $workerCa)) { return } # a pool without TLS has no CA
+    # A copy, because java.exe reads its arguments in the ANSI code page and the home folder's name may not fit.
+    $tls = (New-Item -ItemType Directory -Force (Join-Path $stage 'tls')).FullName
+    if (Test-Path -LiteralPath $workerCa) {
+        $workerCa, (Join-Path $pinned 'tls/revoked') | Where-Object { Test-Path -LiteralPath $_ } |
+            ForEach-Object { Copy-Item -LiteralPath $_ -Destination $tls -Force }
+    } else {
+        [IO.File]::WriteAllText((Join-Path $tls 'ca.pem'), $authority)
+    }
+    & (Join-Path $installed 'sahkar.cmd') upgrade --verify-download $file $path $nonce $stage | Out-Host
+    if ($LASTEXITCODE -ne 0) {
+        throw "The download from $baseUrl is not signed by your pool. Another server may have taken its name, its coordinator may run an older release, or this machine's clock may be wrong. Tell the pool's operator."
+    }
+}
+
 function Get-Manifest {
     $archives = 'sahkar,llama-windows-x64'
     if (Test-Path -LiteralPath "$env:SystemRoot/System32/vulkan-1.dll") { $archives += ',gpu-windows-x64' }
     $file = Join-Path $stage 'manifest'
-    Get-Download "/download/manifest?archives=$archives" $file
+    Get-SignedDownload "/download/manifest?archives=$archives" $file
     $lines = @(Get-Content -LiteralPath $file)
     if (-not ($lines[0] -match '^version ([\w.+-]+)$')) { throw "$baseUrl did not send a list of downloads. Is a proxy in the way?" }
     $state.Version = $Matches[1]
@@ -130,7 +157,7 @@ function Install-Version($manifest) {
         Expand-Download $file $new $name
     }
     if (-not (Test-Java)) { Install-Java }
-    Get-Download '/install.ps1' (Join-Path $new 'bin/install.ps1')
+    Get-SignedDownload '/install.ps1' (Join-Path $new 'bin/install.ps1')
     Set-Content -LiteralPath (Join-Path $new 'archives') $manifest
     Set-Content -LiteralPath (Join-Path $new 'pool') $baseUrl
     & (Join-Path $new 'bin/sahkar.cmd') version | Out-Null
@@ -294,7 +321,7 @@ switch ($Action) {
     'upgrade' {
         # The pool's current script knows how to install the pool's current version.
         $script = Invoke-Staged {
-            Get-Download '/install.ps1' (Join-Path $stage 'install.ps1')
+            Get-SignedDownload '/install.ps1' (Join-Path $stage 'install.ps1')
             Get-Content -Raw -LiteralPath (Join-Path $stage 'install.ps1')
         }
         & ([scriptblock]::Create($script)) -Action apply-upgrade

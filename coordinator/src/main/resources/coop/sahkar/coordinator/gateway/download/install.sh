@@ -8,7 +8,9 @@
 #   ~/.config               the worker's settings, and its service if you ask for one
 #
 # A version is downloaded, verified and tried in a hidden folder, which a failure removes. It becomes current only
-# after the machine has joined. Everything runs from the last line, so a truncated script does nothing.
+# after the machine has joined. The pool signs this script and the list of checksums, and an upgrade verifies both
+# with the pool's CA before it runs or unpacks anything.
+# Everything runs from the last line, so a truncated script does nothing.
 
 usage() {
     cat <<END
@@ -174,8 +176,57 @@ download() {
     done
 }
 
+# Downloads path $1 to file $2, and stops unless one of the pool's coordinators has signed it for this very request.
+# Only this machine's own files decide whether and how that is checked, never the response.
+download_signed() {
+    nonce=$(od -An -N16 -tx1 /dev/urandom | tr -d ' \n')
+    case $1 in *\?*) download "$1&nonce=$nonce" "$2" ;; *) download "$1?nonce=$nonce" "$2" ;; esac
+    pinned=$data/worker
+    if [ "$action" = install ] || ! [ -f "$pinned/tls/ca.pem" ]; then
+        if [ -z "$authority" ]; then
+            warn_unverified "This pool has no TLS, so it cannot sign its downloads. They are as safe as the network to it."
+            return
+        fi
+        pinned=$stage
+        mkdir -p "$pinned/tls"
+        printf '%s\n' "$authority" >"$pinned/tls/ca.pem"
+    fi
+    # Releases before signed downloads lack that option, as their copy of this script shows.
+    if [ "$action" != install ] && grep -q -e --verify-download "$root/current/bin/install.sh"; then
+        "$launcher" upgrade --verify-download "$2" "$1" "$nonce" "$pinned" </dev/null || die_unsigned
+    elif have openssl; then
+        verify_with_openssl "$2" "$1" "$nonce" "$pinned/tls" >/dev/null 2>&1 || die_unsigned
+    else
+        warn_unverified "Without openssl, the pool's signature cannot be checked this time; only its HTTPS certificate is."
+    fi
+}
+
+warn_unverified() {
+    [ -n "$warned" ] || say "$1"
+    warned=yes
+}
+
+die_unsigned() {
+    die "The download from $base_url is not signed by your pool. Another server may have taken its name, its coordinator may run an older release, or this machine's clock may be wrong. Tell the pool's operator."
+}
+
+# Checks file $1 for path $2 and nonce $3, with the CA in folder $4, and removes the line with the signature.
+verify_with_openssl() {
+    tail -n 1 "$1" | cut -d ' ' -f 3 | openssl base64 -d -A | openssl x509 -inform DER -out "$stage/signer.pem" &&
+        tail -n 1 "$1" | cut -d ' ' -f 4 | openssl base64 -d -A >"$stage/signature" &&
+        sed '$d' "$1" >"$stage/signed" &&
+        # The variables keep the system's CAs out.
+        SSL_CERT_FILE=$4/ca.pem SSL_CERT_DIR=$stage/none openssl verify -CAfile "$4/ca.pem" "$stage/signer.pem" &&
+        openssl x509 -in "$stage/signer.pem" -noout -subject -nameopt multiline |
+        grep -q '^ *organizationalUnitName *= coordinator$' &&
+        openssl x509 -in "$stage/signer.pem" -noout -pubkey >"$stage/signer.key" &&
+        printf 'sahkar-download-1 %s %s %s' "$3" "$(sha256_of "$stage/signed")" "$2" |
+        openssl dgst -sha256 -verify "$stage/signer.key" -signature "$stage/signature" &&
+        mv "$stage/signed" "$1"
+}
+
 fetch_manifest() { # of the comma-separated archives $1, into file $2
-    download "/download/manifest?archives=$1" "$stage/manifest.txt"
+    download_signed "/download/manifest?archives=$1" "$stage/manifest.txt"
     version=$(sed -n '1s/^version \([A-Za-z0-9][A-Za-z0-9._+-]*\)$/\1/p' "$stage/manifest.txt")
     [ -n "$version" ] || die "$base_url did not send a list of downloads. Is a proxy or a login page in the way?"
     sed -n '/^[a-z0-9-]* [0-9a-f]\{64\} [0-9]* [0-9]*$/p' "$stage/manifest.txt" >"$2"
@@ -263,7 +314,7 @@ fetch_program_manifest() {
 stage_version() {
     install_archives "$stage/program"
     install_java
-    download /install.sh "$new/bin/install.sh"
+    download_signed /install.sh "$new/bin/install.sh"
     printf '%s\n' "$base_url" >"$new/pool"
     "$new/bin/sahkar" version </dev/null >/dev/null || die "Sahkar $version does not start on this machine; see the error above."
 }
@@ -465,7 +516,8 @@ install() {
 upgrade() {
     outcome="The installed version was not changed."
     create_stage
-    download /install.sh "$stage/install.sh"
+    warned=yes # the script itself will warn
+    download_signed /install.sh "$stage/install.sh"
     script=$(cat "$stage/install.sh")
     remove_stage
     restore_locale
@@ -537,7 +589,7 @@ main() {
 
     token=${SAHKAR_JOIN:-}
     unset SAHKAR_JOIN
-    action=install start='' settings='' download_java='' delete_data='' ca_file='' created_worker_data=''
+    action=install start='' settings='' download_java='' delete_data='' ca_file='' created_worker_data='' warned=''
     outcome="Nothing was installed."
     parse_options "$@"
 

@@ -2,11 +2,21 @@ package coop.sahkar.coordinator.gateway.download;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 
 import com.sun.net.httpserver.HttpExchange;
-import com.sun.net.httpserver.HttpServer;
+import com.sun.net.httpserver.HttpsConfigurator;
+import com.sun.net.httpserver.HttpsServer;
 import coop.sahkar.coordinator.gateway.core.DownloadSource;
 import coop.sahkar.coordinator.gateway.download.Archives.Archive;
+import coop.sahkar.proto.tls.CertificateAuthority;
+import coop.sahkar.proto.tls.Credentials;
+import coop.sahkar.proto.tls.DownloadSignature;
+import coop.sahkar.proto.tls.IdentityException;
+import coop.sahkar.proto.tls.NodeFolder;
+import coop.sahkar.proto.tls.NodeName;
+import coop.sahkar.proto.tls.NodeTls;
+import coop.sahkar.proto.tls.Role;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
@@ -14,19 +24,30 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
+import java.security.GeneralSecurityException;
+import java.security.KeyPair;
+import java.security.SecureRandom;
+import java.security.cert.X509Certificate;
+import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Stream;
+import javax.net.ssl.KeyManager;
+import javax.net.ssl.SSLContext;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
 
 /**
- * Runs {@code install.sh} against a server that damages downloads. The archives are real, but of a
- * distribution whose launcher is a stub; {@code InstallerIT} installs the real one.
+ * Runs {@code install.sh} against a server that damages or forges downloads, and whose certificate
+ * curl trusts. The archives are real, but of a distribution whose launcher is a stub; {@code
+ * InstallerIT} installs the real one.
  */
 class InstallScriptTest {
     private enum Fault {
@@ -35,27 +56,68 @@ class InstallScriptTest {
         CUT_AND_OFFLINE,
         BUSY,
         CORRUPT,
-        TAMPERED_SCRIPT
+        TAMPERED_SCRIPT,
+        TAMPERED_MANIFEST,
+        UNSIGNED,
+        UNSIGNED_MANIFEST,
+        REPLAYED,
+        OTHER_MANIFEST,
+        SIGNED_BY_WEB_CERTIFICATE,
+        SIGNED_BY_WORKER,
+        SIGNED_BY_EXPIRED,
+        SIGNED_BY_REVOKED
     }
+
+    /** What {@code sahkar upgrade --verify-download} does, for the stub launcher. */
+    static final class Verifier {
+        private Verifier() {}
+
+        public static void main(String[] args) throws IdentityException {
+            DownloadSignature.verify(
+                    Path.of(args[2]),
+                    args[3],
+                    args[4],
+                    NodeFolder.in(Path.of(args[5])),
+                    System.currentTimeMillis());
+        }
+    }
+
+    private static final long REVOKED = 2;
 
     private record Run(int exitCode, String output) {}
 
     @TempDir private Path folder = Path.of("");
-    private final HttpServer server;
+    private final CertificateAuthority poolCa = newAuthority();
+    private final Credentials coordinator = issue(poolCa, Role.COORDINATOR, 1, Duration.ZERO);
+
+    /** Claims the same names as the coordinator's, but comes from a CA that the system trusts. */
+    private final Credentials web = issue(newAuthority(), Role.COORDINATOR, 1, Duration.ZERO);
+
+    private final HttpsServer server;
     private final InstallScripts scripts;
     private final List<String> ranges = new CopyOnWriteArrayList<>();
     private final List<Archives> releases = new CopyOnWriteArrayList<>();
     private final AtomicInteger refusals = new AtomicInteger();
     private volatile Fault fault = Fault.NONE;
 
-    InstallScriptTest() throws IOException {
-        server = HttpServer.create(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), 0);
-        scripts = new InstallScripts("http://127.0.0.1:" + server.getAddress().getPort(), "a CA");
+    InstallScriptTest() throws IOException, GeneralSecurityException {
+        SSLContext tls = SSLContext.getInstance("TLS");
+        tls.init(
+                new KeyManager[] {new NodeTls(web, System::currentTimeMillis).keyManager()},
+                null,
+                null);
+        server = HttpsServer.create(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), 0);
+        server.setHttpsConfigurator(new HttpsConfigurator(tls));
+        scripts =
+                new InstallScripts(
+                        "https://127.0.0.1:" + server.getAddress().getPort(),
+                        coordinator.authorityPem());
     }
 
     @BeforeEach
     void start() throws IOException {
         Files.createDirectory(home());
+        Files.writeString(folder.resolve("public-ca.pem"), web.authorityPem());
         Path sleep = Files.createDirectory(folder.resolve("tools")).resolve("sleep");
         writeScript(sleep, ""); // skips the pauses between retries
         writeScript(sleep.resolveSibling("systemctl"), "exit 1");
@@ -99,6 +161,78 @@ class InstallScriptTest {
         fault = Fault.TAMPERED_SCRIPT;
         assertThat(install(""))
                 .isEqualTo(new Run(1, "Wrong checksum: get a new command from the pool.\n"));
+    }
+
+    @ParameterizedTest
+    @EnumSource(from = "TAMPERED_MANIFEST", to = "SIGNED_BY_EXPIRED")
+    void aFirstInstallationRefusesWhatThePoolHasNotSigned(Fault forgery) throws Exception {
+        fault = forgery;
+        assertNothingInstalled(install(""), "is not signed by your pool");
+    }
+
+    @Test
+    void anUpgradeRunsNothingThatThePoolHasNotSigned() throws Exception {
+        release(verifyingLauncher());
+        install(" --no-start");
+        NodeFolder worker = NodeFolder.in(home().resolve(".local/share/sahkar/worker"));
+        worker.keep(issue(poolCa, Role.WORKER, 3, Duration.ZERO), List.of());
+        worker.addRevoked(List.of(REVOKED));
+        worker.addRevoked(List.of(99L));
+        release("touch ~/ran; echo \"second $*\"");
+
+        Map.of(
+                        Fault.TAMPERED_SCRIPT, "it was altered",
+                        Fault.TAMPERED_MANIFEST, "it was altered",
+                        Fault.CORRUPT, "wrong checksum",
+                        Fault.UNSIGNED, "it has no signature",
+                        Fault.REPLAYED, "another request",
+                        Fault.OTHER_MANIFEST, "another request",
+                        Fault.SIGNED_BY_WEB_CERTIFICATE, "not from this co-operative's CA",
+                        Fault.SIGNED_BY_WORKER, "a coordinator was expected",
+                        Fault.SIGNED_BY_EXPIRED, "outside its validity period",
+                        Fault.SIGNED_BY_REVOKED, "is revoked")
+                .forEach(this::assertUpgradeRefused);
+
+        fault = Fault.NONE;
+        assertThat(installed("--upgrade").output()).contains("Upgraded");
+        assertThat(home().resolve("ran")).exists();
+    }
+
+    private void assertUpgradeRefused(Fault forgery, String reason) {
+        fault = forgery;
+        Run run = assertDoesNotThrow(() -> installed("--upgrade"));
+        assertThat(run.output())
+                .as(forgery.name())
+                .contains(reason)
+                .endsWith("The installed version was not changed.\n");
+        assertThat(home().resolve("ran")).as(forgery.name()).doesNotExist();
+    }
+
+    /** Its script fetches the pool's without a nonce and runs it; its launcher cannot verify. */
+    @Test
+    void aReleaseFromBeforeSignaturesUpgrades() throws Exception {
+        release("[ $1 != upgrade ]");
+        install(" --no-start");
+        Files.writeString(
+                home().resolve(".local/lib/sahkar/current/bin/install.sh"),
+                "exec sh -c \"$(curl -fsS %s/install.sh)\" sh --apply-upgrade"
+                        .formatted(scripts.baseUrl()));
+        release("echo \"second $*\"");
+        fault = Fault.UNSIGNED_MANIFEST;
+        assertThat(installed("--upgrade").output()).contains("is not signed by your pool");
+        fault = Fault.NONE;
+        assertThat(installed("--upgrade").output()).contains("Upgraded");
+    }
+
+    @Test
+    void aPoolWithoutTlsSaysThatNothingIsVerified() throws Exception {
+        fault = Fault.UNSIGNED;
+        Path script =
+                Files.writeString(
+                        folder.resolve("open.sh"), new InstallScripts(scripts.baseUrl(), "").sh());
+        assertThat(sh("sh %s --no-start".formatted(script)).output())
+                .containsOnlyOnce("cannot sign its downloads")
+                .contains("is installed.");
     }
 
     @Test
@@ -237,6 +371,36 @@ class InstallScriptTest {
                                 Optional.empty())));
     }
 
+    private static String verifyingLauncher() {
+        return "[ $1 != upgrade ] || exec '%s/bin/java' -XX:TieredStopAtLevel=1 -cp '%s' '%s' \"$@\""
+                .formatted(
+                        System.getProperty("java.home"),
+                        System.getProperty("java.class.path"),
+                        Verifier.class.getName());
+    }
+
+    private static CertificateAuthority newAuthority() {
+        return assertDoesNotThrow(() ->
+                CertificateAuthority.create(
+                        "forest", System.currentTimeMillis(), new SecureRandom()));
+    }
+
+    /** Issues a certificate of this age, with a lifetime of one day. */
+    private static Credentials issue(
+            CertificateAuthority ca, Role role, long enrolment, Duration age) {
+        return assertDoesNotThrow(() -> {
+            KeyPair key = Credentials.newKey();
+            X509Certificate certificate =
+                    ca.issue(
+                            new NodeName("forest", role, "coordinator", enrolment),
+                            key.getPublic(),
+                            List.of("127.0.0.1"),
+                            System.currentTimeMillis() - age.toMillis(),
+                            Duration.ofDays(1).toMillis());
+            return Credentials.of(key.getPrivate(), certificate, ca.certificate());
+        });
+    }
+
     private static void writeScript(Path file, String body) throws IOException {
         Files.writeString(file, "#!/bin/sh\n" + body + "\n");
         Files.setPosixFilePermissions(file, PosixFilePermissions.fromString("rwxr-xr-x"));
@@ -255,6 +419,8 @@ class InstallScriptTest {
         builder.environment().clear();
         builder.environment().put("HOME", home().toString());
         builder.environment().put("PATH", folder.resolve("tools") + ":/usr/bin:/bin");
+        builder.environment().put("CURL_CA_BUNDLE", folder.resolve("public-ca.pem").toString());
+        builder.environment().put("SSL_CERT_FILE", folder.resolve("public-ca.pem").toString());
         Process process = builder.start();
         process.getOutputStream().close();
         String output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
@@ -268,12 +434,45 @@ class InstallScriptTest {
                 case "/install.sh" ->
                         send(
                                 exchange,
-                                (fault == Fault.TAMPERED_SCRIPT ? "date\n" : "") + scripts.sh());
+                                (fault == Fault.TAMPERED_SCRIPT ? "touch ~/ran\n" : "")
+                                        + signed(exchange, scripts.sh()));
                 case "/download/manifest" ->
-                        send(exchange, "version 1.0\n" + InstallerRoutes.manifestLine(archive));
+                        sendManifest(
+                                exchange, "version 1.0\n" + InstallerRoutes.manifestLine(archive));
                 default -> sendArchive(exchange, Files.readAllBytes(archive.file()));
             }
         }
+    }
+
+    private void sendManifest(HttpExchange exchange, String manifest) throws IOException {
+        send(
+                exchange,
+                switch (fault) {
+                    case UNSIGNED_MANIFEST -> manifest;
+                    case TAMPERED_MANIFEST ->
+                            signed(exchange, manifest).replace("version 1.0", "version 1.1");
+                    default -> signed(exchange, manifest);
+                });
+    }
+
+    private String signed(HttpExchange exchange, String text) {
+        String[] request = exchange.getRequestURI().toString().split("[?&]nonce=", 2);
+        if (request.length == 1 || fault == Fault.UNSIGNED) {
+            return text;
+        }
+        return DownloadSignature.sign(
+                text,
+                fault == Fault.OTHER_MANIFEST ? request[0].replace("=sahkar,", "=") : request[0],
+                fault == Fault.REPLAYED ? "0".repeat(32) : request[1],
+                switch (fault) {
+                    case SIGNED_BY_WEB_CERTIFICATE -> web;
+                    case SIGNED_BY_WORKER -> issue(poolCa, Role.WORKER, 3, Duration.ZERO);
+                    case SIGNED_BY_EXPIRED ->
+                            issue(poolCa, Role.COORDINATOR, 1, Duration.ofDays(2));
+                    case SIGNED_BY_REVOKED ->
+                            issue(poolCa, Role.COORDINATOR, REVOKED, Duration.ZERO);
+                    default -> coordinator;
+                });
     }
 
     private static void send(HttpExchange exchange, String text) throws IOException {

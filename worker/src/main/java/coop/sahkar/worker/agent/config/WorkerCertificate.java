@@ -16,12 +16,15 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * The worker's TLS certificate: obtained with a join token, stored in the data directory and
  * renewed before it expires. Without one, the worker uses plaintext.
  */
 public final class WorkerCertificate implements AutoCloseable {
+    private static final Logger LOG = LoggerFactory.getLogger(WorkerCertificate.class);
     private static final int MAX_COORDINATORS = 32;
 
     private final NodeFolder folder;
@@ -99,6 +102,11 @@ public final class WorkerCertificate implements AutoCloseable {
             }
             tls.revocations()
                     .replace(revokedByCoordinator.values().stream().flatMap(List::stream).toList());
+            try {
+                folder.addRevoked(revocations.getEnrolmentsList());
+            } catch (IdentityException e) {
+                LOG.warn("'sahkar upgrade' will not know of a revocation: {}", e.getMessage());
+            }
         }
     }
 
