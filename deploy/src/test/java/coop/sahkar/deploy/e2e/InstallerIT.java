@@ -169,12 +169,12 @@ class InstallerIT {
 
     /** To a worker that has pinned another CA, this coordinator is an impostor. */
     private void refuseAnotherPoolsUpgrade() throws Exception {
-        Path pinned = scratch.resolve("donor/.local/share/sahkar/worker/tls/ca.pem");
+        NodeFolder worker = NodeFolder.in(scratch.resolve("donor/.local/share/sahkar/worker"));
+        Path pinned = worker.publicCertificate();
         byte[] original = Files.readAllBytes(pinned);
-        NodeFolder.in(pinned.getParent().getParent())
-                .publish(
-                        CertificateAuthority.create(
-                                "forest", System.currentTimeMillis(), new SecureRandom()));
+        worker.publish(
+                CertificateAuthority.create(
+                        "forest", System.currentTimeMillis(), new SecureRandom()));
         assertThat(asDonor(1, "upgrade"))
                 .contains(
                         "/install.sh is refused: the certificate is not from",

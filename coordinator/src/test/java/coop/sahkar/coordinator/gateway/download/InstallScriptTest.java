@@ -50,7 +50,7 @@ import org.junit.jupiter.params.provider.EnumSource;
  * InstallerIT} installs the real one.
  */
 class InstallScriptTest {
-    private enum Fault {
+    enum Fault {
         NONE,
         CUT_ONCE,
         CUT_AND_OFFLINE,
