@@ -1,11 +1,14 @@
 package coop.sahkar.coordinator;
 
+import coop.sahkar.coordinator.log.PoolBackup;
+import coop.sahkar.coordinator.state.PoolView;
+import coop.sahkar.governance.record.SegmentSource;
 import coop.sahkar.proto.time.Time;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.util.OptionalLong;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -20,22 +23,27 @@ public final class BackupLoop implements AutoCloseable {
 
     private final BackupStore backups;
     private final String command;
-    private final Supplier<byte[]> content;
+    private final PoolView pool;
+    private final SegmentSource segments;
     private final Time time;
     private final ScheduledExecutorService scheduler;
     private String lastError = "";
+
+    /** When the last incomplete backup was made, which the store does not count. */
+    private OptionalLong incompleteAtMillis = OptionalLong.empty();
 
     /**
      * Creates the loop without starting it.
      *
      * @param command a shell command, which finds the backup's path in {@code SAHKAR_BACKUP}; empty
      *     for none
-     * @param content supplies the serialized replicated state
      */
-    public BackupLoop(BackupStore backups, String command, Supplier<byte[]> content, Time time) {
+    public BackupLoop(
+            BackupStore backups, String command, PoolView pool, SegmentSource segments, Time time) {
         this.backups = backups;
         this.command = command;
-        this.content = content;
+        this.pool = pool;
+        this.segments = segments;
         this.time = time;
         this.scheduler = time.newScheduler("sahkar-backup");
     }
@@ -56,10 +64,16 @@ public final class BackupLoop implements AutoCloseable {
         String error = "";
         try {
             long now = time.unixMillis();
-            if (backups.isDue(now)) {
-                Path file = backups.save(content.get(), now);
-                LOG.info("wrote a backup to {}", file);
-                error = runCommand(file);
+            if (backups.isDue(now) && !isWaitingForSegments()) {
+                BackupStore.Saved saved = backups.save(new PoolBackup(pool.state(), now), segments);
+                if (saved.missing().isEmpty()) {
+                    LOG.info("wrote a backup to {}", saved.file());
+                    error = runCommand(saved.file());
+                } else {
+                    // The command is not run: it may overwrite the only complete copy.
+                    incompleteAtMillis = OptionalLong.of(time.monotonicMillis());
+                    LOG.warn("{} {}", saved.file(), PoolBackup.describeMissing(saved.missing()));
+                }
             }
         } catch (IOException e) {
             error =
@@ -74,6 +88,14 @@ public final class BackupLoop implements AutoCloseable {
             LOG.warn("{}", error);
         }
         lastError = error;
+    }
+
+    /** An incomplete backup is repeated after a day, or as soon as the segments are there. */
+    private boolean isWaitingForSegments() {
+        return incompleteAtMillis.isPresent()
+                && time.monotonicMillis() - incompleteAtMillis.getAsLong()
+                        < BackupStore.INTERVAL_MILLIS
+                && !segments.missing(pool.state().governance().record()).isEmpty();
     }
 
     /** Runs the backup command and returns an error message; empty on success. */

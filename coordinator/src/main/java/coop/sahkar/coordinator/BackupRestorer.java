@@ -5,18 +5,28 @@ import coop.sahkar.coordinator.common.CoordinatorException;
 import coop.sahkar.coordinator.common.FileTrees;
 import coop.sahkar.coordinator.log.LogFormatException;
 import coop.sahkar.coordinator.log.PoolBackup;
+import coop.sahkar.coordinator.log.SegmentStore;
 import coop.sahkar.coordinator.raft.RaftNode;
 import coop.sahkar.coordinator.raft.RatisLog;
 import coop.sahkar.coordinator.state.Cluster;
 import coop.sahkar.coordinator.state.CommandId;
+import coop.sahkar.coordinator.state.CoordinatorRecord;
+import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Restore;
+import coop.sahkar.coordinator.state.command.Command;
+import coop.sahkar.coordinator.state.command.Command.RaiseLevel;
+import coop.sahkar.coordinator.state.command.Command.SealRecord;
 import coop.sahkar.coordinator.state.command.LogBrokenException;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
+import coop.sahkar.coordinator.state.command.LoggedCommand;
 import coop.sahkar.coordinator.state.rules.RecordRules;
+import coop.sahkar.coordinator.state.rules.Transition;
+import coop.sahkar.governance.record.Segment;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Role;
 import java.io.IOException;
+import java.io.InputStream;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -24,7 +34,10 @@ import java.nio.file.StandardCopyOption;
 import java.security.SecureRandom;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
+import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.function.Function;
 import java.util.stream.Stream;
 
 /**
@@ -33,8 +46,17 @@ import java.util.stream.Stream;
  */
 public final class BackupRestorer {
     private static final int START_TIMEOUT_MILLIS = 30_000;
+    private static final SecureRandom RANDOM = new SecureRandom();
 
     private BackupRestorer() {}
+
+    /**
+     * The result of a restore.
+     *
+     * @param restore the period whose changes are lost
+     * @param missing the record's segments that the backup lacks
+     */
+    public record Restored(Restore restore, List<Segment> missing) {}
 
     /**
      * Restores a backup.
@@ -42,36 +64,24 @@ public final class BackupRestorer {
      * @param target the data directory to create; must be absent or empty
      * @param id the new coordinator's id
      * @param backup the content of the old pool's backup file
-     * @param files the files to write besides the log, by name
-     * @return the period whose changes are lost
+     * @param files given the old pool's state, the files to write besides the log, by name
      * @throws CoordinatorException with a user-facing message, if the restore fails
      */
-    public static Restore restore(
-            Path target, String id, byte[] backup, Map<String, String> files, Time time) {
+    public static Restored restore(
+            Path target,
+            String id,
+            InputStream backup,
+            Function<PoolState, Map<String, String>> files,
+            Time time) {
         RaftNodeResolver.checkId(id);
         Path staging = target.resolveSibling(target.getFileName() + ".restoring");
         try {
-            PoolState old = PoolBackup.read(backup);
-            long madeAt = PoolBackup.madeAtMillis(backup);
-            Restore restore =
-                    new Restore(
-                            madeAt == 0 ? RecordRules.lastEntryAtMillis(old) : madeAt,
-                            madeAt == 0,
-                            time.unixMillis());
-            PoolState state =
-                    RecordRules.restored(
-                            withoutCoordinators(old, restore), restore.restoredAtMillis());
             requireEmpty(target);
             FileTrees.delete(staging);
-            populateOrCleanUp(staging, id, state, time);
-            for (Map.Entry<String, String> file : files.entrySet()) {
-                AtomicFiles.write(
-                        staging.resolve(file.getKey()),
-                        file.getValue().getBytes(StandardCharsets.UTF_8));
-            }
+            Restored restored = populateOrCleanUp(staging, id, backup, files, time);
             Files.deleteIfExists(target);
             Files.move(staging, target, StandardCopyOption.ATOMIC_MOVE);
-            return restore;
+            return restored;
         } catch (IOException e) {
             throw new CoordinatorException(
                     "the pool cannot be restored to %s: %s".formatted(target, e), e);
@@ -87,6 +97,10 @@ public final class BackupRestorer {
 
     /** Removes the old coordinators, which are not members of the new pool. */
     private static PoolState withoutCoordinators(PoolState old, Restore restore) {
+        return withCluster(old, new Cluster(new TreeMap<>(), old.cluster().level(), restore));
+    }
+
+    private static PoolState withCluster(PoolState old, Cluster cluster) {
         return new PoolState(
                 old.policy(),
                 old.workers(),
@@ -95,7 +109,7 @@ public final class BackupRestorer {
                 old.ticketKeys(),
                 old.accounts(),
                 old.ledger(),
-                new Cluster(new TreeMap<>(), old.cluster().level(), restore),
+                cluster,
                 old.members().without(Role.COORDINATOR),
                 old.assembly(),
                 old.governance(),
@@ -123,11 +137,19 @@ public final class BackupRestorer {
     }
 
     /** Deletes the staging directory on failure, for example on a full disk. */
-    private static void populateOrCleanUp(Path staging, String id, PoolState state, Time time)
+    private static Restored populateOrCleanUp(
+            Path staging,
+            String id,
+            InputStream backup,
+            Function<PoolState, Map<String, String>> files,
+            Time time)
             throws IOException {
-        try {
-            populate(staging, id, state, time);
-        } catch (IOException | CoordinatorException | LogUnavailableException e) {
+        try (DataDirectory directory =
+                DataDirectory.open(staging, id, () -> Identity.founder(id))) {
+            Unpacked unpacked = unpack(backup, directory, files, time);
+            createLog(directory, id, unpacked.state(), time);
+            return new Restored(unpacked.state().cluster().restore(), unpacked.missing());
+        } catch (IOException | RuntimeException e) {
             try {
                 FileTrees.delete(staging);
             } catch (IOException cleanupFailure) {
@@ -137,23 +159,74 @@ public final class BackupRestorer {
         }
     }
 
-    private static void populate(Path staging, String id, PoolState state, Time time)
+    private record Unpacked(PoolState state, List<Segment> missing) {}
+
+    /** Writes everything but the log. A large unsealed record can be freed once this returns. */
+    private static Unpacked unpack(
+            InputStream in,
+            DataDirectory directory,
+            Function<PoolState, Map<String, String>> files,
+            Time time)
             throws IOException {
-        SecureRandom random = new SecureRandom();
-        try (DataDirectory directory =
-                DataDirectory.open(staging, id, () -> Identity.founder(id))) {
-            RaftNode.Address self =
-                    new RaftNode.Address(id, "127.0.0.1", RaftNodeResolver.freePort());
-            RaftNode node = new RaftNode(directory.identity().groupId(), self, List.of(self), true);
-            RatisLog.restore(
-                    node,
-                    directory.log(),
-                    () -> new CommandId(random.nextLong(), random.nextLong()),
-                    state,
-                    START_TIMEOUT_MILLIS,
-                    time);
-            new LastKnownMembership(self.endpoint(), true)
-                    .write(staging); // lets the coordinator restart on the same address
+        SegmentStore segments = SegmentStore.beside(directory.log());
+        PoolBackup backup = PoolBackup.readState(in);
+        List<Segment> missing = backup.readSegments(in, segments::write);
+        PoolState old = backup.state();
+        for (Map.Entry<String, String> file : files.apply(old).entrySet()) {
+            AtomicFiles.write(
+                    directory.path().resolve(file.getKey()),
+                    file.getValue().getBytes(StandardCharsets.UTF_8));
         }
+        long madeAt = backup.madeAtMillis();
+        Restore restore =
+                new Restore(
+                        madeAt == 0 ? RecordRules.lastEntryAtMillis(old) : madeAt,
+                        madeAt == 0,
+                        time.unixMillis());
+        PoolState state = withoutCoordinators(sealed(old, segments, time), restore);
+        return new Unpacked(RecordRules.restored(state, restore.restoredAtMillis()), missing);
+    }
+
+    /**
+     * Seals every full segment, after raising the feature level if that needs it. The restored
+     * coordinator would do both, but could not start with a record that is full or fills its heap.
+     */
+    private static PoolState sealed(PoolState old, SegmentStore segments, Time time)
+            throws IOException {
+        if (old.governance().record().nextSegmentEnd(RecordRules.SEGMENT_BYTES).isEmpty()) {
+            return old;
+        }
+        SortedMap<String, CoordinatorRecord> upgraded = new TreeMap<>();
+        upgraded.put("", new CoordinatorRecord("", "", FeatureLevel.SUPPORTED, ""));
+        Cluster cluster = new Cluster(upgraded, old.cluster().level(), old.cluster().restore());
+        PoolState state =
+                apply(withCluster(old, cluster), new RaiseLevel(FeatureLevel.MEMBER_RIGHTS), time);
+        for (Optional<SealRecord> seal = RecordRules.dueSeal(state);
+                seal.isPresent();
+                seal = RecordRules.dueSeal(state)) {
+            PoolState next = apply(state, seal.get(), time);
+            segments.writeSealed(state.governance().record(), next.governance().record());
+            state = next;
+        }
+        return state;
+    }
+
+    private static PoolState apply(PoolState state, Command command, Time time) {
+        return Transition.apply(state, new LoggedCommand(newId(), command, 0, time.unixMillis()))
+                .state();
+    }
+
+    private static CommandId newId() {
+        return new CommandId(RANDOM.nextLong(), RANDOM.nextLong());
+    }
+
+    private static void createLog(DataDirectory directory, String id, PoolState state, Time time)
+            throws IOException {
+        RaftNode.Address self = new RaftNode.Address(id, "127.0.0.1", RaftNodeResolver.freePort());
+        RaftNode node = new RaftNode(directory.identity().groupId(), self, List.of(self), true);
+        RatisLog.restore(
+                node, directory.log(), BackupRestorer::newId, state, START_TIMEOUT_MILLIS, time);
+        new LastKnownMembership(self.endpoint(), true)
+                .write(directory.path()); // lets the coordinator restart on the same address
     }
 }

@@ -1,17 +1,26 @@
 package coop.sahkar.coordinator;
 
 import coop.sahkar.coordinator.common.AtomicFiles;
+import coop.sahkar.coordinator.log.PoolBackup;
+import coop.sahkar.coordinator.log.SegmentStore;
+import coop.sahkar.governance.record.Segment;
+import coop.sahkar.governance.record.SegmentSource;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
 import java.time.DateTimeException;
 import java.time.Instant;
 import java.time.ZoneOffset;
 import java.time.format.DateTimeFormatter;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
+import java.util.function.LongSupplier;
 import java.util.stream.Stream;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * A directory of daily backups of the replicated state; the last seven are retained. Other files in
@@ -22,16 +31,24 @@ public final class BackupStore {
 
     static final int MAX_BACKUPS = 7;
 
+    private static final Logger LOG = LoggerFactory.getLogger(BackupStore.class);
+    private static final String INCOMPLETE_FILE = "incomplete.backup";
     private static final String FILE_PREFIX = "pool-";
     private static final String FILE_SUFFIX = ".backup";
     private static final DateTimeFormatter TIMESTAMP_FORMAT =
             DateTimeFormatter.ofPattern("yyyyMMdd'T'HHmmss'Z'").withZone(ZoneOffset.UTC);
 
     private final Path directory;
+    private final LongSupplier usableBytes;
 
     /** Creates the store; the directory is created with the first backup. */
     public BackupStore(Path directory) {
+        this(directory, directory.toFile()::getUsableSpace);
+    }
+
+    BackupStore(Path directory, LongSupplier usableBytes) {
         this.directory = directory;
+        this.usableBytes = usableBytes;
     }
 
     /** Returns the creation time of the newest backup; empty if there is none. */
@@ -49,20 +66,56 @@ public final class BackupStore {
         return newest > nowMillis || nowMillis - INTERVAL_MILLIS >= newest;
     }
 
-    /** Writes a backup and deletes the oldest ones beyond the retention limit. */
-    Path save(byte[] content, long nowMillis) throws IOException {
+    /**
+     * A written backup.
+     *
+     * @param missing the record's segments that it lacks
+     */
+    record Saved(Path file, List<Segment> missing) {}
+
+    /**
+     * Writes a backup and deletes the oldest ones beyond the retention limit. One that lacks
+     * segments replaces only the previous such backup, since older complete ones may have them.
+     */
+    Saved save(PoolBackup backup, SegmentSource segments) throws IOException {
         Files.createDirectories(directory);
+        Path latest = directory.resolve(INCOMPLETE_FILE);
+        freeSpace(
+                backup.estimatedBytes(),
+                segments.missing(backup.state().governance().record()).isEmpty());
+        List<Segment> missing = AtomicFiles.stream(latest, out -> backup.writeTo(out, segments));
+        if (!missing.isEmpty()) {
+            return new Saved(latest, missing);
+        }
         Path file =
                 directory.resolve(
                         FILE_PREFIX
-                                + TIMESTAMP_FORMAT.format(Instant.ofEpochMilli(nowMillis))
+                                + TIMESTAMP_FORMAT.format(
+                                        Instant.ofEpochMilli(backup.madeAtMillis()))
                                 + FILE_SUFFIX);
-        AtomicFiles.write(file, content);
+        Files.move(latest, file, StandardCopyOption.ATOMIC_MOVE);
         List<Path> backups = list().stream().filter(other -> !other.equals(file)).toList();
         for (Path old : backups.subList(0, Math.max(0, backups.size() - MAX_BACKUPS + 1))) {
             Files.deleteIfExists(old);
         }
-        return file;
+        return new Saved(file, missing);
+    }
+
+    /**
+     * Deletes the oldest backups, but never the newest, while the next one would fill the disk and
+     * thus stop the coordinator.
+     */
+    private void freeSpace(long bytes, boolean mayDelete) throws IOException {
+        List<Path> backups = new ArrayList<>(list());
+        while (usableBytes.getAsLong() < bytes + SegmentStore.RESERVED_BYTES) {
+            if (!mayDelete || backups.size() < 2) {
+                throw new IOException(
+                        "%s needs %s MiB of free space: free some, or choose another disk with --backup"
+                                .formatted(directory, (bytes + SegmentStore.RESERVED_BYTES) >> 20));
+            }
+            LOG.warn("deleting {} to make space for the next backup", backups.getFirst());
+            Files.delete(backups.removeFirst());
+        }
     }
 
     /** Lists the backups, oldest first. */

@@ -7,6 +7,8 @@ import coop.sahkar.coordinator.audit.ModelFaults;
 import coop.sahkar.coordinator.cluster.ClusterMonitor;
 import coop.sahkar.coordinator.cluster.ClusterService;
 import coop.sahkar.coordinator.cluster.LeaderTransferMonitor;
+import coop.sahkar.coordinator.cluster.SegmentLoop;
+import coop.sahkar.coordinator.cluster.SegmentPeers;
 import coop.sahkar.coordinator.common.CoordinatorException;
 import coop.sahkar.coordinator.control.DirectLinksService;
 import coop.sahkar.coordinator.control.GatewayAddresses;
@@ -54,6 +56,7 @@ import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.coordinator.usage.UsageService;
 import coop.sahkar.governance.record.MerkleLog;
+import coop.sahkar.governance.record.SegmentSource;
 import coop.sahkar.proto.PoolClock;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
@@ -120,6 +123,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     private final RecordService publicRecord;
     private final ClusterService cluster;
     private final ClusterMonitor clusterMonitor;
+    private final SegmentLoop segments;
     private final String ticketKeyId;
     private final TicketVerifier tickets;
     private final TicketSealer sealer;
@@ -190,7 +194,8 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         this.withdrawals = new WithdrawalLoop(log, liveness, unixMillis, time);
         this.votes = new VoteLoop(log, unixMillis, time);
         this.publicRecord = new RecordService(log, signer);
-        this.cluster = new ClusterService(id, log, leases::attached, time);
+        this.cluster = createClusterService(leases);
+        this.segments = new SegmentLoop(log, time);
         this.leaderMonitor =
                 new LeaderTransferMonitor(id, log, identity.transport(), leases::attached, time);
         this.ticketKeyId = signer.publicKey().keyId();
@@ -198,6 +203,12 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         this.limits = createLimits(log, signer, identity.transport(), gateways, unixMillis, time);
         this.accessControl = limits.createAccessControl(hostKeyHash, random);
         this.ledger = LedgerComponents.of(id, log, random.nextLong(), unixMillis, time);
+    }
+
+    private ClusterService createClusterService(LeaseTable leases) {
+        SegmentPeers peers = new SegmentPeers(id, log, identity.transport(), time);
+        log.segments().setPeers(peers);
+        return new ClusterService(id, log, leases::attached, peers, time);
     }
 
     private void saveMembership(boolean alone) {
@@ -346,6 +357,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         leaderMonitor.start();
         withdrawals.start();
         votes.start();
+        segments.start();
     }
 
     /** Replaces this coordinator's certificate if it does not have exactly these host names. */
@@ -440,6 +452,11 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     /** The replicated state. */
     public PoolView pool() {
         return log;
+    }
+
+    /** The record's sealed segments. */
+    public SegmentSource segments() {
+        return log.segments();
     }
 
     /** Returns the transport (plaintext or TLS) for connections to other nodes. */
@@ -692,6 +709,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         withdrawals.close();
         demand.close();
         votes.close();
+        segments.close();
         cluster.close();
         clusterMonitor.close();
         leaderMonitor.close();

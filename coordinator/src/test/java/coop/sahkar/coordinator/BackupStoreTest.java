@@ -1,7 +1,13 @@
 package coop.sahkar.coordinator;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import coop.sahkar.coordinator.log.PoolBackup;
+import coop.sahkar.coordinator.log.SegmentStore;
+import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.command.Command;
+import coop.sahkar.governance.record.SegmentSource;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.testing.ManualTime;
 import java.io.IOException;
@@ -11,6 +17,8 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -59,8 +67,8 @@ class BackupStoreTest {
         try (BackupLoop loop = loop(command, new ArrayList<>(), time)) {
             loop.tick();
         }
-        assertThat(Files.readAllBytes(copy)).containsExactly(1, 2, 3);
-        assertThat(Path.of(Files.readString(name).strip())).hasBinaryContent(new byte[] {1, 2, 3});
+        assertThat(PoolBackup.read(Files.readAllBytes(copy))).isEqualTo(PoolState.EMPTY);
+        assertThat(Path.of(Files.readString(name).strip())).hasSameBinaryContentAs(copy);
     }
 
     @Test
@@ -75,6 +83,52 @@ class BackupStoreTest {
         }
     }
 
+    @Test
+    void deletesOldBackupsInsteadOfFillingTheDisk() throws IOException {
+        AtomicInteger maxFiles = new AtomicInteger(3);
+        BackupStore store =
+                new BackupStore(
+                        folder(),
+                        () ->
+                                Objects.requireNonNull(folder().toFile().list()).length
+                                                < maxFiles.get()
+                                        ? Long.MAX_VALUE
+                                        : SegmentStore.RESERVED_BYTES);
+        for (int second = 1; second <= 5; second++) {
+            store.save(new PoolBackup(PoolState.EMPTY, second * 1_000L), SegmentSource.NONE);
+        }
+        assertThat(names()).hasSize(3);
+
+        maxFiles.set(1);
+        assertThatThrownBy(() -> store.save(new PoolBackup(PoolState.EMPTY, 0), SegmentSource.NONE))
+                .hasMessageContaining("choose another disk with --backup");
+        assertThat(names()).containsExactly("pool-19700101T000005Z.backup");
+    }
+
+    @Test
+    void anIncompleteBackupReplacesNoCompleteOne() throws IOException {
+        FakeLog log = new FakeLog();
+        log.raiseFeatureLevel();
+        Path ran = directory.resolve("ran");
+        try (BackupLoop loop =
+                new BackupLoop(
+                        new BackupStore(folder()),
+                        "echo >> " + ran,
+                        log,
+                        SegmentSource.NONE,
+                        time)) {
+            loop.tick();
+            log.propose(new Command.SealRecord(0, 1));
+            for (int day = 0; day <= BackupStore.MAX_BACKUPS; day++) {
+                time.jump(Duration.ofDays(1));
+                loop.tick();
+            }
+        }
+        assertThat(names())
+                .containsExactlyInAnyOrder("pool-20260301T120000Z.backup", "incomplete.backup");
+        assertThat(Files.readAllLines(ran)).hasSize(1);
+    }
+
     private Path folder() {
         return directory.resolve("backups");
     }
@@ -85,8 +139,9 @@ class BackupStoreTest {
                 command,
                 () -> {
                     written.add(written.size());
-                    return new byte[] {1, 2, 3};
+                    return PoolState.EMPTY;
                 },
+                SegmentSource.NONE,
                 time);
     }
 

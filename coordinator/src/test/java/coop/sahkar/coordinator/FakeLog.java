@@ -33,6 +33,10 @@ public final class FakeLog implements ReplicatedLog {
         propose(new Command.RaiseLevel(FeatureLevel.SUPPORTED));
     }
 
+    public synchronized void setState(PoolState next) {
+        state = next;
+    }
+
     /** Returns to the empty state. */
     public synchronized void reset() {
         state = PoolState.EMPTY;

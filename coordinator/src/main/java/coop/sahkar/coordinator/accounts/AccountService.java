@@ -22,6 +22,7 @@ import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.PolicySettings;
 import coop.sahkar.governance.Role;
+import coop.sahkar.governance.record.SegmentSource;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.List;
@@ -483,9 +484,14 @@ public final class AccountService extends AdminServiceBase {
                 && (account.signedUp() || mayInvite(caller));
     }
 
-    /** Serializes the replicated state as a backup file, which contains no secrets. */
-    public byte[] backup() {
-        return PoolBackup.write(log.latest(), unixMillis.getAsLong());
+    /** Returns a backup of the replicated state, which contains no secrets. */
+    public PoolBackup backup() {
+        return new PoolBackup(log.latest(), unixMillis.getAsLong());
+    }
+
+    /** Returns the record's sealed segments. */
+    public SegmentSource segments() {
+        return log.segments();
     }
 
     /** Returns this coordinator's copy of the replicated state, which may be stale. */

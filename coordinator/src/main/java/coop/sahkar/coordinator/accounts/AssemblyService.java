@@ -11,9 +11,14 @@ import coop.sahkar.coordinator.state.command.Command.ExcludeWorker;
 import coop.sahkar.coordinator.state.command.Command.ForgetWorker;
 import coop.sahkar.coordinator.state.command.Command.OpenProposal;
 import coop.sahkar.coordinator.state.command.Command.ReadmitWorker;
+import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.coordinator.state.command.WorkerRemoval;
+import coop.sahkar.coordinator.state.rules.RecordRules;
 import coop.sahkar.coordinator.state.rules.VoteRules;
 import coop.sahkar.governance.PolicySettings;
+import coop.sahkar.governance.record.MissingSegmentException;
+import coop.sahkar.governance.record.ProvenEntry;
+import coop.sahkar.governance.record.RecordReader;
 import coop.sahkar.governance.vote.KeyApproval;
 import coop.sahkar.governance.vote.Motion;
 import coop.sahkar.governance.vote.Proposal;
@@ -114,8 +119,24 @@ public final class AssemblyService extends AdminServiceBase {
                         normalize(motion),
                         Optional.empty());
         members.countWrite(caller);
-        propose(new OpenProposal(proposal));
+        propose(new OpenProposal(proposal, proveOverturned(proposal.motion())));
         return log.state().assembly().proposals().getOrDefault(proposal.id(), proposal);
+    }
+
+    /**
+     * Reads the entry that a motion overturns, since the state machine cannot once it is sealed.
+     */
+    private Optional<ProvenEntry> proveOverturned(Motion motion) {
+        PoolState state = log.state();
+        RecordReader record = new RecordReader(state.governance().record(), log.segments());
+        try {
+            return RecordRules.overturnedEntry(motion)
+                    .filter(_ -> state.cluster().level() >= FeatureLevel.MEMBER_RIGHTS)
+                    .filter(index -> index < record.size())
+                    .map(record::prove);
+        } catch (MissingSegmentException e) {
+            throw new LogUnavailableException(String.valueOf(e.getMessage()), e);
+        }
     }
 
     /** Accepts subjects as people type them: lists with spaces, a model's name, an entry as #12. */

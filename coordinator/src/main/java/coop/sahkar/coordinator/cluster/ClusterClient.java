@@ -1,17 +1,24 @@
 package coop.sahkar.coordinator.cluster;
 
+import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.common.CoordinatorException;
+import coop.sahkar.governance.record.Segment;
+import coop.sahkar.governance.record.SegmentFile;
 import coop.sahkar.proto.SpokenStatus;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.ClusterGrpc;
+import coop.sahkar.proto.v1.GetSegmentRequest;
 import coop.sahkar.proto.v1.GroupReply;
 import coop.sahkar.proto.v1.GroupRequest;
 import coop.sahkar.proto.v1.JoinRequest;
+import coop.sahkar.proto.v1.SegmentPart;
 import io.grpc.ManagedChannel;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
+import java.util.Iterator;
+import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import org.slf4j.Logger;
@@ -24,6 +31,7 @@ public final class ClusterClient {
     private static final Logger LOG = LoggerFactory.getLogger(ClusterClient.class);
     private static final int QUERY_TIMEOUT_SECONDS = 10;
     private static final int JOIN_TIMEOUT_SECONDS = 60;
+    private static final int SEGMENT_TIMEOUT_SECONDS = 120;
 
     /**
      * Timeouts are retried: a member on a busy machine may take longer, and keeps working on the
@@ -81,6 +89,30 @@ public final class ClusterClient {
         callWithRetries(JOIN_TIMEOUT_SECONDS, stub -> stub.join(request));
     }
 
+    /**
+     * Downloads a sealed segment of the record; empty if the bytes do not match its checksum.
+     *
+     * @throws CoordinatorException if the member does not respond, or lacks the segment
+     */
+    Optional<SegmentFile> segment(Segment segment) {
+        GetSegmentRequest request =
+                GetSegmentRequest.newBuilder().setStart(segment.start()).build();
+        byte[] file =
+                call(
+                        SEGMENT_TIMEOUT_SECONDS,
+                        stub -> {
+                            ByteString bytes = ByteString.EMPTY;
+                            Iterator<SegmentPart> parts = stub.getSegment(request);
+                            while (bytes.size() <= segment.fileBytes() && parts.hasNext()) {
+                                bytes = bytes.concat(parts.next().getBytes());
+                            }
+                            return bytes.toByteArray();
+                        });
+        return segment.matches(file)
+                ? Optional.of(new SegmentFile(segment, file))
+                : Optional.empty();
+    }
+
     private GroupReply callWithRetries(
             int timeoutSeconds, Function<ClusterGrpc.ClusterBlockingStub, GroupReply> rpc) {
         for (int i = 1; ; i++) {
@@ -100,8 +132,7 @@ public final class ClusterClient {
                 && cause.getStatus().getCode() == Status.Code.DEADLINE_EXCEEDED;
     }
 
-    private GroupReply call(
-            int timeoutSeconds, Function<ClusterGrpc.ClusterBlockingStub, GroupReply> rpc) {
+    private <T> T call(int timeoutSeconds, Function<ClusterGrpc.ClusterBlockingStub, T> rpc) {
         ManagedChannel channel =
                 transport.to(gateway, PeerRule.COORDINATOR).proxyDetector(_ -> null).build();
         try {

@@ -6,14 +6,17 @@ import coop.sahkar.coordinator.raft.RatisLog;
 import coop.sahkar.coordinator.state.Cluster;
 import coop.sahkar.coordinator.state.CoordinatorRecord;
 import coop.sahkar.coordinator.state.FeatureLevel;
+import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.AnnounceCoordinator;
 import coop.sahkar.coordinator.state.command.Command.ForgetCoordinator;
 import coop.sahkar.coordinator.state.command.Command.RaiseLevel;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
+import coop.sahkar.coordinator.state.rules.RecordRules;
 import coop.sahkar.proto.time.Time;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
@@ -145,15 +148,43 @@ public final class ClusterMonitor implements AutoCloseable {
             }
         }
         if (log.isLeader()) {
-            cluster.coordinators().keySet().stream()
-                    .filter(coordinatorId -> !members.contains(coordinatorId))
-                    .forEach(removedId -> commands.add(new ForgetCoordinator(removedId)));
+            cluster.coordinators().values().stream()
+                    .filter(known -> !members.contains(known.id()))
+                    .forEach(former ->
+                            forget(log.state(), former, members).ifPresent(commands::add));
             boolean allAnnounced = cluster.coordinators().keySet().containsAll(members);
             if (allAnnounced && commands.isEmpty() && cluster.commonLevel() > cluster.level()) {
                 commands.add(new RaiseLevel(cluster.commonLevel()));
             }
         }
         return commands;
+    }
+
+    /**
+     * Returns the next step in forgetting a former member. Forgetting adds an entry, which a full
+     * public record refuses until the level is raised, and the former member would hold the level
+     * back. So if all members are upgraded, it is first announced as upgraded too.
+     */
+    public static Optional<Command> forget(
+            PoolState state, CoordinatorRecord former, Set<String> members) {
+        boolean upgraded =
+                members.stream()
+                        .map(member -> state.cluster().coordinators().get(member))
+                        .allMatch(member ->
+                                member != null
+                                        && member.supportedLevel() >= FeatureLevel.MEMBER_RIGHTS);
+        if (!upgraded || !RecordRules.isNearlyFull(state)) {
+            return Optional.of(new ForgetCoordinator(former.id()));
+        }
+        return former.supportedLevel() >= FeatureLevel.MEMBER_RIGHTS
+                ? Optional.empty()
+                : Optional.of(
+                        new AnnounceCoordinator(
+                                new CoordinatorRecord(
+                                        former.id(),
+                                        former.gateway(),
+                                        FeatureLevel.MEMBER_RIGHTS,
+                                        former.ticketKeyId())));
     }
 
     /**

@@ -1,6 +1,9 @@
 package coop.sahkar.coordinator.cluster;
 
 import com.google.protobuf.ByteString;
+import com.google.protobuf.UnsafeByteOperations;
+import coop.sahkar.coordinator.common.AtomicFiles.Content;
+import coop.sahkar.coordinator.common.ChunkedOutput;
 import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.raft.RaftMembers;
 import coop.sahkar.coordinator.raft.RaftNode;
@@ -8,23 +11,36 @@ import coop.sahkar.coordinator.raft.RatisLog;
 import coop.sahkar.coordinator.state.Cluster;
 import coop.sahkar.coordinator.state.CoordinatorRecord;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
+import coop.sahkar.governance.record.MerkleLog;
+import coop.sahkar.governance.record.Segment;
+import coop.sahkar.governance.record.SegmentFile;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.BackupPart;
 import coop.sahkar.proto.v1.BackupRequest;
 import coop.sahkar.proto.v1.ClusterGrpc;
+import coop.sahkar.proto.v1.GetSegmentRequest;
 import coop.sahkar.proto.v1.GroupMember;
 import coop.sahkar.proto.v1.GroupReply;
 import coop.sahkar.proto.v1.GroupRequest;
 import coop.sahkar.proto.v1.JoinRequest;
 import coop.sahkar.proto.v1.RemoveRequest;
+import coop.sahkar.proto.v1.SegmentPart;
 import coop.sahkar.proto.v1.TransferRequest;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.StreamObserver;
+import java.io.IOException;
+import java.io.OutputStream;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
 import java.util.function.IntSupplier;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
@@ -36,11 +52,11 @@ import org.slf4j.LoggerFactory;
  */
 public final class ClusterService extends ClusterGrpc.ClusterImplBase implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(ClusterService.class);
-    private static final int BACKUP_CHUNK_BYTES = 1024 * 1024;
 
     private final String coordinatorId;
     private final RatisLog log;
     private final IntSupplier attachedWorkers;
+    private final SegmentPeers peers;
     private final Time time;
     private final ExecutorService executor = Executors.newVirtualThreadPerTaskExecutor();
 
@@ -50,7 +66,12 @@ public final class ClusterService extends ClusterGrpc.ClusterImplBase implements
      * @param attachedWorkers supplies the number of workers attached to this coordinator
      */
     public ClusterService(
-            String coordinatorId, RatisLog log, IntSupplier attachedWorkers, Time time) {
+            String coordinatorId,
+            RatisLog log,
+            IntSupplier attachedWorkers,
+            SegmentPeers peers,
+            Time time) {
+        this.peers = peers;
         this.time = time;
         this.coordinatorId = coordinatorId;
         this.log = log;
@@ -111,10 +132,42 @@ public final class ClusterService extends ClusterGrpc.ClusterImplBase implements
                                 Status.NOT_FOUND,
                                 "no coordinator is called %s".formatted(request.getId()));
                     }
+                    requireOtherCopies(request.getId());
                     log.members().remove(request.getId());
                     LOG.info("coordinator {} is removed", request.getId());
                     return describeGroup();
                 });
+    }
+
+    /**
+     * Refuses to remove a coordinator that has the only reachable copy of a segment. One that does
+     * not respond can always be removed.
+     */
+    private void requireOtherCopies(String id) {
+        List<Segment> segments = log.state().governance().record().segments();
+        if (segments.isEmpty()) {
+            return;
+        }
+        Map<String, GroupReply> replies = new TreeMap<>(peers.query());
+        replies.put(coordinatorId, describeGroup());
+        GroupReply leaving = replies.remove(id);
+        if (leaving == null || log.members().view().members().size() == 1) {
+            return;
+        }
+        for (Segment segment : segments) {
+            if (has(leaving, segment)
+                    && replies.values().stream().noneMatch(reply -> has(reply, segment))) {
+                throw failure(
+                        Status.FAILED_PRECONDITION,
+                        "coordinator %s has the only copy of %s of the public record: wait until another has fetched them, which 'sahkar doctor' shows"
+                                .formatted(id, segment));
+            }
+        }
+    }
+
+    private static boolean has(GroupReply reply, Segment segment) {
+        return reply.getSealedEntries() >= segment.end()
+                && !reply.getMissingSegmentsList().contains(segment.start());
     }
 
     @Override
@@ -129,21 +182,62 @@ public final class ClusterService extends ClusterGrpc.ClusterImplBase implements
 
     @Override
     public void backup(BackupRequest request, StreamObserver<BackupPart> observer) {
-        var out = (ServerCallStreamObserver<BackupPart>) observer;
-        runAsync(
-                out,
-                () -> {
-                    byte[] file = PoolBackup.write(log.latest(), time.unixMillis());
-                    for (int offset = 0;
-                            offset < file.length && !out.isCancelled();
-                            offset += BACKUP_CHUNK_BYTES) {
-                        int length = Math.min(BACKUP_CHUNK_BYTES, file.length - offset);
-                        out.onNext(
-                                BackupPart.newBuilder()
-                                        .setBytes(ByteString.copyFrom(file, offset, length))
-                                        .build());
+        stream(
+                observer,
+                bytes -> BackupPart.newBuilder().setBytes(bytes).build(),
+                out ->
+                        new PoolBackup(log.latest(), time.unixMillis())
+                                .writeTo(out, log.segments()));
+    }
+
+    @Override
+    public void getSegment(GetSegmentRequest request, StreamObserver<SegmentPart> observer) {
+        stream(
+                observer,
+                bytes -> SegmentPart.newBuilder().setBytes(bytes).build(),
+                out -> {
+                    SegmentFile file = localSegment(request.getStart());
+                    out.write(file.bytes());
+                    return file;
+                });
+    }
+
+    private SegmentFile localSegment(int start) {
+        return log.state().governance().record().segments().stream()
+                .filter(segment -> segment.start() == start)
+                .findFirst()
+                .flatMap(log.segments()::readLocal)
+                .orElseThrow(() -> failure(Status.NOT_FOUND, "this coordinator lacks the segment"));
+    }
+
+    /** Streams content in chunks, no faster than the caller reads them. */
+    private <T> void stream(
+            StreamObserver<T> observer, Function<ByteString, T> part, Content<?> content) {
+        var call = (ServerCallStreamObserver<T>) observer;
+        Semaphore changed = new Semaphore(0);
+        call.setOnReadyHandler(changed::release);
+        call.setOnCancelHandler(changed::release);
+        OutputStream out =
+                new ChunkedOutput(chunk -> {
+                    call.onNext(part.apply(UnsafeByteOperations.unsafeWrap(chunk)));
+                    while (call.isCancelled() || !call.isReady()) {
+                        if (call.isCancelled()
+                                || !changed.tryAcquire(
+                                        ChunkedOutput.STALL_TIMEOUT_SECONDS, TimeUnit.SECONDS)) {
+                            throw new IOException("the caller stopped reading");
+                        }
                     }
-                    out.onCompleted();
+                });
+        runAsync(
+                call,
+                () -> {
+                    try {
+                        var _ = content.writeTo(out);
+                        out.flush();
+                        call.onCompleted();
+                    } catch (IOException e) {
+                        throw failure(Status.ABORTED, "the transfer was interrupted: try again");
+                    }
                 });
     }
 
@@ -159,6 +253,9 @@ public final class ClusterService extends ClusterGrpc.ClusterImplBase implements
                         .setAppliedIndex(view.appliedIndex())
                         .setWorkers(attachedWorkers.getAsInt())
                         .setLevel(cluster.level());
+        MerkleLog record = log.state().governance().record();
+        reply.setSealedEntries(record.sealedSize());
+        log.segments().missing(record).forEach(lost -> reply.addMissingSegments(lost.start()));
         for (RaftMembers.Member member : view.members()) {
             CoordinatorRecord announced = cluster.coordinators().get(member.id());
             reply.addMembers(

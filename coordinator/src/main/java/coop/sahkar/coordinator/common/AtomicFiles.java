@@ -1,7 +1,10 @@
 package coop.sahkar.coordinator.common;
 
+import java.io.BufferedOutputStream;
+import java.io.File;
 import java.io.IOException;
-import java.nio.ByteBuffer;
+import java.io.OutputStream;
+import java.nio.channels.Channels;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -12,12 +15,29 @@ import java.nio.file.StandardOpenOption;
 public final class AtomicFiles {
     private AtomicFiles() {}
 
+    /** Writes a file's content, and returns a result. */
+    @FunctionalInterface
+    public interface Content<T> {
+        T writeTo(OutputStream out) throws IOException;
+    }
+
     /**
      * Replaces a file's content; on failure the old content remains.
      *
      * @throws IOException if it cannot be written, for example on a full disk
      */
     public static void write(Path file, byte[] content) throws IOException {
+        stream(
+                file,
+                out -> {
+                    out.write(content);
+                    return file;
+                });
+    }
+
+    /** Like {@link #write}, for content that need not fit into memory. */
+    public static <T> T stream(Path file, Content<T> content) throws IOException {
+        T result;
         Path partial = file.resolveSibling(file.getFileName() + ".partial");
         try (FileChannel channel =
                 FileChannel.open(
@@ -25,16 +45,25 @@ public final class AtomicFiles {
                         StandardOpenOption.CREATE,
                         StandardOpenOption.TRUNCATE_EXISTING,
                         StandardOpenOption.WRITE)) {
-            ByteBuffer buffer = ByteBuffer.wrap(content);
-            while (buffer.hasRemaining()) {
-                channel.write(buffer);
-            }
+            OutputStream out = new BufferedOutputStream(Channels.newOutputStream(channel));
+            result = content.writeTo(out);
+            out.flush();
             channel.force(true);
-        } catch (IOException e) {
+        } catch (IOException | RuntimeException e) {
             Files.deleteIfExists(partial);
             throw e;
         }
         Files.move(
                 partial, file, StandardCopyOption.ATOMIC_MOVE, StandardCopyOption.REPLACE_EXISTING);
+        return result;
+    }
+
+    /** Makes the names in a directory survive a power loss. */
+    public static void syncDirectory(Path directory) throws IOException {
+        if (File.separatorChar == '/') { // Windows cannot open a directory.
+            try (FileChannel channel = FileChannel.open(directory)) {
+                channel.force(true);
+            }
+        }
     }
 }

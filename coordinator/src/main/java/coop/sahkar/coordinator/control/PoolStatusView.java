@@ -24,6 +24,8 @@ import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Restore;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
+import coop.sahkar.coordinator.state.rules.RecordRules;
+import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.proto.MarkedText;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.AuditsStatus;
@@ -34,6 +36,7 @@ import coop.sahkar.proto.v1.ModelState;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.ReachState;
+import coop.sahkar.proto.v1.RecordStatus;
 import coop.sahkar.proto.v1.RestoreStatus;
 import coop.sahkar.proto.v1.WorkerStatus;
 import java.util.List;
@@ -131,6 +134,7 @@ public final class PoolStatusView {
                         .setAudits(auditsStatus())
                         .addAllAliases(state.accounts().access().models().aliases().keySet())
                         .setSoftware(softwareVersion);
+        status.setRecord(recordStatus(state));
         if (!state.cluster().restore().equals(Restore.NONE)) {
             status.setRestore(toWire(state.cluster().restore()));
         }
@@ -148,6 +152,17 @@ public final class PoolStatusView {
                             .setMemoryBytes(memory.getOrDefault(model.id(), 0L)));
         }
         return status.build();
+    }
+
+    private RecordStatus recordStatus(PoolState state) {
+        MerkleLog record = state.governance().record();
+        return RecordStatus.newBuilder()
+                .setEntries(record.size())
+                .setBytes(record.bytes())
+                .setSegments(record.segments().size())
+                .setMissingSegments(log.segments().missing(record).size())
+                .setNearlyFull(RecordRules.isNearlyFull(state))
+                .build();
     }
 
     public static RestoreStatus toWire(Restore restore) {

@@ -4,7 +4,9 @@ import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.governance.record.MerkleLog;
+import coop.sahkar.governance.record.MissingSegmentException;
 import coop.sahkar.governance.record.RecordPage;
+import coop.sahkar.governance.record.RecordReader;
 import coop.sahkar.proto.record.Checkpoint;
 import coop.sahkar.proto.v1.GetCheckpointRequest;
 import coop.sahkar.proto.v1.GetCheckpointResponse;
@@ -66,7 +68,8 @@ public final class RecordService extends PublicRecordGrpc.PublicRecordImplBase {
                                                     signer.publicKey().publicKey().bytes()));
                     checkpoint(record).map(Checkpoint::toWire).ifPresent(response::setCheckpoint);
                     if (knownSize < record.size()) {
-                        record.consistencyProof((int) knownSize)
+                        new RecordReader(record, log.segments())
+                                .consistencyProof((int) knownSize)
                                 .forEach(hash ->
                                         response.addConsistencyProof(ByteString.copyFrom(hash)));
                     }
@@ -83,20 +86,23 @@ public final class RecordService extends PublicRecordGrpc.PublicRecordImplBase {
                     long end = Integer.toUnsignedLong(request.getEnd());
                     int limit = Math.clamp(end - start, 0, RecordPage.MAX_ENTRIES);
                     MerkleLog record = recordWith(end);
+                    RecordReader reader = new RecordReader(record, log.segments());
                     RecordPage page =
                             request.getNewest() > 0
                                     ? RecordPage.before(
-                                            record,
+                                            reader,
                                             end,
                                             request.getNewest(),
                                             request.getSkipPostings()
                                                     ? Set.of("posting")
                                                     : Set.of())
-                                    : RecordPage.from(record, start, limit, Set.of());
+                                    : RecordPage.from(reader, start, limit, Set.of());
                     return GetEntriesResponse.newBuilder()
                             .addAllEntries(page.entries().values())
                             .addAllIndexes(page.entries().keySet())
                             .setStart(page.start())
+                            .setRecordSize(record.size())
+                            .setRecordBytes(record.bytes())
                             .build();
                 });
     }
@@ -113,6 +119,8 @@ public final class RecordService extends PublicRecordGrpc.PublicRecordImplBase {
         try {
             out.onNext(response.get());
             out.onCompleted();
+        } catch (MissingSegmentException e) {
+            out.onError(Status.DATA_LOSS.withDescription(e.getMessage()).asRuntimeException());
         } catch (LogUnavailableException e) {
             out.onError(Status.UNAVAILABLE.withDescription(e.getMessage()).asRuntimeException());
         }

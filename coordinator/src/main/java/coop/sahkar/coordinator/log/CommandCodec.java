@@ -70,6 +70,7 @@ public final class CommandCodec {
             case Act c -> write(c.command(), entry.setActor(GovernanceAdapter.write(c.actor())));
             case SubmitStatement c -> entry.setSubmitStatement(GovernanceAdapter.write(c));
             case RegisterSigningKey c -> entry.setRegisterSigningKey(GovernanceAdapter.write(c));
+            case Command.SealRecord c -> entry.setSealRecord(RecordAdapter.write(c));
             case AdvanceRecord c -> entry.setAdvanceRecord(c.atMillis());
             case Command.ClaimCredits c -> entry.setClaimCredits(c.workerId());
             case RegisterWorker c -> entry.setRegisterWorker(EntryAdapter.write(c.worker()));
@@ -90,7 +91,7 @@ public final class CommandCodec {
             case RevokeNode c -> entry.setRevoke(MembershipAdapter.write(c));
             case ExcludeWorker c -> entry.setExcludeWorker(MembershipAdapter.write(c.exclusion()));
             case ReadmitWorker c -> entry.setReadmitWorker(c.workerId());
-            case OpenProposal c -> entry.setOpenProposal(VoteAdapter.write(c.proposal()));
+            case OpenProposal c -> entry.setOpenProposal(VoteAdapter.write(c));
             case CastVote c -> entry.setCastVote(VoteAdapter.write(c));
             case CloseProposal c -> entry.setCloseProposal(VoteAdapter.write(c));
             case PutAccount c -> entry.setPutAccount(AccountAdapter.write(c.account()));
@@ -160,11 +161,12 @@ public final class CommandCodec {
             case EXCLUDE_WORKER ->
                     new ExcludeWorker(MembershipAdapter.read(entry.getExcludeWorker()));
             case READMIT_WORKER -> new ReadmitWorker(entry.getReadmitWorker());
-            case OPEN_PROPOSAL -> new OpenProposal(VoteAdapter.read(entry.getOpenProposal()));
+            case OPEN_PROPOSAL -> VoteAdapter.readCommand(entry.getOpenProposal());
             case CAST_VOTE -> VoteAdapter.read(entry.getCastVote());
             case CLOSE_PROPOSAL -> VoteAdapter.read(entry.getCloseProposal());
             case SUBMIT_STATEMENT -> GovernanceAdapter.read(entry.getSubmitStatement());
             case REGISTER_SIGNING_KEY -> GovernanceAdapter.read(entry.getRegisterSigningKey());
+            case SEAL_RECORD -> RecordAdapter.read(entry.getSealRecord());
             case ADVANCE_RECORD -> new AdvanceRecord(entry.getAdvanceRecord());
             case CLAIM_CREDITS -> new Command.ClaimCredits(entry.getClaimCredits());
             case PUT_ACCOUNT -> new PutAccount(AccountAdapter.read(entry.getPutAccount()));

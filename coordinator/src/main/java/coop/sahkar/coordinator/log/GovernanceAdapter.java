@@ -1,7 +1,5 @@
 package coop.sahkar.coordinator.log;
 
-import com.google.protobuf.ByteString;
-import com.google.protobuf.UnsafeByteOperations;
 import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.state.command.Command.RegisterSigningKey;
 import coop.sahkar.coordinator.state.command.Command.SubmitStatement;
@@ -89,18 +87,12 @@ final class GovernanceAdapter {
                         .addAllAdoptedSettings(writePairs(governance.adoptedSettings()))
                         .addAllApprovedModels(writePairs(governance.approvedModels()))
                         .setPosted(LedgerAdapter.write(governance.posted()));
-        for (int i = 0; i < governance.record().size(); i++) {
-            entry.addRecord(UnsafeByteOperations.unsafeWrap(governance.record().entryBytes(i)));
-        }
+        RecordAdapter.write(governance.record(), entry);
         governance.members().forEach((id, member) -> entry.addMembers(write(id, member)));
         snapshot.setGovernance(entry);
     }
 
-    static Governance read(GovernanceEntry entry) {
-        MerkleLog record = MerkleLog.EMPTY;
-        for (ByteString line : entry.getRecordList()) {
-            record = record.append(line.toStringUtf8());
-        }
+    static Governance read(GovernanceEntry entry, MerkleLog record) {
         SortedMap<String, Member> members = new TreeMap<>();
         entry.getMembersList().forEach(member -> members.put(member.getAccountId(), read(member)));
         return new Governance(

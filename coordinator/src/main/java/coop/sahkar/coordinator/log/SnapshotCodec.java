@@ -15,6 +15,7 @@ import coop.sahkar.coordinator.state.TicketKeyRecord;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.coordinator.state.command.Command.PublishModel;
 import coop.sahkar.coordinator.state.command.Command.UseModel;
+import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.proto.Sha256;
 import coop.sahkar.proto.v1.AppliedEntry;
 import coop.sahkar.proto.v1.PoolSnapshot;
@@ -44,7 +45,7 @@ public final class SnapshotCodec {
         return toMessage(state).toByteArray();
     }
 
-    private static PoolSnapshot toMessage(PoolState state) {
+    static PoolSnapshot toMessage(PoolState state) {
         PoolSnapshot.Builder snapshot =
                 PoolSnapshot.newBuilder()
                         .setFormat(FORMAT)
@@ -88,7 +89,15 @@ public final class SnapshotCodec {
      */
     public static PoolState read(InputStream in) throws IOException {
         try {
-            PoolSnapshot snapshot = PoolSnapshot.parseFrom(in);
+            return read(PoolSnapshot.newBuilder().mergeFrom(in));
+        } catch (InvalidProtocolBufferException e) {
+            throw garbled(e);
+        }
+    }
+
+    /** Consumes a parsed snapshot. */
+    static PoolState read(PoolSnapshot.Builder snapshot) {
+        try {
             if (snapshot.getFormat() != FORMAT) {
                 throw new LogFormatException(
                         "a snapshot has format %d; this release reads format %d: start a newer one"
@@ -99,13 +108,18 @@ public final class SnapshotCodec {
                         "a snapshot needs feature level %d; this release knows level %d: start a newer one"
                                 .formatted(snapshot.getLevel(), FeatureLevel.SUPPORTED));
             }
-            return read(snapshot);
-        } catch (InvalidProtocolBufferException | IllegalArgumentException e) {
-            throw new LogFormatException("a snapshot is garbled: " + e.getMessage());
+            MerkleLog record = RecordAdapter.take(snapshot.getGovernanceBuilder());
+            return read(snapshot.build(), record);
+        } catch (IllegalArgumentException e) {
+            throw garbled(e);
         }
     }
 
-    private static PoolState read(PoolSnapshot snapshot) {
+    private static LogFormatException garbled(Exception cause) {
+        return new LogFormatException("a snapshot is garbled: " + cause.getMessage());
+    }
+
+    private static PoolState read(PoolSnapshot snapshot, MerkleLog record) {
         SortedMap<String, WorkerRecord> workers = new TreeMap<>();
         snapshot.getWorkersList().forEach(w -> workers.put(w.getId(), EntryAdapter.read(w)));
         SortedMap<String, ModelRecord> models = new TreeMap<>();
@@ -127,7 +141,7 @@ public final class SnapshotCodec {
                 cluster(snapshot),
                 MembershipAdapter.read(snapshot),
                 VoteAdapter.read(snapshot),
-                GovernanceAdapter.read(snapshot.getGovernance()),
+                GovernanceAdapter.read(snapshot.getGovernance(), record),
                 recent);
     }
 

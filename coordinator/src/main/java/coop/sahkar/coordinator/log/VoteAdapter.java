@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.log;
 
 import coop.sahkar.coordinator.state.command.Command.CastVote;
 import coop.sahkar.coordinator.state.command.Command.CloseProposal;
+import coop.sahkar.coordinator.state.command.Command.OpenProposal;
 import coop.sahkar.governance.vote.Motion;
 import coop.sahkar.governance.vote.Proposal;
 import coop.sahkar.governance.vote.Proposal.Change;
@@ -27,6 +28,20 @@ import java.util.TreeSet;
 /** Converts proposals and votes to and from protobuf. */
 final class VoteAdapter {
     private VoteAdapter() {}
+
+    static ProposalEntry write(OpenProposal open) {
+        ProposalEntry.Builder entry = write(open.proposal()).toBuilder();
+        open.overturned().map(RecordAdapter::write).ifPresent(entry::setOverturned);
+        return entry.build();
+    }
+
+    static OpenProposal readCommand(ProposalEntry p) {
+        return new OpenProposal(
+                read(p),
+                p.hasOverturned()
+                        ? Optional.of(RecordAdapter.read(p.getOverturned()))
+                        : Optional.empty());
+    }
 
     static ProposalEntry write(Proposal p) {
         ProposalEntry.Builder entry =

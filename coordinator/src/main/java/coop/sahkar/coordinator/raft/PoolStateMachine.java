@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.raft;
 import coop.sahkar.coordinator.log.CommandCodec;
 import coop.sahkar.coordinator.log.LogFormatException;
 import coop.sahkar.coordinator.log.OutcomeCodec;
+import coop.sahkar.coordinator.log.SegmentStore;
 import coop.sahkar.coordinator.log.SnapshotCodec;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolState;
@@ -16,6 +17,7 @@ import java.io.File;
 import java.io.FileOutputStream;
 import java.io.IOException;
 import java.io.InputStream;
+import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
 import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
@@ -61,6 +63,7 @@ final class PoolStateMachine extends BaseStateMachine {
     private final CompletableFuture<Throwable> broken = new CompletableFuture<>();
     private final CompletableFuture<Void> removed = new CompletableFuture<>();
     private final Object progress = new Object();
+    private final SegmentStore segments;
     private volatile PoolState state;
     private volatile Runnable membershipListener = () -> {};
 
@@ -69,9 +72,14 @@ final class PoolStateMachine extends BaseStateMachine {
      *
      * @param initialState the state before the first log entry
      */
-    PoolStateMachine(PoolState initialState) {
+    PoolStateMachine(PoolState initialState, SegmentStore segments) {
+        this.segments = segments;
         this.state = initialState;
         var _ = broken.thenRun(this::signalProgress);
+    }
+
+    SegmentStore segments() {
+        return segments;
     }
 
     PoolState state() {
@@ -259,11 +267,25 @@ final class PoolStateMachine extends BaseStateMachine {
                                 logged.command(),
                                 entry.getIndex(),
                                 logged.atMillis()));
+        writeSealedSegment(outcome.state());
         state = outcome.state();
         updateLastAppliedTermIndex(entry.getTerm(), entry.getIndex());
         signalProgress();
         listeners.forEach(Runnable::run);
         return CompletableFuture.completedFuture(message(OutcomeCodec.write(outcome.refusal())));
+    }
+
+    /**
+     * Makes a segment durable before the state, and thus any snapshot, omits its entries. A failure
+     * stops this coordinator like an unwritable log, and its next start applies the entry again.
+     */
+    private void writeSealedSegment(PoolState next) {
+        try {
+            segments.writeSealed(state.governance().record(), next.governance().record());
+        } catch (IOException e) {
+            broken.complete(e);
+            throw new UncheckedIOException(e);
+        }
     }
 
     /**

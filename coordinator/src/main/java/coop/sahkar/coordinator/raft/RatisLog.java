@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.raft;
 import coop.sahkar.coordinator.common.PortProbe;
 import coop.sahkar.coordinator.log.LogFormatException;
 import coop.sahkar.coordinator.log.OutcomeCodec;
+import coop.sahkar.coordinator.log.SegmentStore;
 import coop.sahkar.coordinator.log.SnapshotCodec;
 import coop.sahkar.coordinator.state.CommandId;
 import coop.sahkar.coordinator.state.FeatureLevel;
@@ -175,7 +176,8 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
             Time time) {
         RaftProperties properties = RaftSettings.of(node, directory.toFile(), time);
         Parameters parameters = RaftTls.parameters(transport, time);
-        PoolStateMachine machine = new PoolStateMachine(initialState);
+        PoolStateMachine machine =
+                new PoolStateMachine(initialState, SegmentStore.beside(directory));
         RaftServer server = startServer(node, directory.toFile(), properties, parameters, machine);
         RatisLog log =
                 new RatisLog(node, server, machine, directory, properties, parameters, ids, time);
@@ -443,6 +445,11 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
     @Override
     public PoolState state() {
         return machine.state();
+    }
+
+    @Override
+    public SegmentStore segments() {
+        return machine.segments();
     }
 
     @Override

@@ -1215,6 +1215,19 @@ export const TEXTS = {
   remedy_coordinator_version: ["", "दोनों पर नया संस्करण लगाएँ, एक के बाद एक"],
   finding_worker_version: ["", "वर्कर: {workers} पर sahkar {version} चलता है, और यहाँ {own_version}।"],
   remedy_worker_version: ["", "उन पर नया संस्करण लगाएँ, एक के बाद एक"],
+  finding_record_incomplete: [
+    "",
+    "समन्वयक {coordinator} के पास सार्वजनिक रिकॉर्ड के {segments} में से {missing} खंड नहीं हैं।",
+  ],
+  remedy_record_incomplete: [
+    "",
+    "जब तक वह उन्हें ला रहा है, दूसरे समन्वयक चालू रखें; किसी के पास न हों तो उसके लॉग में बताई फ़ाइलें बहाल किए बैकअप से कॉपी करें",
+  ],
+  finding_record_nearly_full: [
+    "",
+    "{coordinator} पर सार्वजनिक रिकॉर्ड {record_bytes} का है; 256 MiB पर वह रद्दीकरण और वोट लेना बंद कर देता है।",
+  ],
+  remedy_record_nearly_full: ["", "हर समन्वयक को अपग्रेड करें; इससे सीमा हट जाती है"],
   finding_backup_old: ["", "सबसे नया बैकअप {day} का है।"],
   remedy_backup_old: ["", "sahkar coordinator backup FILE; हर दिन एक के लिए --backup देखें"],
   finding_backup_restored: [

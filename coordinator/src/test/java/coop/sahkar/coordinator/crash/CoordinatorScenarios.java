@@ -7,13 +7,22 @@ import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.common.AtomicFiles;
 import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.raft.RaftLogScenario;
+import coop.sahkar.coordinator.raft.RatisLog;
+import coop.sahkar.coordinator.state.CommandId;
+import coop.sahkar.coordinator.state.CoordinatorRecord;
+import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.governance.Role;
 import coop.sahkar.governance.Tier;
+import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.testing.TestDefaults;
+import java.io.ByteArrayInputStream;
+import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
+import java.util.SplittableRandom;
 
 /**
  * Programs for {@link CrashRunner} that cover a coordinator's file operations other than the log.
@@ -52,6 +61,35 @@ final class CoordinatorScenarios {
         }
     }
 
+    /** Seals one record entry at each of two starts; each stop writes a snapshot. */
+    static final class Seal {
+        private Seal() {}
+
+        public static void main(String[] args) {
+            ScenarioMain.run(() -> {
+                for (int number = 1; number <= 2; number++) {
+                    try (RatisLog log = openLog(Path.of(args[0]))) {
+                        log.propose(
+                                new Command.AnnounceCoordinator(
+                                        new CoordinatorRecord(
+                                                "c" + number, "", FeatureLevel.SUPPORTED, "")));
+                        log.propose(new Command.RaiseLevel(FeatureLevel.SUPPORTED));
+                        FileSteps.attempt(number);
+                        MerkleLog record = log.state().governance().record();
+                        log.propose(new Command.SealRecord(record.sealedSize(), record.size()));
+                        FileSteps.acknowledge(number);
+                    }
+                }
+            });
+        }
+
+        static RatisLog openLog(Path folder) throws IOException {
+            SplittableRandom random = new SplittableRandom();
+            return RaftLogScenario.open(
+                    folder.resolve("log"), () -> new CommandId(0, random.nextLong()));
+        }
+    }
+
     /** Writes a backup, then overwrites it with a second one. */
     static final class Backup {
         private Backup() {}
@@ -73,8 +111,8 @@ final class CoordinatorScenarios {
         BackupRestorer.restore(
                 folder.resolve("data"),
                 "c1",
-                PoolBackup.write(stateWithWorkers(2), 1),
-                Map.of(),
+                new ByteArrayInputStream(PoolBackup.write(stateWithWorkers(2), 1)),
+                _ -> Map.of(),
                 TestDefaults.TIME);
     }
 

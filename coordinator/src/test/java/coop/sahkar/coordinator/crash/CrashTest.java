@@ -12,6 +12,7 @@ import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.log.SnapshotCodec;
 import coop.sahkar.coordinator.raft.RaftLogScenario;
 import coop.sahkar.coordinator.raft.RatisLog;
+import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.testing.StricterInCampaign;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -42,6 +43,7 @@ class CrashTest {
                     new Case(
                             CoordinatorScenarios.Restore.class,
                             CrashTest::assertRestoredOrRestorable),
+                    new Case(CoordinatorScenarios.Seal.class, CrashTest::assertRecordIsWhole),
                     new Case(CoordinatorScenarios.Backup.class, CrashTest::assertBackupIsIntact));
 
     private static final int MIN_STEPS = 4;
@@ -168,6 +170,21 @@ class CrashTest {
             CoordinatorScenarios.createKey(coordinator, accounts.size() + 1);
             assertThat(CoordinatorScenarios.accountsWithKeys(coordinator))
                     .hasSize(accounts.size() + 1);
+        }
+    }
+
+    @Test
+    void sealingLosesNoEntry() throws Exception {
+        survivesKills(CoordinatorScenarios.Seal.class);
+        survivesFullDisks(CoordinatorScenarios.Seal.class);
+    }
+
+    private static void assertRecordIsWhole(CrashState state) throws Exception {
+        try (RatisLog log = CoordinatorScenarios.Seal.openLog(state.folder())) {
+            MerkleLog record = log.state().governance().record();
+            assertThat(record.segments()).hasSizeBetween(state.acknowledged(), state.attempted());
+            assertThat(record.segments())
+                    .allMatch(segment -> log.segments().read(segment).isPresent());
         }
     }
 

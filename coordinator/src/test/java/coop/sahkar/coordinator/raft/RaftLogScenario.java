@@ -15,6 +15,7 @@ import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.function.Supplier;
 
 /**
  * A crash-test scenario for the Raft log: commands and restarts, from the first start on. Each
@@ -44,11 +45,15 @@ public final class RaftLogScenario {
 
     /** Opens the log and waits until all committed entries are applied. */
     public static RatisLog open(Path folder) throws IOException {
+        return open(folder, () -> id(WORKER_NUMBER.get()));
+    }
+
+    public static RatisLog open(Path folder, Supplier<CommandId> ids) throws IOException {
         RaftNode.Address self = new RaftNode.Address("c1", "127.0.0.1", FreePort.pick());
         return RatisLog.start(
                 new RaftNode(DefaultGroup.ID, self, List.of(self), true),
                 folder,
-                () -> id(WORKER_NUMBER.get()),
+                ids,
                 START_MILLIS,
                 Transport.OPEN,
                 TestDefaults.TIME);

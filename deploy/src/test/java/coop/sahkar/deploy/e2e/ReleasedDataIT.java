@@ -12,10 +12,13 @@ import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.log.SnapshotCodec;
+import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.JoinTokenRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.SignupProblem;
 import coop.sahkar.coordinator.state.WorkerRecord;
+import coop.sahkar.coordinator.state.command.Command;
+import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.coordinator.state.rules.SignupRules;
 import coop.sahkar.deploy.cli.InProcessCli;
 import coop.sahkar.deploy.cli.member.DeviceKey;
@@ -37,13 +40,16 @@ import java.nio.file.Path;
 import java.nio.file.attribute.FileTime;
 import java.time.Instant;
 import java.util.HashMap;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
+import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /**
@@ -409,6 +415,32 @@ class ReleasedDataIT {
         });
     }
 
+    /** The roots were computed from the fixtures with a separate implementation of RFC 9162. */
+    @ParameterizedTest
+    @CsvSource({
+        "5, 20, 24317ade3ae1a6dfc755686fde517e017eb34bbd6ec5cef4d5fcc9201c9874f9",
+        "6, 4, a4c7df2e5c299d8e12d4defe53032a4ffc7d1e737986e589cdaa7a2ad6180a4b",
+        "7, 8, 645f659feeb55983a72b2919b099e571432adb94bc06d25071085ffd47df9351",
+        "8, 4, 63250817aa8c2f1e0ff86ccb22522f3b9aaff95cd39de04afba7f4d209d5c2e7"
+    })
+    void aRecordKeepsItsRootWhenItIsSealed(int format, int size, String root) throws IOException {
+        Path backup = Path.of("src/test/resources/released/" + format, "backup").toAbsolutePath();
+        Path again = scratch.resolve("sealed.backup");
+        run(Map.of(), "coordinator", "restore", backup.toString(), "--id", "alpha");
+
+        withLog((address, log) -> {
+            await().until(() -> log.state().cluster().level() == FeatureLevel.SUPPORTED);
+            assertThat(log.propose(new Command.SealRecord(0, size))).isEmpty();
+            assertThat(HexFormat.of().formatHex(log.state().governance().record().rootHash(size)))
+                    .isEqualTo(root);
+            assertThat(runAsOperator(address, "record", "verify")).contains("is valid");
+            runAsOperator(address, "coordinator", "backup", again.toString());
+        });
+
+        assertThat(PoolBackup.read(Files.readAllBytes(again)).governance().record().sealedSize())
+                .isEqualTo(size);
+    }
+
     private void copyCoordinator(Fixture fixture) throws IOException {
         for (String name : List.of("coordinator", "backups")) {
             Path folder = fixture.resolve("data/" + name);
@@ -425,6 +457,10 @@ class ReleasedDataIT {
 
     /** Runs a coordinator in this JVM, and passes its gateway's address to {@code test}. */
     private void withCoordinator(Consumer<String> test) throws IOException {
+        withLog((address, _) -> test.accept(address));
+    }
+
+    private void withLog(BiConsumer<String, ReplicatedLog> test) throws IOException {
         CoordinatorOptions options =
                 CoordinatorOptions.single("alpha", data().resolve("coordinator"));
         try (ManualTime time = new ManualTime(LATER, TestDefaults.TIMEOUT_FACTOR).resume();
@@ -435,7 +471,7 @@ class ReleasedDataIT {
                                 GatewayOptions.defaults().withAddress("127.0.0.1", 0))) {
             String address = "127.0.0.1:" + gateway.port();
             coordinator.announce(address);
-            test.accept(address);
+            test.accept(address, (ReplicatedLog) coordinator.pool());
         }
     }
 

@@ -26,18 +26,19 @@ public record RecordPage(SortedMap<Integer, String> entries, int start, int end)
      * Selects up to {@code limit} entries from {@code start}, without those of the skipped types.
      */
     public static RecordPage from(
-            MerkleLog record, long start, int limit, Set<String> skippedTypes) {
+            RecordReader record, long start, int limit, Set<String> skippedTypes) {
         return scan(record, Math.clamp(start, 0, record.size()), 1, limit, skippedTypes);
     }
 
     /** Selects the newest entries below the index {@code end}. */
     public static RecordPage before(
-            MerkleLog record, long end, int limit, Set<String> skippedTypes) {
+            RecordReader record, long end, int limit, Set<String> skippedTypes) {
         return scan(record, Math.clamp(end, 0, record.size()) - 1, -1, limit, skippedTypes);
     }
 
+    /** A page ends before a missing segment, and fails only if it would start with one. */
     private static RecordPage scan(
-            MerkleLog record, int first, int step, int limit, Set<String> skippedTypes) {
+            RecordReader record, int first, int step, int limit, Set<String> skippedTypes) {
         // Every entry starts with its type.
         List<String> prefixes =
                 skippedTypes.stream().map(type -> "{\"type\":\"" + type + "\"").toList();
@@ -49,7 +50,15 @@ public record RecordPage(SortedMap<Integer, String> entries, int start, int end)
                 && index < record.size()
                 && entries.size() < Math.min(limit, MAX_ENTRIES)
                 && scanned < MAX_SCANNED_BYTES) {
-            String entry = record.entry(index);
+            String entry;
+            try {
+                entry = record.entry(index);
+            } catch (MissingSegmentException e) {
+                if (index == first) {
+                    throw e;
+                }
+                break;
+            }
             scanned += entry.length();
             if (prefixes.stream().noneMatch(entry::startsWith)) {
                 bytes += entry.getBytes(StandardCharsets.UTF_8).length;

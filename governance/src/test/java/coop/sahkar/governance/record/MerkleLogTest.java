@@ -38,7 +38,7 @@ class MerkleLogTest {
         assertThat(log.bytes())
                 .isEqualTo(String.join("", entries).getBytes(StandardCharsets.UTF_8).length);
         for (int old = 0; old <= size; old++) {
-            List<byte[]> proof = log.consistencyProof(old);
+            List<byte[]> proof = proof(log, old);
             assertThat(HEX.formatHex(log.rootHash(old)))
                     .isEqualTo(treeHash(entries.subList(0, old)));
             assertThat(proof.stream().map(HEX::formatHex))
@@ -71,14 +71,8 @@ class MerkleLogTest {
             List<String> altered = new ArrayList<>(entries);
             altered.set(random.nextInt(old), "altered");
             MerkleLog fork = logOf(altered);
-            List<byte[]> proof = log.consistencyProof(old);
-            assertThat(
-                            Merkle.isConsistent(
-                                    old,
-                                    oldRoot,
-                                    size,
-                                    fork.rootHash(),
-                                    fork.consistencyProof(old)))
+            List<byte[]> proof = proof(log, old);
+            assertThat(Merkle.isConsistent(old, oldRoot, size, fork.rootHash(), proof(fork, old)))
                     .isFalse();
             assertThat(Merkle.isConsistent(old, oldRoot, size, fork.rootHash(), proof)).isFalse();
             assertThat(Merkle.isConsistent(size, log.rootHash(), old, oldRoot, proof))
@@ -112,6 +106,10 @@ class MerkleLogTest {
                         () -> Character.toString(random.nextInt(0x1000)).repeat(random.nextInt(5)))
                 .limit(size)
                 .toList();
+    }
+
+    private static List<byte[]> proof(MerkleLog log, int fromSize) {
+        return new RecordReader(log, SegmentSource.NONE).consistencyProof(fromSize);
     }
 
     private static MerkleLog logOf(List<String> entries) {

@@ -338,6 +338,8 @@ public final class AccessTable {
                     row("Revoke a node", COORDINATOR_NODE)
                             .grpc(IdentityGrpc.getRevokeMethod())
                             .reason(FOR_OTHERS_IF_MEMBERS_DECIDE),
+                    row("Fetch a segment of the record", COORDINATOR_NODE)
+                            .grpc(ClusterGrpc.getGetSegmentMethod()),
                     row("Share rate limits", COORDINATOR_NODE)
                             .grpc(LimitsGrpc.getTakeMethod(), LimitsGrpc.getSettleMethod()),
                     row("Share the public certificate", COORDINATOR_NODE)

@@ -17,6 +17,7 @@ import coop.sahkar.coordinator.gateway.http.MethodRouter;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.coordinator.state.SignupProblem;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
+import coop.sahkar.governance.record.MissingSegmentException;
 import coop.sahkar.proto.Problem;
 import io.grpc.StatusRuntimeException;
 import java.util.Map;
@@ -99,6 +100,9 @@ final class AdminEndpoint extends JsonService implements MethodRouter {
         } catch (StatusRuntimeException refused) {
             return OpenAiErrors.httpError(
                     503, "%s.".formatted(refused.getStatus().getDescription()), null);
+        } catch (MissingSegmentException missing) {
+            return OpenAiErrors.httpError(
+                    503, "Cannot read: %s.".formatted(missing.getMessage()), "record_incomplete");
         } catch (LogUnavailableException unavailable) {
             return OpenAiErrors.response(
                     new Problem(

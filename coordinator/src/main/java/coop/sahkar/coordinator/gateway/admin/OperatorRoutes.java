@@ -4,21 +4,29 @@ import com.linecorp.armeria.common.HttpData;
 import com.linecorp.armeria.common.HttpHeaderNames;
 import com.linecorp.armeria.common.HttpMethod;
 import com.linecorp.armeria.common.HttpResponse;
+import com.linecorp.armeria.common.HttpResponseWriter;
 import com.linecorp.armeria.common.MediaType;
 import com.linecorp.armeria.common.ResponseHeaders;
 import com.linecorp.armeria.server.HttpService;
 import coop.sahkar.coordinator.accounts.AccountService;
 import coop.sahkar.coordinator.accounts.ServedBy;
+import coop.sahkar.coordinator.common.ChunkedOutput;
 import coop.sahkar.coordinator.gateway.admin.AdminEndpoint.AdminRequest;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
+import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.command.Command.Setting;
 import coop.sahkar.governance.PolicySettings;
 import coop.sahkar.proto.v1.PoolStatus;
+import java.io.IOException;
+import java.io.OutputStream;
 import java.util.List;
 import java.util.Map;
 import java.util.OptionalLong;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.function.Supplier;
 import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
@@ -201,15 +209,41 @@ public final class OperatorRoutes {
     }
 
     private HttpResponse backup(AdminRequest request) {
-        byte[] file = accounts.backup();
-        return HttpResponse.of(
+        PoolBackup backup = accounts.backup();
+        PoolBackup.requireComplete(
+                accounts.segments().missing(backup.state().governance().record()));
+        HttpResponseWriter response = HttpResponse.streaming();
+        response.write(
                 ResponseHeaders.builder(200)
                         .contentType(MediaType.OCTET_STREAM)
                         .set(HttpHeaderNames.CACHE_CONTROL, "no-store")
                         .set(
                                 HttpHeaderNames.CONTENT_DISPOSITION,
                                 "attachment; filename=\"pool.backup\"")
-                        .build(),
-                HttpData.wrap(file));
+                        .build());
+        Thread.ofVirtual().name("sahkar-backup-download").start(() -> send(backup, response));
+        return response;
+    }
+
+    /** Aborts the response if the file is incomplete, since a download has no other way to warn. */
+    private void send(PoolBackup backup, HttpResponseWriter response) {
+        OutputStream out = new ChunkedOutput(chunk -> send(chunk, response));
+        try {
+            PoolBackup.requireComplete(backup.writeTo(out, accounts.segments()));
+            out.flush();
+            response.close();
+        } catch (IOException | RuntimeException e) {
+            response.abort(e);
+        }
+    }
+
+    private static void send(byte[] chunk, HttpResponseWriter response)
+            throws IOException, InterruptedException {
+        response.write(HttpData.wrap(chunk));
+        try {
+            response.whenConsumed().get(ChunkedOutput.STALL_TIMEOUT_SECONDS, TimeUnit.SECONDS);
+        } catch (ExecutionException | TimeoutException e) {
+            throw new IOException("the client stopped reading", e);
+        }
     }
 }

@@ -3,12 +3,14 @@ package coop.sahkar.coordinator.gateway.admin;
 import com.linecorp.armeria.common.HttpMethod;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.HttpService;
+import coop.sahkar.coordinator.accounts.AccountService;
 import coop.sahkar.coordinator.gateway.admin.AdminEndpoint.AdminRequest;
 import coop.sahkar.coordinator.gateway.core.GatewayPool;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.governance.record.RecordPage;
+import coop.sahkar.governance.record.RecordReader;
 import coop.sahkar.proto.record.Checkpoint;
 import java.util.List;
 import java.util.Map;
@@ -44,12 +46,15 @@ public final class RecordRoute {
                 Math.clamp(
                         number(request, "limit").orElse(DEFAULT_LIMIT), 0, RecordPage.MAX_ENTRIES);
         Set<String> skipped = skippedTypes(request);
-        MerkleLog record = pool.accessControl().accounts().localState().governance().record();
+        AccountService accounts = pool.accessControl().accounts();
+        MerkleLog record = accounts.localState().governance().record();
+        RecordReader reader = new RecordReader(record, accounts.segments());
         RecordPage page =
                 from.isPresent()
-                        ? RecordPage.from(record, from.getAsLong(), limit, skipped)
-                        : RecordPage.before(record, before.orElse(record.size()), limit, skipped);
+                        ? RecordPage.from(reader, from.getAsLong(), limit, skipped)
+                        : RecordPage.before(reader, before.orElse(record.size()), limit, skipped);
         ObjectNode json = Json.object().put("object", "list").put("size", record.size());
+        json.put("bytes", record.bytes());
         json.set("checkpoint", pool.checkpoint(record).map(RecordRoute::json).orElse(null));
         ArrayNode data = json.put("start", page.start()).put("end", page.end()).putArray("data");
         page.entries()

@@ -5,6 +5,7 @@ import coop.sahkar.coordinator.gateway.core.GatewayPool;
 import coop.sahkar.proto.v1.ModelState;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.PoolStatus;
+import coop.sahkar.proto.v1.RecordStatus;
 import coop.sahkar.proto.v1.RepairsStatus;
 import coop.sahkar.proto.v1.WorkerStatus;
 import io.prometheus.metrics.model.snapshots.CounterSnapshot;
@@ -29,6 +30,7 @@ public final class PoolMetrics {
         PoolMetrics collector = new PoolMetrics();
         PoolStatus status = pool.status();
         collector.addCoordinator(pool, status);
+        collector.addRecord(status.getRecord());
         collector.addWorkers(status);
         collector.addModels(pool.models());
         collector.addRepairs(status.getRepairs());
@@ -76,6 +78,15 @@ public final class PoolMetrics {
                                         .getNotAfter()
                                         .toInstant()
                                         .getEpochSecond()));
+    }
+
+    private void addRecord(RecordStatus record) {
+        gauge("sahkar_record_entries", "Entries in the public record", record.getEntries());
+        gauge("sahkar_record_bytes", "Size of the public record's entries", record.getBytes());
+        gauge(
+                "sahkar_record_segments_missing",
+                "Sealed segments of the public record that this coordinator lacks",
+                record.getMissingSegments());
     }
 
     private void addWorkers(PoolStatus status) {

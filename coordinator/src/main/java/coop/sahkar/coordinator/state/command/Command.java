@@ -16,6 +16,7 @@ import coop.sahkar.governance.Invitation;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.governance.Role;
 import coop.sahkar.governance.ledger.UsageBatch;
+import coop.sahkar.governance.record.ProvenEntry;
 import coop.sahkar.governance.vote.DeviceLabels;
 import coop.sahkar.governance.vote.Proposal;
 import coop.sahkar.governance.vote.SigningKey;
@@ -154,8 +155,16 @@ public sealed interface Command {
     /** Lifts a worker's exclusion. */
     record ReadmitWorker(String workerId) implements Command {}
 
-    /** Opens a member's proposal. */
-    record OpenProposal(Proposal proposal) implements Command {}
+    /**
+     * Opens a member's proposal.
+     *
+     * @param overturned the entry that it overturns, which may be sealed; from feature level 18
+     */
+    record OpenProposal(Proposal proposal, Optional<ProvenEntry> overturned) implements Command {
+        public OpenProposal(Proposal proposal) {
+            this(proposal, Optional.empty());
+        }
+    }
 
     /**
      * Casts or changes the vote of a member who has no signing key.
@@ -210,6 +219,14 @@ public sealed interface Command {
      * @param atMillis Unix time
      */
     record AdvanceRecord(long atMillis) implements Command {}
+
+    /**
+     * Moves the public record's oldest unsealed entries out of the state, into a segment file.
+     *
+     * @param start the index of the first entry
+     * @param end the index after the last entry
+     */
+    record SealRecord(int start, int end) implements Command {}
 
     /** Gives a worker's proven owner the credits that it earned without one. */
     record ClaimCredits(String workerId) implements Command {}

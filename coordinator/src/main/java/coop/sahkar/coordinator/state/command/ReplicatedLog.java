@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.state.command;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.PoolView;
 import coop.sahkar.coordinator.state.Refusal;
+import coop.sahkar.governance.record.SegmentSource;
 import java.util.Optional;
 
 /** The Raft log that all coordinators share; the only way to submit commands. */
@@ -37,6 +38,11 @@ public interface ReplicatedLog extends PoolView {
 
     /** Returns the leader's id as known locally; empty during an election. */
     String leaderId();
+
+    /** Returns the record's sealed segments. A log in memory has none, since nothing seals it. */
+    default SegmentSource segments() {
+        return SegmentSource.NONE;
+    }
 
     /** Adds a listener that is called after every state change. It must not block. */
     void onChange(Runnable listener);

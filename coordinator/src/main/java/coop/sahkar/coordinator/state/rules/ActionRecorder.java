@@ -116,6 +116,7 @@ final class ActionRecorder {
                     Command.UseModel _,
                     Command.PostUsage _,
                     Command.RecordDayUsage _,
+                    Command.SealRecord _,
                     Command.Barrier _,
                     Command.Act _ ->
                     after;

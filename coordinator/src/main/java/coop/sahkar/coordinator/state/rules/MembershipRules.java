@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.state.rules;
 
+import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.JoinTokenRecord;
 import coop.sahkar.coordinator.state.Membership;
 import coop.sahkar.coordinator.state.NodeRecord;
@@ -75,6 +76,15 @@ public final class MembershipRules {
         }
         Membership members = state.members();
         NodeRecord node = enrol.node();
+        // Revocations are never refused, so enrolment keeps their number bounded.
+        if (state.cluster().level() >= FeatureLevel.MEMBER_RIGHTS
+                && !members.nodes().containsKey(node.key())
+                && members.revoked().values().stream()
+                                .filter(until -> until > node.joinedAtMillis())
+                                .count()
+                        > MAX_REVOKED) {
+            return tooManyRevoked(state);
+        }
         SortedMap<String, NodeRecord> nodes = new TreeMap<>(members.nodes());
         NodeRecord enrolled =
                 nodes.getOrDefault(node.key(), ClaimRules.withForeignCredits(state, node));
@@ -140,6 +150,14 @@ public final class MembershipRules {
                 : Optional.empty();
     }
 
+    private static RuleResult tooManyRevoked(PoolState state) {
+        return RuleResult.refuse(
+                state,
+                Reason.FULL,
+                "%s certificates are revoked already; wait until some expire"
+                        .formatted(MAX_REVOKED));
+    }
+
     private static Optional<Refusal> refusal(Reason reason, String message) {
         return Optional.of(new Refusal(reason, message));
     }
@@ -157,12 +175,8 @@ public final class MembershipRules {
         SortedMap<Long, Long> revoked = new TreeMap<>(members.revoked());
         revoked.values().removeIf(until -> until <= revoke.nowMillis());
         revoked.put(node.number(), revoke.untilMillis());
-        if (revoked.size() > MAX_REVOKED) {
-            return RuleResult.refuse(
-                    state,
-                    Reason.FULL,
-                    "%s certificates are revoked already; wait until some expire"
-                            .formatted(MAX_REVOKED));
+        if (revoked.size() > MAX_REVOKED && state.cluster().level() < FeatureLevel.MEMBER_RIGHTS) {
+            return tooManyRevoked(state);
         }
         return RuleResult.accept(
                 StateChange.withMembers(

@@ -44,6 +44,12 @@ final class OverturnRules {
                     "the record has no entry %s; 'sahkar record' lists them".formatted(entry));
         }
         int index = Integer.parseInt(entry);
+        if (!state.governance().record().holds(index)) {
+            return RuleResult.refuse(
+                    state,
+                    Reason.STALE,
+                    "entry %s was just sealed; propose again".formatted(index));
+        }
         JsonNode json = RecordEntry.read(state, index);
         RuleResult undone =
                 List.of("replacement_requested", "approval_required").contains(text(json, "type"))

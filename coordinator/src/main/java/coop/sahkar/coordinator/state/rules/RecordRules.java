@@ -3,24 +3,41 @@ package coop.sahkar.coordinator.state.rules;
 import coop.sahkar.coordinator.state.CommandId;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.Refusal.Reason;
 import coop.sahkar.coordinator.state.TicketKeyRecord;
 import coop.sahkar.coordinator.state.command.Actor;
+import coop.sahkar.coordinator.state.command.Command.OpenProposal;
+import coop.sahkar.coordinator.state.command.Command.SealRecord;
 import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.ledger.Posting;
+import coop.sahkar.governance.record.MerkleLog;
+import coop.sahkar.governance.record.ProvenEntry;
 import coop.sahkar.governance.vote.Member;
+import coop.sahkar.governance.vote.Motion;
+import coop.sahkar.governance.vote.Proposal;
 import coop.sahkar.governance.vote.ProposalRegistry;
 import coop.sahkar.governance.vote.SigningKey;
 import coop.sahkar.governance.vote.VotingRules;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.HexFormat;
+import java.util.List;
 import java.util.Map;
+import java.util.Optional;
+import java.util.OptionalInt;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
-/** Starts the public record and writes its ledger postings; a pure part of {@link Transition}. */
+/**
+ * Starts the public record, writes its ledger postings and seals it; a pure part of {@link
+ * Transition}.
+ */
 public final class RecordRules {
-    /** Every coordinator holds the record in memory and in each snapshot. */
+    /** The limit below feature level 18, where the whole record is in memory and in snapshots. */
     public static final long MAX_BYTES = 256L * 1024 * 1024;
+
+    /** Unsealed entries are sealed once they have this size. */
+    public static final int SEGMENT_BYTES = 4 * 1024 * 1024;
 
     /**
      * A posting sums up the ledger's changes since the previous one. It waits this long for each
@@ -93,10 +110,11 @@ public final class RecordRules {
                 : state;
     }
 
-    /** The time of the record's last entry; 0 without a record. */
+    /** The time of the record's last entry; 0 if there is none, or if it is sealed. */
     public static long lastEntryAtMillis(PoolState state) {
-        int size = state.governance().record().size();
-        return size == 0 ? 0 : RecordEntry.read(state, size - 1).path("at").asLong();
+        MerkleLog record = state.governance().record();
+        int last = record.size() - 1;
+        return record.holds(last) ? RecordEntry.read(state, last).path("at").asLong() : 0;
     }
 
     /** Whether {@link Command.AdvanceRecord} has something to do. */
@@ -111,7 +129,88 @@ public final class RecordRules {
         return RuleResult.accept(isPostingDue(next, atMillis) ? post(next, atMillis) : next);
     }
 
-    /** Postings stop early in a record that is nearly full, so that the members can still vote. */
+    /** Whether the record exceeds its limit; from feature level 18 it has none. */
+    static boolean isOverfull(PoolState state) {
+        return !canSeal(state) && state.governance().record().bytes() > MAX_BYTES;
+    }
+
+    /** Whether postings have stopped, so that the members can still vote in a limited record. */
+    public static boolean isNearlyFull(PoolState state) {
+        return !canSeal(state) && state.governance().record().bytes() >= MAX_BYTES / 4 * 3;
+    }
+
+    private static boolean canSeal(PoolState state) {
+        return state.cluster().level() >= FeatureLevel.MEMBER_RIGHTS;
+    }
+
+    /** Returns the command that seals the next segment; empty until that is full. */
+    public static Optional<SealRecord> dueSeal(PoolState state) {
+        MerkleLog record = state.governance().record();
+        OptionalInt end =
+                canSeal(state) ? record.nextSegmentEnd(SEGMENT_BYTES) : OptionalInt.empty();
+        return end.stream().mapToObj(at -> new SealRecord(record.sealedSize(), at)).findFirst();
+    }
+
+    static RuleResult seal(PoolState state, SealRecord seal) {
+        MerkleLog record = state.governance().record();
+        if (!canSeal(state)
+                || seal.start() != record.sealedSize()
+                || seal.end() <= seal.start()
+                || seal.end() > record.size()) {
+            return RuleResult.refuse(state, Reason.STALE, "these entries cannot be sealed now");
+        }
+        return RuleResult.accept(with(state, record.seal(seal.end(), neededEntries(state))));
+    }
+
+    /** Opens a proposal, and retains the entry that it overturns until it is decided. */
+    static RuleResult open(PoolState state, OpenProposal open) {
+        MerkleLog record = state.governance().record();
+        ProvenEntry proven = open.overturned().orElse(null);
+        if (proven == null || record.holds(proven.index())) {
+            return VoteRules.open(state, open.proposal());
+        }
+        if (!proven.isIn(record)) {
+            return RuleResult.refuse(
+                    state,
+                    Reason.STALE,
+                    "the proof for entry %s does not match the record; propose again"
+                            .formatted(proven.index()));
+        }
+        SortedMap<Integer, String> retained = neededEntries(state);
+        retained.put(proven.index(), proven.text());
+        RuleResult result = VoteRules.open(with(state, record.retain(retained)), open.proposal());
+        return result.refusal() == null ? result : new RuleResult(state, result.refusal());
+    }
+
+    /**
+     * The only entries that rules may read, by index: those of the stored proposals, and those that
+     * open proposals would overturn.
+     */
+    private static SortedMap<Integer, String> neededEntries(PoolState state) {
+        MerkleLog record = state.governance().record();
+        List<Integer> indexes = new ArrayList<>();
+        for (Proposal proposal : state.assembly().proposals().values()) {
+            proposal.filing().ifPresent(filing -> indexes.add(filing.entry()));
+            if (proposal.isOpen()) {
+                overturnedEntry(proposal.motion()).ifPresent(indexes::add);
+            }
+        }
+        SortedMap<Integer, String> entries = new TreeMap<>();
+        indexes.stream().filter(record::holds).forEach(i -> entries.put(i, record.entry(i)));
+        return entries;
+    }
+
+    /** Returns the index of the entry that a motion overturns; empty if it names none. */
+    public static Optional<Integer> overturnedEntry(Motion motion) {
+        return motion.kind() == Motion.Kind.OVERTURN && motion.subject().matches("[0-9]{1,9}")
+                ? Optional.of(Integer.parseInt(motion.subject()))
+                : Optional.empty();
+    }
+
+    private static PoolState with(PoolState state, MerkleLog record) {
+        return StateChange.withGovernance(state, state.governance().withRecord(record));
+    }
+
     private static boolean isPostingDue(PoolState state, long nowMillis) {
         Posting posted = state.governance().posted();
         long changed =
@@ -128,7 +227,7 @@ public final class RecordRules {
         // The absolute value recovers from a posting that a wrong clock dated in the future.
         return changed > 0
                 && Math.abs(nowMillis - posted.atMillis()) >= waitMillis
-                && state.governance().record().bytes() < MAX_BYTES / 4 * 3;
+                && !isNearlyFull(state);
     }
 
     private static PoolState post(PoolState state, long atMillis) {

@@ -58,7 +58,9 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.SortedMap;
+import java.util.SortedSet;
 import java.util.TreeMap;
+import java.util.TreeSet;
 
 /**
  * The single entry point for changing the replicated state, for both new and replayed commands. A
@@ -156,7 +158,7 @@ public final class Transition {
                             ElectorateRules.followKeys(next, act.actor().atMillis());
                     default -> next;
                 };
-        return next.governance().record().bytes() > RecordRules.MAX_BYTES
+        return RecordRules.isOverfull(next)
                 ? RuleResult.refuse(
                         state,
                         Reason.FULL,
@@ -189,12 +191,13 @@ public final class Transition {
             case RevokeNode revoke -> MembershipRules.revoke(state, revoke);
             case ExcludeWorker exclude -> ExclusionRules.exclude(state, exclude.exclusion());
             case ReadmitWorker readmit -> ExclusionRules.readmit(state, readmit.workerId());
-            case OpenProposal open -> VoteRules.open(state, open.proposal());
+            case OpenProposal open -> RecordRules.open(state, open);
             case CastVote vote -> VoteRules.vote(state, vote);
             case CloseProposal close -> VoteRules.close(state, close, index);
             case SubmitStatement submit -> SigningKeyRules.submit(state, submit);
             case RegisterSigningKey register -> SigningKeyRules.register(state, register);
             case AdvanceRecord advance -> RecordRules.advance(state, advance.atMillis());
+            case Command.SealRecord seal -> RecordRules.seal(state, seal);
             case Command.ClaimCredits claim -> ClaimRules.claim(state, claim.workerId());
             case Act _ ->
                     RuleResult.refuse(state, Reason.INVALID, "this command cannot name an actor");
@@ -346,6 +349,13 @@ public final class Transition {
         if (known != null && !known.equals(key)) {
             return RuleResult.refuse(
                     state, Reason.INVALID, "another key is called %s".formatted(key.keyId()));
+        }
+        if (keys.size() > MAX_TICKET_KEYS
+                && state.cluster().level() >= FeatureLevel.MEMBER_RIGHTS) {
+            // Every former coordinator and every restore has left a key behind.
+            SortedSet<String> unused = new TreeSet<>(state.ticketKeys().keySet());
+            state.cluster().coordinators().values().forEach(c -> unused.remove(c.ticketKeyId()));
+            keys.remove(unused.first());
         }
         if (keys.size() > MAX_TICKET_KEYS) {
             return RuleResult.refuse(

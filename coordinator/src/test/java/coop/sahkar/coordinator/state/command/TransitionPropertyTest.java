@@ -58,6 +58,7 @@ import coop.sahkar.coordinator.state.command.Command.UseModel;
 import coop.sahkar.coordinator.state.command.Command.WithdrawModel;
 import coop.sahkar.coordinator.state.rules.Outcome;
 import coop.sahkar.coordinator.state.rules.Transition;
+import coop.sahkar.coordinator.state.rules.VoteRules;
 import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ApiKey;
@@ -139,7 +140,9 @@ public class TransitionPropertyTest {
                 state = outcome.state();
             }
         }
-        assertThat(accepted).containsExactlyInAnyOrder(Command.class.getPermittedSubclasses());
+        assertThat(Command.class.getPermittedSubclasses())
+                .filteredOn(type -> !accepted.contains(type))
+                .isEmpty();
     }
 
     /** Returns random commands, encoded as log entries. */
@@ -229,9 +232,8 @@ public class TransitionPropertyTest {
             case 25 -> new ExcludeWorker(new Exclusion(worker, "wrong", random.nextInt(9)));
             case 26 -> new ReadmitWorker(worker);
             case 27 -> new OpenProposal(proposal(random, state));
-            case 28, 29 ->
-                    new CastVote(proposalId(random), accountId(random), random.nextBoolean(), 2);
-            case 30 -> new CloseProposal(proposalId(random), random.nextLong(1L << 30));
+            case 28, 29 -> vote(random, state);
+            case 30 -> new CloseProposal(openProposalId(random, state), random.nextLong(1L << 30));
             case 31 -> draftModel(random, state);
             case 32 ->
                     random.nextBoolean()
@@ -247,18 +249,19 @@ public class TransitionPropertyTest {
 
     /** Starts the record part of the way through most runs, and then uses its commands. */
     private static Command governance(Random random, PoolState state) {
-        if (!state.governance().hasRecord() && state.recent().size() > COMMANDS / 4) {
+        int level =
+                state.recent().size() > COMMANDS * 2 / 3
+                        ? FeatureLevel.MEMBER_RIGHTS
+                        : FeatureLevel.RECORD;
+        if (state.cluster().level() < level && state.recent().size() > COMMANDS / 4) {
             return state.cluster().coordinators().values().stream()
-                    .filter(known -> known.supportedLevel() < FeatureLevel.RECORD)
+                    .filter(known -> known.supportedLevel() < level)
                     .findFirst()
                     .<Command>map(old ->
                             new AnnounceCoordinator(
                                     new CoordinatorRecord(
-                                            old.id(),
-                                            old.gateway(),
-                                            FeatureLevel.RECORD,
-                                            old.ticketKeyId())))
-                    .orElse(new RaiseLevel(FeatureLevel.RECORD));
+                                            old.id(), old.gateway(), level, old.ticketKeyId())))
+                    .orElse(new RaiseLevel(level));
         }
         List<ApiKey> keys = List.copyOf(state.accounts().keys().values());
         ApiKey key = keys.isEmpty() ? apiKey(random) : keys.get(random.nextInt(keys.size()));
@@ -269,7 +272,7 @@ public class TransitionPropertyTest {
                         state,
                         name,
                         new Statement.NewApiKey("%064x".formatted(100 + random.nextInt(9))));
-        return switch (random.nextInt(6)) {
+        return switch (random.nextInt(7)) {
             case 0, 1 ->
                     new Command.RegisterSigningKey(
                             key.id(), device.key(), random.nextInt(4) == 0, 1);
@@ -278,6 +281,10 @@ public class TransitionPropertyTest {
                     new Command.Act(
                             new Actor(accountId(random), "leaked", "", 5, accountId(random)),
                             new RevokeKey(key.id(), 5));
+            case 6 ->
+                    new Command.SealRecord(
+                            state.governance().record().sealedSize(),
+                            random.nextInt(state.governance().record().size() + 2));
             default -> new Command.AdvanceRecord(random.nextLong(1L << 31));
         };
     }
@@ -470,13 +477,32 @@ public class TransitionPropertyTest {
         int price = random.nextInt(5);
         return new Proposal(
                 proposalId(random),
-                accountId(random),
+                voterId(random, state),
                 "why not",
                 List.of(new Change("ledger.answer_price_micros", price == 0 ? "x" : "" + price)),
                 9,
                 state.assembly().rules(),
                 new TreeMap<>(),
                 Optional.empty());
+    }
+
+    private static Command vote(Random random, PoolState state) {
+        return new CastVote(
+                openProposalId(random, state), voterId(random, state), random.nextBoolean(), 2);
+    }
+
+    /** Prefers a member who votes without a signature. */
+    private static String voterId(Random random, PoolState state) {
+        String any = accountId(random);
+        return VoteRules.members(state).stream()
+                .filter(id -> state.governance().member(id).devices().isEmpty())
+                .findFirst()
+                .orElse(any);
+    }
+
+    private static String openProposalId(Random random, PoolState state) {
+        String any = proposalId(random);
+        return state.assembly().openProposals().stream().map(Proposal::id).findFirst().orElse(any);
     }
 
     private static String accountId(Random random) {

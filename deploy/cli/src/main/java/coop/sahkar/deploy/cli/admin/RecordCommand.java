@@ -13,6 +13,7 @@ import coop.sahkar.deploy.cli.support.XdgFolders;
 import coop.sahkar.deploy.record.Baselines;
 import coop.sahkar.deploy.record.EntryText;
 import coop.sahkar.governance.record.RecordPage;
+import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.record.Checkpoint;
 import coop.sahkar.proto.v1.GetEntriesResponse;
 import coop.sahkar.worker.agent.control.CheckpointFiles;
@@ -137,6 +138,12 @@ public final class RecordCommand extends Subcommand {
         }
         output.print(
                 out(), () -> Json.object("start", page.getStart(), "entries", entries), () -> text);
+        if (page.getRecordSize() > 0 && !output.isJson()) {
+            note(
+                    "The record has %s entries, %s"
+                            .formatted(
+                                    page.getRecordSize(), ByteSizes.format(page.getRecordBytes())));
+        }
         if (page.getStart() > 0 && !output.isJson()) {
             note("For older entries, use --before " + page.getStart());
         }

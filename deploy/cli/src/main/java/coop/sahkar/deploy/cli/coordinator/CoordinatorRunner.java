@@ -16,7 +16,6 @@ import coop.sahkar.coordinator.gateway.core.GatewayException;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.gateway.core.PublicAddress;
 import coop.sahkar.coordinator.identity.CaBootstrap;
-import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.operator.OperatorTools;
 import coop.sahkar.coordinator.page.PageVisibility;
 import coop.sahkar.coordinator.state.PoolState;
@@ -493,10 +492,8 @@ public final class CoordinatorRunner {
                 new BackupLoop(
                         store,
                         backupCommand,
-                        () ->
-                                PoolBackup.write(
-                                        coordinator.pool().state(),
-                                        coordinator.time().unixMillis()),
+                        coordinator.pool(),
+                        coordinator.segments(),
                         coordinator.time());
         var _ = lifetime.add(loop.start());
     }

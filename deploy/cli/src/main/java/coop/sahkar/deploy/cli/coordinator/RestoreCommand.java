@@ -5,7 +5,6 @@ import coop.sahkar.coordinator.common.CoordinatorException;
 import coop.sahkar.coordinator.control.PoolStatusView;
 import coop.sahkar.coordinator.log.LogFormatException;
 import coop.sahkar.coordinator.log.PoolBackup;
-import coop.sahkar.coordinator.state.Restore;
 import coop.sahkar.deploy.cli.doctor.RestoreWarning;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.DataOptions;
@@ -13,7 +12,9 @@ import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.FileErrors;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.proto.time.Time;
+import java.io.BufferedInputStream;
 import java.io.IOException;
+import java.io.InputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import picocli.CommandLine.Command;
@@ -47,15 +48,14 @@ final class RestoreCommand extends Subcommand {
     @Override
     public Integer call() {
         Path folder = data.createFolder("coordinator");
-        Restore restore;
-        try {
-            byte[] backup = Files.readAllBytes(file);
-            restore =
+        BackupRestorer.Restored restored;
+        try (InputStream backup = new BufferedInputStream(Files.newInputStream(file))) {
+            restored =
                     BackupRestorer.restore(
                             folder,
                             id,
                             backup,
-                            SavedSettings.inBackup(PoolBackup.read(backup), id),
+                            state -> SavedSettings.inBackup(state, id),
                             Time.system());
             SavedSettings.adapt(folder).forEach(this::note);
         } catch (CoordinatorException | LogFormatException e) {
@@ -70,7 +70,10 @@ final class RestoreCommand extends Subcommand {
                         "Restored to %s; run 'sahkar coordinator' with the same --data to start it"
                                 .formatted(folder));
         out().flush();
-        note(RestoreWarning.text(PoolStatusView.toWire(restore)));
+        note(RestoreWarning.text(PoolStatusView.toWire(restored.restore())));
+        if (!restored.missing().isEmpty()) {
+            note("This backup %s.".formatted(PoolBackup.describeMissing(restored.missing())));
+        }
         return ExitCode.OK;
     }
 }

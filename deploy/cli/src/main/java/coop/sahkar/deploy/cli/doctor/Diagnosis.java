@@ -10,6 +10,7 @@ import coop.sahkar.proto.NetworkErrors;
 import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.ReachState;
+import coop.sahkar.proto.v1.RecordStatus;
 import coop.sahkar.proto.v1.WorkerStatus;
 import java.time.Duration;
 import java.time.Instant;
@@ -64,6 +65,7 @@ public final class Diagnosis {
         diagnosis.checkFailingModels();
         snapshot.coordinators().forEach(diagnosis::checkCoordinatorVersion);
         snapshot.pool().ifPresent(diagnosis::checkWorkerVersions);
+        snapshot.coordinators().forEach(diagnosis::checkRecord);
         diagnosis.checkBackups();
         snapshot.pool().ifPresent(diagnosis::checkRestore);
         return diagnosis.findings.stream().sorted(Comparator.comparing(Finding::urgency)).toList();
@@ -323,6 +325,29 @@ public final class Diagnosis {
         RestoreWarning.finding(
                         pool.getRestore(), snapshot.now(), snapshot.acknowledgedRestoreMillis())
                 .ifPresent(findings::add);
+    }
+
+    private void checkRecord(PoolStatus pool) {
+        RecordStatus record = pool.getRecord();
+        String coordinator = pool.getCoordinatorId();
+        if (record.getMissingSegments() > 0) {
+            add(
+                    Urgency.SOON,
+                    FindingType.RECORD_INCOMPLETE,
+                    Map.of(
+                            "coordinator",
+                            coordinator,
+                            "missing",
+                            record.getMissingSegments(),
+                            "segments",
+                            record.getSegments()));
+        }
+        if (record.getNearlyFull()) {
+            add(
+                    Urgency.NOW,
+                    FindingType.RECORD_NEARLY_FULL,
+                    Map.of("coordinator", coordinator, "record_bytes", record.getBytes()));
+        }
     }
 
     private void checkBackups() {

@@ -77,6 +77,12 @@ public enum FindingType {
     WORKER_VERSION(
             "{workers} sahkar {version}, and this is {own_version}",
             "install the newer version there, one node at a time"),
+    RECORD_INCOMPLETE(
+            "Coordinator {coordinator} lacks {missing} of the public record's {segments} segments",
+            "keep the other coordinators running while it fetches them; if none has them, copy the files that its log names from a restored backup"),
+    RECORD_NEARLY_FULL(
+            "The public record at {coordinator} has {record_bytes}; at 256 MiB it refuses revocations and votes",
+            "upgrade every coordinator, which lifts the limit"),
     BACKUP_OLD("The newest backup is from {day}", Advice.BACK_UP.text()),
     BACKUP_MISSING("There is no backup", BACKUP_OLD.remedy),
     BACKUP_RESTORED(

@@ -201,8 +201,22 @@ final class BenchCommand extends Subcommand {
     @Option(
             names = "--record",
             description =
-                    "Benchmark the public record instead: its size after a year with 1,000 members, and the time to verify, back up, restore and replicate it.")
+                    "Benchmark the public record instead: its size, the snapshot's size and the heap after years of use, and the time to verify, back up, restore and replicate it.")
     private boolean publicRecord;
+
+    @Option(
+            names = "--years",
+            paramLabel = "N",
+            defaultValue = "1",
+            description = "With --record: the simulated years, up to 50. Default: 1.")
+    private int years;
+
+    @Option(
+            names = "--accounts",
+            paramLabel = "N",
+            defaultValue = "1000",
+            description = "With --record: the members, 10 to 10000. Default: 1000.")
+    private int accounts;
 
     @Mixin private TurnsBenchOptions turns = new TurnsBenchOptions();
 
@@ -438,13 +452,18 @@ final class BenchCommand extends Subcommand {
     }
 
     private int benchRecord() throws IOException, InterruptedException {
+        if (years < 1 || years > 50 || accounts < 10 || accounts > 10_000) {
+            throw new CommandFailure(
+                    ExitCode.USAGE, "--years takes 1 to 50, and --accounts 10 to 10000.");
+        }
         try (DemoFolder folder = DemoFolder.create(Path.of(System.getProperty("java.io.tmpdir")))) {
             Map<String, Long> figures =
-                    new RecordBench(folder.path(), SahkarHome.launcher(), this::reportStep).run();
+                    new RecordBench(folder.path(), SahkarHome.launcher(), this::reportStep)
+                            .run(years, accounts);
             writeJson(figures);
             if (!"-".equals(json)) {
                 figures.forEach((name, value) ->
-                        out().printf("%-18s %,12d%n", name.replace('_', ' '), value));
+                        out().printf("%-28s %,14d%n", name.replace('_', ' '), value));
                 out().flush();
             }
             return ExitCode.OK;

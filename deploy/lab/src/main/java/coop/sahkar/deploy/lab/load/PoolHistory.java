@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.lab.load;
 
+import coop.sahkar.coordinator.log.SegmentStore;
 import coop.sahkar.coordinator.state.CommandId;
 import coop.sahkar.coordinator.state.CoordinatorRecord;
 import coop.sahkar.coordinator.state.Encoded;
@@ -10,6 +11,7 @@ import coop.sahkar.coordinator.state.TicketKeyRecord;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.LoggedCommand;
 import coop.sahkar.coordinator.state.rules.Outcome;
+import coop.sahkar.coordinator.state.rules.RecordRules;
 import coop.sahkar.coordinator.state.rules.Transition;
 import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Account;
@@ -25,6 +27,7 @@ import coop.sahkar.governance.vote.SigningKey;
 import coop.sahkar.governance.vote.Statement;
 import coop.sahkar.proto.Sha256;
 import coop.sahkar.proto.record.Checkpoint;
+import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.security.GeneralSecurityException;
 import java.security.KeyPair;
@@ -112,6 +115,17 @@ public final class PoolHistory {
             var _ = attempt(new Command.CloseProposal(proposal.id(), nowMillis));
         }
         apply(new Command.AdvanceRecord(nowMillis));
+    }
+
+    /** Seals every full segment into a store, as a leader does. */
+    public void seal(SegmentStore store) throws IOException {
+        for (var seal = RecordRules.dueSeal(state);
+                seal.isPresent();
+                seal = RecordRules.dueSeal(state)) {
+            MerkleLog before = record();
+            apply(seal.get());
+            store.writeSealed(before, record());
+        }
     }
 
     /** Adds an account and its API key, both with the name as their id. */

@@ -3,18 +3,23 @@ package coop.sahkar.deploy.lab.load;
 import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.CoordinatorOptions;
 import coop.sahkar.coordinator.LastKnownMembership;
+import coop.sahkar.coordinator.common.AtomicFiles;
+import coop.sahkar.coordinator.common.FileTrees;
 import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.log.PoolBackup;
+import coop.sahkar.coordinator.log.SegmentStore;
 import coop.sahkar.coordinator.log.SnapshotCodec;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.deploy.lab.common.BenchException;
+import coop.sahkar.governance.ledger.UsageBatch;
 import coop.sahkar.governance.ledger.Work;
 import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.governance.vote.Motion;
 import coop.sahkar.governance.vote.Proposal;
 import coop.sahkar.proto.time.Time;
 import java.io.IOException;
+import java.lang.management.ManagementFactory;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -28,17 +33,20 @@ import java.util.function.Consumer;
 import java.util.stream.IntStream;
 
 /**
- * Measures the public record of a large pool after a year. Every member uses the pool and lends a
- * worker every day, and a third of them vote on a proposal every two weeks.
+ * Measures the public record of a large pool after years of use. Every member uses the pool every
+ * day, and up to 5,000 lend a worker. Every two weeks there is a proposal, with enough signed
+ * ballots for its quorum.
  */
 public final class RecordBench {
-    private static final int MEMBERS = 1_000;
-    private static final int DAYS = 365;
+    private static final int DAYS_PER_YEAR = 365;
     private static final int DAYS_PER_PROPOSAL = 14;
-    private static final int TURNOUT_ONE_IN = 3;
     private static final int MAX_DAILY_TOKENS = 50_000;
     private static final int LAYERS = 32;
-    private static final int TIMEOUT_MINUTES = 10;
+    private static final int TIMEOUT_MINUTES = 120;
+    private static final int POLL_MILLIS = 100;
+
+    /** With their owners, they stay within the ledger's limit on accounts. */
+    private static final int MAX_WORKERS = 5_000;
 
     private final Path folder;
     private final Path launcher;
@@ -53,10 +61,11 @@ public final class RecordBench {
     }
 
     /** Returns the figures by name; each name ends in its unit. */
-    public Map<String, Long> run() throws IOException, InterruptedException {
-        Path backup = folder.resolve("year.backup");
-        Files.write(backup, measureState(simulateYear()));
+    public Map<String, Long> run(int years, int accounts) throws IOException, InterruptedException {
+        Path backup = folder.resolve("pool.backup");
+        writeHistory(years, accounts, backup);
         command("restore", "", "coordinator", "restore", backup.toString());
+        Files.delete(backup);
         String raft =
                 LastKnownMembership.read(folder.resolve("coordinator"))
                         .orElseThrow()
@@ -70,91 +79,126 @@ public final class RecordBench {
                                 first, GatewayOptions.defaults().withAddress("127.0.0.1", 0))) {
             String address = "127.0.0.1:" + gateway.port();
             first.announce(address);
+            // The pool may have no room for another account.
             String key =
-                    execute("", "keys", "create", "--account", "reader", "-c", address).strip();
+                    execute("", "keys", "create", "--account", "member-0", "-c", address).strip();
             command("list", key, "record", "-c", address);
             command("verify", key, "record", "verify", "-c", address);
+            command("verify_again", key, "record", "verify", "-c", address);
             command("backup", "", "coordinator", "backup", backup.toString(), "-c", address);
-            int size = first.pool().state().governance().record().size();
-            long start = begin("join");
-            try (Coordinator second =
-                    Coordinator.start(options("second").withJoinAddress(address), Time.system())) {
-                end("join", start);
-                if (second.pool().state().governance().record().size() < size) {
-                    throw new BenchException("the second coordinator did not receive the record");
-                }
-            }
+            figures.put("backup_bytes", Files.size(backup));
+            Files.delete(backup);
+            command("revoke", "", "keys", "revoke", "member-1", "-c", address);
+            System.gc();
+            figures.put(
+                    "coordinator_heap_bytes",
+                    ManagementFactory.getMemoryMXBean().getHeapMemoryUsage().getUsed());
+            figures.put("heap_limit_bytes", Runtime.getRuntime().maxMemory());
+            measureJoin(first.pool().state().governance().record(), address);
         }
         return figures;
+    }
+
+    private void measureJoin(MerkleLog record, String address) throws InterruptedException {
+        long start = begin("join");
+        try (Coordinator second =
+                Coordinator.start(options("second").withJoinAddress(address), Time.system())) {
+            end("join", start);
+            while (second.pool().state().governance().record().size() < record.size()
+                    || !second.segments().missing(record).isEmpty()) {
+                if (System.nanoTime() - start > TimeUnit.MINUTES.toNanos(TIMEOUT_MINUTES)) {
+                    throw new BenchException("the second coordinator did not receive the record");
+                }
+                Thread.sleep(POLL_MILLIS);
+            }
+            end("join_with_segments", start);
+        }
     }
 
     private CoordinatorOptions options(String id) {
         return CoordinatorOptions.single(id, folder.resolve(id));
     }
 
-    private PoolState simulateYear() {
-        steps.accept("simulating %s days of %s members".formatted(DAYS, MEMBERS));
+    /** Simulates the pool, and leaves nothing of it but a backup. */
+    private void writeHistory(int years, int accounts, Path backup) throws IOException {
+        steps.accept("creating %s accounts".formatted(accounts));
+        Path files = folder.resolve("history");
+        SegmentStore segments = new SegmentStore(files);
         SplittableRandom random = new SplittableRandom(1);
+        int days = years * DAYS_PER_YEAR;
         PoolHistory pool =
                 new PoolHistory(
                         PoolState.EMPTY,
-                        System.currentTimeMillis() - Duration.ofDays(DAYS).toMillis());
-        List<String> names = IntStream.range(0, MEMBERS).mapToObj(i -> "member-" + i).toList();
+                        System.currentTimeMillis() - Duration.ofDays(days).toMillis());
+        List<String> names = IntStream.range(0, accounts).mapToObj(i -> "member-" + i).toList();
         for (String name : names) {
             pool.addAccount(name);
             pool.apply(pool.registration(name, false));
         }
-        for (int day = 1; day <= DAYS; day++) {
-            Map<String, Work> usage = new TreeMap<>();
-            for (String name : names) {
-                usage.put(
-                        name,
+        for (int day = 1; day <= days; day++) {
+            if (day % DAYS_PER_YEAR == 1) {
+                steps.accept("simulating year %s of %s".formatted(day / DAYS_PER_YEAR + 1, years));
+            }
+            postUsage(pool, names, random);
+            if (day % DAYS_PER_PROPOSAL == DAYS_PER_PROPOSAL / 2) {
+                vote(pool, names, day, random);
+            }
+            pool.advance(Duration.ofDays(1));
+            pool.seal(segments);
+            if (day == DAYS_PER_YEAR) {
+                figures.put("first_year_snapshot_bytes", snapshotBytes(pool));
+            }
+        }
+        long start = begin("snapshot");
+        figures.put("snapshot_bytes", snapshotBytes(pool));
+        end("snapshot", start);
+        figures.put("record_entries", (long) pool.record().size());
+        figures.put("record_bytes", pool.record().bytes());
+        figures.put("record_segments", (long) pool.record().segments().size());
+        PoolBackup content = new PoolBackup(pool.state(), pool.nowMillis());
+        PoolBackup.requireComplete(
+                AtomicFiles.stream(backup, out -> content.writeTo(out, segments)));
+        FileTrees.delete(files);
+    }
+
+    private static long snapshotBytes(PoolHistory pool) {
+        return SnapshotCodec.write(pool.state()).length;
+    }
+
+    private static void postUsage(PoolHistory pool, List<String> names, SplittableRandom random) {
+        int perBatch = UsageBatch.MAX_ENTRIES / 2;
+        for (int from = 0; from < names.size(); from += perBatch) {
+            Map<String, Work> payers = new TreeMap<>();
+            Map<String, Work> workers = new TreeMap<>();
+            for (int i = from; i < Math.min(from + perBatch, names.size()); i++) {
+                Work work =
                         Work.of(
                                 random.nextInt(MAX_DAILY_TOKENS),
                                 random.nextInt(MAX_DAILY_TOKENS),
-                                LAYERS));
+                                LAYERS);
+                payers.put(names.get(i), work);
+                workers.merge(names.get(i % MAX_WORKERS), work, Work::plus);
             }
-            pool.postUsage(usage, usage);
-            if (day % DAYS_PER_PROPOSAL == DAYS_PER_PROPOSAL / 2) {
-                String id = "p-%06x".formatted(day);
-                pool.apply(
-                        pool.proposal(
-                                id,
-                                names.get(day),
-                                Motion.POLICY,
-                                new Proposal.Change(
-                                        "tiers.member.requests_per_minute",
-                                        Integer.toString(day))));
-                for (String name : names) {
-                    if (random.nextInt(TURNOUT_ONE_IN) == 0) {
-                        pool.apply(pool.ballot(name, id, random.nextBoolean()));
-                    }
-                }
-            }
-            pool.advance(Duration.ofDays(1));
+            pool.postUsage(payers, workers);
         }
-        return pool.state();
     }
 
-    /** Returns the state's backup. */
-    private byte[] measureState(PoolState state) {
-        MerkleLog record = state.governance().record();
-        figures.put("record_entries", (long) record.size());
-        figures.put("record_bytes", record.bytes());
-        for (String type : List.of("ballot", "posting")) {
-            var sizes =
-                    IntStream.range(0, record.size())
-                            .mapToObj(record::entry)
-                            .filter(entry -> entry.startsWith("{\"type\":\"" + type))
-                            .mapToInt(String::length)
-                            .summaryStatistics();
-            figures.put(type + "_entries", sizes.getCount());
-            figures.put(type + "_bytes", sizes.getSum());
+    private static void vote(
+            PoolHistory pool, List<String> names, int day, SplittableRandom random) {
+        String id = "p-%06x".formatted(day);
+        int first = random.nextInt(names.size());
+        pool.apply(
+                pool.proposal(
+                        id,
+                        names.get(first),
+                        Motion.POLICY,
+                        new Proposal.Change(
+                                "tiers.member.requests_per_minute", Integer.toString(day))));
+        int quorum = pool.state().assembly().rules().votesNeeded(names.size());
+        for (int i = 0; i < quorum; i++) {
+            pool.apply(
+                    pool.ballot(names.get((first + i) % names.size()), id, random.nextBoolean()));
         }
-        long start = begin("snapshot");
-        figures.put("snapshot_bytes", (long) SnapshotCodec.write(state).length);
-        end("snapshot", start);
-        return PoolBackup.write(state, System.currentTimeMillis());
     }
 
     private void command(String name, String key, String... arguments)
