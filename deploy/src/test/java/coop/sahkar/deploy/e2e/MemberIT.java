@@ -19,6 +19,7 @@ import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.governance.ledger.Ledger;
 import coop.sahkar.governance.ledger.UsageBatch;
 import coop.sahkar.governance.ledger.Work;
+import coop.sahkar.governance.vote.Member;
 import coop.sahkar.governance.vote.SigningKey;
 import coop.sahkar.proto.tls.JoinToken;
 import coop.sahkar.proto.tls.Joining;
@@ -88,7 +89,7 @@ class MemberIT {
         join("chen");
         assertThat(succeed("chen", "member")).contains("chen has no vote");
         adopt("--admit", " Chen ");
-        assertThat(succeed("chen", "member", "list")).containsPattern("chen +yes +no +1");
+        assertThat(succeed("chen", "member", "list")).containsPattern("chen +yes +no +2");
 
         String oldKey = account("asha").key();
         String keyId = account("asha").http().get("/v1/account/keys").at("/data/0/id").asString();
@@ -165,6 +166,52 @@ class MemberIT {
         assertThat(run("laptop", "member").err()).contains("will be replaced at");
         assertThat(succeed("bela", "record")).contains("came from omar", "approved device");
         succeed("bela", "record", "verify");
+    }
+
+    @Test
+    void aRecoveryCodeOutlastsTheDeviceLimitUntilItIsReplaced() {
+        String joined = succeed("chen", "join", succeed("omar", "invite"), "--name", "chen");
+        String code = joined.substring(joined.indexOf("Recovery code:"));
+        adopt("--admit", "chen");
+        String id =
+                succeed("bela", "vote", "propose", "--reason", "helps", "--appoint", "bela")
+                        .strip();
+        String url = "https://" + address + "/#" + account("chen").pin();
+        assertThat(fail("new", "join", "https://" + address, "--recovery-code", code))
+                .contains("URL in your recovery file");
+        assertThat(fail("asha", "join", url, "--recovery-code", code))
+                .contains("signed in as asha");
+
+        for (int loss = 0; loss < Member.MAX_DEVICES; loss++) {
+            assertThat(succeed("new" + loss, "join", url, "--recovery-code", code))
+                    .contains("as chen (member)");
+            succeed("chen", "vote", "yes", id); // so this device is never the least recently used
+        }
+        assertThat(succeed("new7", "vote", "no", id)).contains("1 against");
+        assertThat(fail("new0", "vote", "no", id)).contains("only a signed ballot");
+
+        String next = succeed("chen", "member", "recovery-code");
+        assertThat(fail("late", "join", link, "--recovery-code", code)).contains("was replaced");
+        succeed("late", "join", link, "--recovery-code", next);
+        assertThat(succeed("late", "member")).containsOnlyOnce("Recovery code");
+        succeed("late", "record", "verify");
+    }
+
+    @Test
+    void aDeviceLinkWorksOnceAndASignedOutDeviceSignsInAgain() throws Exception {
+        String id =
+                succeed("bela", "vote", "propose", "--reason", "helps", "--appoint", "bela")
+                        .strip();
+        String earlier = succeed("omar", "member", "link");
+        String deviceLink = succeed("omar", "member", "link");
+        assertThat(fail("laptop", "join", earlier)).contains("used, expired or mistyped");
+        assertThat(succeed("laptop", "join", deviceLink)).contains("as omar (operator)");
+        assertThat(fail("thief", "join", deviceLink)).contains("used, expired or mistyped");
+        assertThat(succeed("laptop", "vote", "yes", id)).contains("1 for it");
+
+        Folders.delete(account("asha").folder());
+        assertThat(succeed("asha", "join", link)).contains("Signed in to forest as asha");
+        succeed("asha", "record", "verify");
     }
 
     @Test

@@ -1,17 +1,12 @@
 package coop.sahkar.deploy.cli.invite;
 
 import coop.sahkar.deploy.cli.connect.PoolHttp;
+import coop.sahkar.deploy.cli.connect.PoolLink;
 import coop.sahkar.deploy.cli.connect.SavedAccount;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.proto.tls.InvitationLink;
-import java.io.ByteArrayInputStream;
-import java.nio.charset.StandardCharsets;
-import java.security.cert.Certificate;
-import java.security.cert.CertificateException;
-import java.security.cert.CertificateFactory;
 import java.security.cert.X509Certificate;
-import java.util.Collection;
 import java.util.Collections;
 import java.util.List;
 import javax.net.ssl.SSLException;
@@ -26,6 +21,9 @@ record InvitedPool(InvitationLink link, PoolHttp http, JsonNode about) {
     /** Connects without sending the link's secret. */
     static InvitedPool connect(InvitationLink link) {
         List<String> address = List.of(link.baseUrl().replaceFirst("^https?://", ""));
+        if (link.pin().isEmpty() && link.baseUrl().startsWith("https:")) {
+            return connectWithoutPin(link.baseUrl(), PoolHttp.publiclyTrusted(address, _ -> ""));
+        }
         InvitedPool pool;
         try {
             pool = connect(link, PoolHttp.pinned(link.pin(), address, _ -> ""));
@@ -36,7 +34,7 @@ record InvitedPool(InvitationLink link, PoolHttp http, JsonNode about) {
             // A reverse proxy presents its own certificate.
             pool = connect(link, PoolHttp.publiclyTrusted(address, _ -> ""));
         }
-        if (!link.pin().isEmpty() && !pool.servesPinnedAuthority()) {
+        if (!link.pin().isEmpty() && !PoolLink.pinOf(pool.about()).equals(link.pin())) {
             throw new CommandFailure(
                     ExitCode.FAILED,
                     "The link does not match the pool at %s; check that you copied it exactly, or ask for a new one."
@@ -45,23 +43,26 @@ record InvitedPool(InvitationLink link, PoolHttp http, JsonNode about) {
         return pool;
     }
 
-    private static InvitedPool connect(InvitationLink link, PoolHttp http) {
-        return new InvitedPool(link, http, http.get("/v1/about"));
+    /** A publicly trusted certificate vouches for the pool's own CA. */
+    private static InvitedPool connectWithoutPin(String baseUrl, PoolHttp http) {
+        try {
+            JsonNode about = http.get("/v1/about");
+            return new InvitedPool(
+                    new InvitationLink(baseUrl, "", PoolLink.pinOf(about)), http, about);
+        } catch (CommandFailure failure) {
+            if (!(failure.getCause() instanceof SSLException)) {
+                throw failure;
+            }
+            throw new CommandFailure(
+                    ExitCode.FAILED,
+                    "%s has no publicly trusted certificate. Use the URL in your recovery file, or any invitation link to the pool, even a used one: these identify its CA."
+                            .formatted(baseUrl),
+                    failure);
+        }
     }
 
-    private boolean servesPinnedAuthority() {
-        try {
-            Collection<? extends Certificate> certificates =
-                    CertificateFactory.getInstance("X.509")
-                            .generateCertificates(
-                                    new ByteArrayInputStream(
-                                            caPem().getBytes(StandardCharsets.UTF_8)));
-            return certificates.size() == 1
-                    && certificates.iterator().next() instanceof X509Certificate authority
-                    && hasAuthority(authority);
-        } catch (CertificateException _) {
-            return false;
-        }
+    private static InvitedPool connect(InvitationLink link, PoolHttp http) {
+        return new InvitedPool(link, http, http.get("/v1/about"));
     }
 
     boolean hasAuthority(X509Certificate authority) {

@@ -3,8 +3,11 @@ package coop.sahkar.deploy.cli.invite;
 import coop.sahkar.deploy.cli.connect.ApiKeyOption;
 import coop.sahkar.deploy.cli.connect.NodeMembership;
 import coop.sahkar.deploy.cli.connect.PoolHttp;
+import coop.sahkar.deploy.cli.connect.PoolLink;
 import coop.sahkar.deploy.cli.connect.SavedAccount;
+import coop.sahkar.deploy.cli.member.DeviceEnrolment;
 import coop.sahkar.deploy.cli.member.DeviceKey;
+import coop.sahkar.deploy.cli.member.KeySeed;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.DataOptions;
 import coop.sahkar.deploy.cli.support.ExitCode;
@@ -38,9 +41,9 @@ import tools.jackson.databind.JsonNode;
         description = {
             "Join a pool with an invitation link.",
             "",
-            "Creates your account and a key that signs your ballots. Saves the API key, the pool's address and its CA certificate, so that other commands need no options. The link identifies the pool's CA, so no public certificate is needed.",
+            "Creates your account, a key that signs your ballots, and a recovery code. Saves the API key, the pool's address and its CA certificate, so that other commands need no options. The link identifies the pool's CA, so no public certificate is needed.",
             "",
-            "If you already have an account, for example from opening the link in a browser, set SAHKAR_API_KEY and omit --name. Any link to the pool works for that, even a used one.",
+            "To add this machine to your account, pass a device link from the account page or from 'sahkar member link'. Or omit --name, and sign in with --recovery-code, SAHKAR_API_KEY, or this machine's signing key. Any link to the pool works for that, even a used one.",
             ""
         },
         footer = {
@@ -48,6 +51,8 @@ import tools.jackson.databind.JsonNode;
             "Examples:",
             "  sahkar join 'https://pool.example.org/invite#...' --name asha",
             "  sahkar join - --name asha < link.txt",
+            "  sahkar join 'https://pool.example.org/account#...'",
+            "  sahkar join https://pool.example.org --recovery-code - < recovery.txt",
             "",
             "Next steps: 'sahkar chat' uses the pool; 'sahkar worker' lends this machine."
         })
@@ -55,7 +60,7 @@ public final class JoinCommand extends Subcommand {
     @Parameters(
             paramLabel = "LINK",
             description =
-                    "The invitation link, or - to read it from stdin, which hides it from other users of this machine.")
+                    "An invitation link, a device link or the pool's URL; or - to read it from stdin, which hides it from other users of this machine.")
     private String linkText = "";
 
     @Option(
@@ -63,6 +68,13 @@ public final class JoinCommand extends Subcommand {
             paramLabel = "NAME",
             description = "The name of your new account. Default: a terminal asks for it.")
     private String name = "";
+
+    @Option(
+            names = "--recovery-code",
+            paramLabel = "CODE",
+            description =
+                    "Sign in with your recovery code, and register this machine; - reads it from stdin.")
+    private String recoveryCode = "";
 
     @Mixin private ApiKeyOption key = new ApiKeyOption();
     @Mixin private DataOptions data = new DataOptions();
@@ -73,8 +85,9 @@ public final class JoinCommand extends Subcommand {
 
     @Override
     public Integer call() throws IOException {
-        InvitationLink link = readLink();
-        InvitedPool pool = InvitedPool.connect(link);
+        PoolLink given = readLink();
+        InvitedPool pool = InvitedPool.connect(given.parts());
+        InvitationLink link = pool.link();
         Path folder = data.path(SavedAccount.FOLDER);
         Optional<SavedAccount> saved = SavedAccount.load(folder);
         requireSamePool(pool, saved);
@@ -87,7 +100,7 @@ public final class JoinCommand extends Subcommand {
                             .formatted(folder, FileErrors.reason(e)),
                     e);
         }
-        String knownKey = knownKey(saved);
+        String knownKey = obtainKey(pool, given, saved);
         JsonNode account = knownKey.isEmpty() ? signUp(pool, link) : signIn(pool, knownKey);
         SavedAccount joined =
                 new SavedAccount(
@@ -97,9 +110,13 @@ public final class JoinCommand extends Subcommand {
                         pool.coordinators(),
                         link.pin());
         String role = account.path("role").asString("");
+        String code = knownKey.isEmpty() ? createRecoveryCode(pool, joined) : "";
         // The key is printed first, so that it is not lost if saving fails.
-        report(pool, joined, role, knownKey.isEmpty());
+        report(pool, joined, role, knownKey.isEmpty(), code);
         save(joined);
+        if (!code.isEmpty()) {
+            note(DeviceEnrolment.RECOVERY_CODE_ADVICE);
+        }
         boolean publishes = role.equals("operator") && !link.pin().isEmpty();
         if (publishes) {
             enrolPublisher(pool.http().withKey(joined.key()));
@@ -110,9 +127,9 @@ public final class JoinCommand extends Subcommand {
         return ExitCode.OK;
     }
 
-    private InvitationLink readLink() throws IOException {
+    private PoolLink readLink() throws IOException {
         try {
-            return InvitationLink.parse(linkText.equals("-") ? readLine() : linkText);
+            return PoolLink.parse(linkText.equals("-") ? readLine() : linkText);
         } catch (IllegalArgumentException e) {
             String problem =
                     linkText.contains("sahkar-join-")
@@ -150,6 +167,52 @@ public final class JoinCommand extends Subcommand {
     }
 
     /** Returns the key to sign in with; empty to sign up. */
+    private String obtainKey(InvitedPool pool, PoolLink given, Optional<SavedAccount> saved)
+            throws IOException {
+        DeviceEnrolment enrolment =
+                new DeviceEnrolment(pool.http(), data.path(DeviceKey.FILE), this::note);
+        if (!recoveryCode.isEmpty() || given.type() == PoolLink.Type.DEVICE) {
+            if (!name.isBlank()) {
+                throw new CommandFailure(
+                        ExitCode.USAGE,
+                        "A device link or a recovery code signs in to an existing account; omit --name.");
+            }
+            String expected = saved.map(SavedAccount::name).orElse("");
+            return (recoveryCode.isEmpty()
+                            ? enrolment.useLink(
+                                    KeySeed.ofLinkSecret(given.parts().secret()), expected)
+                            : enrolment.useRecoveryCode(
+                                    KeySeed.readRecoveryCode(recoveryCode), expected))
+                    .apiKey();
+        }
+        String known = knownKey(saved);
+        if (known.isEmpty() && name.isBlank()) {
+            known = enrolment.useDeviceKey("").map(DeviceEnrolment.SignedIn::apiKey).orElse("");
+        }
+        if (known.isEmpty() && given.type() == PoolLink.Type.URL) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "LINK: that is not an invitation link; one looks like https://HOST/invite#.... To sign in instead, add --recovery-code or set SAHKAR_API_KEY.");
+        }
+        return known;
+    }
+
+    /** Returns the code; empty if there is none, which must not fail a completed sign-up. */
+    private String createRecoveryCode(InvitedPool pool, SavedAccount account) {
+        try {
+            return new DeviceEnrolment(
+                            pool.http().withKey(account.key()),
+                            data.path(DeviceKey.FILE),
+                            this::note)
+                    .createRecoveryCode();
+        } catch (CommandFailure failure) {
+            note(
+                    "You have no recovery code; create one later with 'sahkar member recovery-code'. "
+                            + failure.getMessage());
+            return "";
+        }
+    }
+
     private String knownKey(Optional<SavedAccount> saved) {
         if (name.isBlank()) {
             return key.value().isEmpty() ? saved.map(SavedAccount::key).orElse("") : key.value();
@@ -182,7 +245,7 @@ public final class JoinCommand extends Subcommand {
             String hint =
                     switch (PoolHttp.ApiError.codeOf(refused)) {
                         case "invitation_used" ->
-                                " To sign in, set SAHKAR_API_KEY and run this command without --name.";
+                                " To sign in, set SAHKAR_API_KEY or add --recovery-code, and run this command without --name.";
                         case "name_taken", "name_invalid" -> " The link was not used.";
                         default -> throw refused;
                     };
@@ -212,7 +275,8 @@ public final class JoinCommand extends Subcommand {
         return account;
     }
 
-    private void report(InvitedPool pool, SavedAccount account, String role, boolean isNew) {
+    private void report(
+            InvitedPool pool, SavedAccount account, String role, boolean isNew, String code) {
         String baseUrl = pool.baseUrl() + "/v1";
         output.print(
                 out(),
@@ -225,9 +289,11 @@ public final class JoinCommand extends Subcommand {
                                 "base_url",
                                 baseUrl,
                                 "key",
-                                account.key()),
+                                account.key(),
+                                "recovery_code",
+                                code),
                 () ->
-                        "%s %s as %s (%s).%nBase URL: %s%s"
+                        "%s %s as %s (%s).%nBase URL: %s%s%s"
                                 .formatted(
                                         isNew ? "Joined" : "Signed in to",
                                         pool.name(),
@@ -238,7 +304,12 @@ public final class JoinCommand extends Subcommand {
                                                 ? System.lineSeparator()
                                                         + "API key:  "
                                                         + account.key()
-                                                : ""));
+                                                : "",
+                                        code.isEmpty()
+                                                ? ""
+                                                : System.lineSeparator()
+                                                        + "Recovery code: "
+                                                        + code));
     }
 
     private void save(SavedAccount account) {

@@ -4,6 +4,7 @@ import coop.sahkar.deploy.cli.connect.PoolHttp;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.FileErrors;
+import coop.sahkar.governance.vote.DeviceLabels.Kind;
 import coop.sahkar.governance.vote.SigningKey;
 import coop.sahkar.governance.vote.Statement;
 import coop.sahkar.proto.tls.PrivateFiles;
@@ -20,6 +21,7 @@ import java.security.Signature;
 import java.security.spec.ECGenParameterSpec;
 import java.security.spec.PKCS8EncodedKeySpec;
 import java.util.Base64;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 
@@ -34,7 +36,7 @@ public final class DeviceKey {
     private final SigningKey publicKey;
     private final PrivateKey privateKey;
 
-    private DeviceKey(SigningKey publicKey, PrivateKey privateKey) {
+    DeviceKey(SigningKey publicKey, PrivateKey privateKey) {
         this.publicKey = publicKey;
         this.privateKey = privateKey;
     }
@@ -104,24 +106,51 @@ public final class DeviceKey {
 
     /** Signs a statement and sends it. The signature is its only credential. */
     void submit(PoolHttp pool, Statement statement) {
+        submit(pool, statement, Kind.DEVICE);
+    }
+
+    /** Sends an {@code add-device} statement for a key of the given kind. */
+    void submit(PoolHttp pool, Statement statement, Kind kind) {
         // Parsing keeps a coordinator's values from changing what the line means.
         if (!Statement.parse(statement.text()).equals(statement)) {
             throw new CommandFailure(
                     ExitCode.FAILED,
                     "The coordinator sent malformed values, so nothing was signed; try another with --coordinator.");
         }
+        pool.withKey("")
+                .post(
+                        "/v1/statements",
+                        Map.of(
+                                "statement",
+                                statement.text(),
+                                "signature",
+                                sign(statement.text()),
+                                "kind",
+                                kind.label()));
+    }
+
+    /** Asks the pool for which accounts this key signs. */
+    List<Standing> lookUp(PoolHttp pool) {
+        return pool.withKey("")
+                .post(
+                        "/v1/signing-keys/lookup",
+                        Map.of(
+                                "public_key",
+                                publicKey.encoded(),
+                                "signature",
+                                sign(publicKey.possessionText())))
+                .path("data")
+                .valueStream()
+                .map(Standing::new)
+                .toList();
+    }
+
+    String sign(String text) {
         try {
             Signature signature = Signature.getInstance(SigningKey.ALGORITHM);
             signature.initSign(privateKey);
-            signature.update(statement.text().getBytes(StandardCharsets.UTF_8));
-            pool.withKey("")
-                    .post(
-                            "/v1/statements",
-                            Map.of(
-                                    "statement",
-                                    statement.text(),
-                                    "signature",
-                                    SigningKey.encode(signature.sign())));
+            signature.update(text.getBytes(StandardCharsets.UTF_8));
+            return SigningKey.encode(signature.sign());
         } catch (GeneralSecurityException e) {
             throw new IllegalStateException("ECDSA is unavailable in this JVM", e);
         }

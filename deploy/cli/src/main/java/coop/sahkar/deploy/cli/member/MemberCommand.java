@@ -1,18 +1,24 @@
 package coop.sahkar.deploy.cli.member;
 
 import coop.sahkar.coordinator.accounts.ApiKeyFormat;
+import coop.sahkar.coordinator.common.QrRows;
 import coop.sahkar.deploy.cli.connect.OperatorOptions;
 import coop.sahkar.deploy.cli.connect.PoolCalls;
 import coop.sahkar.deploy.cli.connect.PoolHttp;
+import coop.sahkar.deploy.cli.connect.PoolLink;
 import coop.sahkar.deploy.cli.connect.PoolOptions;
 import coop.sahkar.deploy.cli.connect.SavedAccount;
+import coop.sahkar.deploy.cli.member.DeviceEnrolment.SignedIn;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.Json;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.deploy.terminal.QrCode;
+import coop.sahkar.deploy.terminal.StandardStreams;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.governance.Account;
+import coop.sahkar.governance.vote.DeviceLabels;
 import coop.sahkar.governance.vote.SigningKey;
 import coop.sahkar.governance.vote.Statement;
 import coop.sahkar.proto.SpokenStatus;
@@ -31,6 +37,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 import tools.jackson.databind.JsonNode;
 
@@ -39,7 +46,7 @@ import tools.jackson.databind.JsonNode;
         name = "member",
         description = {
             "Manage your signing keys, list members, or claim credits.", "",
-            "You sign ballots with a key that never leaves your device; 'sahkar join' creates it. A registered device can approve others. If every device is lost, 'replace' takes seven days and is public, so that you can cancel a replacement that you did not ask for.",
+            "You sign ballots with a key that never leaves your device; 'sahkar join' creates it. A registered device adds others with a link. If every device is lost, your recovery code registers a new one at once. Without it, 'replace' takes seven days and is public, so that you can cancel a replacement that you did not ask for.",
                     ""
         },
         footer = {
@@ -48,10 +55,12 @@ import tools.jackson.databind.JsonNode;
             "  sahkar member                      your vote and your devices",
             "  sahkar member list                 members, operators and candidates",
             "  sahkar member register             sign on this machine",
+            "  sahkar member link                 a link and QR code that add a device",
+            "  sahkar member recovery-code        create or replace your recovery code",
             "  sahkar member add-device CODE      approve another device",
             "  sahkar member remove-device ID",
             "  sahkar member recover              a new API key, if yours is lost or revoked",
-            "  sahkar member replace              if every device is lost",
+            "  sahkar member replace              if devices and recovery code are lost",
             "  sahkar member cancel-replacement",
             "  sahkar member claim                what this machine earned without an owner",
             "",
@@ -64,6 +73,8 @@ public final class MemberCommand extends Subcommand {
         SHOW,
         LIST,
         REGISTER,
+        LINK,
+        RECOVERY_CODE,
         ADD_DEVICE,
         REMOVE_DEVICE,
         RECOVER,
@@ -86,15 +97,22 @@ public final class MemberCommand extends Subcommand {
             arity = "0..1",
             defaultValue = "show",
             description =
-                    "show (the default), list, register, add-device, remove-device, recover, replace, cancel-replacement or claim.")
+                    "show (the default), list, register, link, recovery-code, add-device, remove-device, recover, replace, cancel-replacement or claim.")
     private Action action = Action.SHOW;
 
     @Parameters(
             index = "1..*",
             paramLabel = "WHAT",
             description =
-                    "add-device: the code that the new device shows; remove-device: a device's id; recover: your account's name, unless 'sahkar join' saved it.")
+                    "add-device: the code that the new device shows; remove-device: a device's id; recover: your account's name, if this machine signs for several.")
     private List<String> arguments = List.of();
+
+    @Option(
+            names = "--recovery-code",
+            paramLabel = "CODE",
+            description =
+                    "recover: register this machine with your recovery code; - reads it from stdin.")
+    private String recoveryCode = "";
 
     @Override
     public Integer call() throws IOException {
@@ -104,10 +122,16 @@ public final class MemberCommand extends Subcommand {
             throw new CommandFailure(
                     ExitCode.USAGE, "'sahkar member %s' takes no argument.".formatted(action));
         }
+        if (!recoveryCode.isEmpty() && action != Action.RECOVER) {
+            throw new CommandFailure(
+                    ExitCode.USAGE, "--recovery-code belongs to 'sahkar member recover'.");
+        }
         switch (action) {
             case SHOW -> show();
             case LIST -> list();
             case REGISTER -> register();
+            case LINK -> link();
+            case RECOVERY_CODE -> createRecoveryCode();
             case ADD_DEVICE -> sign(new Statement.AddDevice(deviceCode()));
             case REMOVE_DEVICE ->
                     sign(
@@ -164,12 +188,47 @@ public final class MemberCommand extends Subcommand {
                                 .formatted(standing.name()));
         standing.devices()
                 .forEach(id ->
-                        lines.add("Device " + id + (id.equals(own) ? " (this machine)" : "")));
+                        lines.add(
+                                describe(standing, id)
+                                        + (id.equals(own) ? " (this machine)" : "")));
+        if (standing.lacksRecoveryCode()) {
+            lines.add("You have no recovery code; create one with 'sahkar member recovery-code'.");
+        }
         if (!standing.devices().contains(own) && standing.replacementTime().isEmpty()) {
             lines.add("This machine cannot sign ballots; run 'sahkar member register'.");
         }
         output.print(out(), standing::json, () -> String.join("\n", lines));
         MemberNotices.fetch(pool).forEach(this::note);
+    }
+
+    private static String describe(Standing standing, String id) {
+        if (id.equals(standing.link())) {
+            return "Device link %s (%s)"
+                    .formatted(id, standing.isLinkValid() ? "not used yet" : "no longer valid");
+        }
+        return (id.equals(standing.recoveryCode()) ? "Recovery code " : "Device ") + id;
+    }
+
+    private DeviceEnrolment enrolment() {
+        return new DeviceEnrolment(member.http(), keyFile(), this::note);
+    }
+
+    private void link() {
+        String link =
+                PoolLink.deviceLink(member.http().get("/v1/about"), enrolment().createLinkSecret());
+        if (StandardStreams.isStderrTerminal()) {
+            note(QrCode.render(QrRows.of(link)));
+        }
+        output.print(out(), () -> Json.object("link", link), () -> link);
+        note(
+                "Open this link on your new device, or run 'sahkar join LINK' there. It works once, within %d minutes. Give it to no one else: it signs in and votes as you."
+                        .formatted(DeviceLabels.LINK_VALIDITY.toMinutes()));
+    }
+
+    private void createRecoveryCode() {
+        String code = enrolment().createRecoveryCode();
+        output.print(out(), () -> Json.object("recovery_code", code), () -> code);
+        note(DeviceEnrolment.RECOVERY_CODE_ADVICE + " An earlier code no longer works.");
     }
 
     private void list() {
@@ -207,7 +266,7 @@ public final class MemberCommand extends Subcommand {
             String code = key.publicKey().encoded();
             output.print(out(), () -> Json.object("code", code), () -> code);
             note(
-                    "Enter this code on a registered device: on its account page, or with 'sahkar member add-device CODE'.");
+                    "Enter this code on a registered device: on its account page, or with 'sahkar member add-device CODE'. Or run 'sahkar member link' there, and 'sahkar join LINK' here.");
         }
     }
 
@@ -224,7 +283,7 @@ public final class MemberCommand extends Subcommand {
                 .orElseThrow(() ->
                         new CommandFailure(
                                 ExitCode.FAILED,
-                                "This machine has no signing key; use a registered device, or run 'sahkar member register'."));
+                                "This machine has no signing key; use a registered device, or run 'sahkar member recover --recovery-code CODE' or 'sahkar member register'."));
     }
 
     private void sign(Statement.Content content) {
@@ -233,30 +292,54 @@ public final class MemberCommand extends Subcommand {
         show();
     }
 
-    /** Without an API key the last sequence number is unknown, so the time serves as the next. */
     private void recover() throws IOException {
         PoolOptions pool = member.pool();
         Optional<SavedAccount> saved =
                 pool.savedAccount().filter(_ -> !pool.keyOrSaved("").isEmpty());
         String name =
-                arguments.isEmpty() && saved.isPresent()
-                        ? saved.get().name()
+                arguments.isEmpty()
+                        ? saved.map(SavedAccount::name).orElse("")
                         : argument(Account.NAME_REGEX, "your account's name");
-        String apiKey = ApiKeyFormat.generate(new SecureRandom());
-        existingKey()
-                .submit(
-                        member.http(),
-                        new Statement(
-                                poolId(pool),
-                                name,
-                                System.currentTimeMillis(),
-                                new Statement.NewApiKey(ApiKeyFormat.hash(apiKey))));
-        output.print(out(), () -> Json.object("account", name, "key", apiKey), () -> apiKey);
-        if (saved.isPresent() && saved.get().name().equals(name)) {
+        SignedIn result =
+                recoveryCode.isEmpty()
+                        ? enrolment().useDeviceKey(name).orElseGet(() -> recoverWithoutLookup(name))
+                        : enrolment().useRecoveryCode(KeySeed.readRecoveryCode(recoveryCode), "");
+        output.print(
+                out(),
+                () -> Json.object("account", result.name(), "key", result.apiKey()),
+                result::apiKey);
+        if (saved.isPresent() && saved.get().name().equals(result.name())) {
             SavedAccount old = saved.get();
-            new SavedAccount(old.folder(), name, apiKey, old.coordinators(), old.pin()).save();
+            new SavedAccount(
+                            old.folder(),
+                            old.name(),
+                            result.apiKey(),
+                            old.coordinators(),
+                            old.pin())
+                    .save();
             note("The key is saved in %s.".formatted(old.folder()));
+        } else {
+            note(
+                    "The key is not saved; set SAHKAR_API_KEY, or run 'sahkar join POOL_URL' to sign in.");
         }
+    }
+
+    /** An older pool does not tell the last sequence number, so the time serves as the next. */
+    private SignedIn recoverWithoutLookup(String knownName) {
+        DeviceKey key = existingKey();
+        String name =
+                knownName.isEmpty()
+                        ? argument(Account.NAME_REGEX, "your account's name")
+                        : knownName;
+        String apiKey = ApiKeyFormat.generate(new SecureRandom());
+        key.submit(
+                member.http(),
+                new Statement(
+                        poolId(member.pool()),
+                        name,
+                        System.currentTimeMillis(),
+                        new Statement.NewApiKey(ApiKeyFormat.hash(apiKey))));
+        return new SignedIn(name, apiKey);
     }
 
     private static String poolId(PoolOptions pool) {

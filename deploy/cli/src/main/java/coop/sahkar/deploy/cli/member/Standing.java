@@ -32,6 +32,25 @@ record Standing(JsonNode json) {
         return devices().contains(key.publicKey().id());
     }
 
+    /** The id of the recovery code's key; empty if there is none. */
+    String recoveryCode() {
+        return json.path("recovery_code").asString("");
+    }
+
+    /** Whether the member could create a recovery code and has none. */
+    boolean lacksRecoveryCode() {
+        return json.has("recovery_code") && recoveryCode().isEmpty() && !devices().isEmpty();
+    }
+
+    /** The id of the latest device link's key; empty if there is none. */
+    String link() {
+        return json.at("/link/device").asString("");
+    }
+
+    boolean isLinkValid() {
+        return json.at("/link/valid").asBoolean(false);
+    }
+
     /** When a pending replacement of the signing keys takes effect. */
     Optional<String> replacementTime() {
         return json.hasNonNull("replacement")

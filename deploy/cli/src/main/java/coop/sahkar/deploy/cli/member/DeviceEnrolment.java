@@ -1,0 +1,220 @@
+package coop.sahkar.deploy.cli.member;
+
+import coop.sahkar.coordinator.accounts.ApiKeyFormat;
+import coop.sahkar.deploy.cli.connect.PoolHttp;
+import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.governance.vote.DeviceLabels;
+import coop.sahkar.governance.vote.DeviceLabels.Kind;
+import coop.sahkar.governance.vote.Member;
+import coop.sahkar.governance.vote.Statement;
+import java.nio.file.Path;
+import java.security.SecureRandom;
+import java.util.List;
+import java.util.Optional;
+import java.util.function.Consumer;
+
+/** Creates recovery codes and device links, and signs this machine in with them or with its key. */
+public final class DeviceEnrolment {
+    public static final String RECOVERY_CODE_ADVICE =
+            "Store the recovery code like a password; it is shown only now. If you lose your devices, it signs you in on the account page, or with 'sahkar join POOL_URL --recovery-code -'.";
+
+    private final PoolHttp pool;
+    private final Path keyFile;
+    private final Consumer<String> notes;
+
+    /** An account's name and its new API key. */
+    public record SignedIn(String name, String apiKey) {
+        @Override
+        public String toString() {
+            return "the sign-in of " + name;
+        }
+    }
+
+    public DeviceEnrolment(PoolHttp pool, Path keyFile, Consumer<String> notes) {
+        this.pool = pool;
+        this.keyFile = keyFile;
+        this.notes = notes;
+    }
+
+    /** Creates a recovery code, which ends the earlier one. Needs the member's API key. */
+    public String createRecoveryCode() {
+        return register(Kind.RECOVERY_CODE).recoveryCode();
+    }
+
+    /** Creates the secret of a device link, which ends the earlier one. */
+    String createLinkSecret() {
+        return register(Kind.LINK).linkSecret();
+    }
+
+    private KeySeed register(Kind kind) {
+        Standing standing = Standing.fetch(pool);
+        if (!standing.json().has("recovery_code")) {
+            throw new CommandFailure(
+                    ExitCode.FAILED,
+                    "This pool has no recovery codes or device links until all its coordinators are upgraded; add a device with 'sahkar member register'.");
+        }
+        DeviceKey key =
+                DeviceKey.load(keyFile)
+                        .filter(standing::has)
+                        .orElseThrow(() ->
+                                new CommandFailure(
+                                        ExitCode.FAILED,
+                                        "This machine is not one of your devices; use a registered one, or run 'sahkar member register'."));
+        Session session = new Session(standing);
+        if (kind == Kind.LINK || !standing.isLinkValid()) {
+            session.remove(key, standing.link());
+        }
+        if (kind == Kind.RECOVERY_CODE) {
+            session.remove(key, standing.recoveryCode());
+        }
+        KeySeed seed = KeySeed.generate(new SecureRandom());
+        session.submit(key, new Statement.AddDevice(seed.key().publicKey()), kind);
+        return seed;
+    }
+
+    /**
+     * Registers this machine with a recovery code, and gets an API key.
+     *
+     * @param savedName the account whose saved API key would be overwritten; empty if there is none
+     */
+    public SignedIn useRecoveryCode(KeySeed seed, String savedName) {
+        DeviceKey code = seed.key();
+        String id = code.publicKey().id();
+        Standing standing =
+                code.lookUp(pool).stream()
+                        .filter(found -> found.recoveryCode().equals(id))
+                        .findFirst()
+                        .orElseThrow(() ->
+                                new CommandFailure(
+                                        ExitCode.FAILED,
+                                        "This recovery code was replaced, or belongs to another pool. Use your latest code, or see 'sahkar member --help'."));
+        requireSameAccount(standing, savedName);
+        DeviceKey device = DeviceKey.loadOrCreate(keyFile);
+        Session session = new Session(standing);
+        if (!standing.has(device)) {
+            if (standing.devices().size() >= Member.MAX_DEVICES) {
+                // The pool lists the least recently used key first.
+                String spare =
+                        standing.link().isEmpty()
+                                ? standing.devices().stream()
+                                        .filter(other -> !other.equals(id))
+                                        .findFirst()
+                                        .orElseThrow()
+                                : standing.link();
+                session.remove(code, spare);
+                notes.accept(
+                        "You had %d signing keys, so the least needed one, %s, was removed."
+                                .formatted(Member.MAX_DEVICES, spare));
+            }
+            session.submit(code, new Statement.AddDevice(device.publicKey()), Kind.DEVICE);
+        }
+        return session.signIn(device);
+    }
+
+    /**
+     * Registers this machine with a device link, and gets an API key.
+     *
+     * @param savedName the account whose saved API key would be overwritten; empty if there is none
+     */
+    public SignedIn useLink(KeySeed seed, String savedName) {
+        DeviceKey link = seed.key();
+        String id = link.publicKey().id();
+        Standing standing =
+                link.lookUp(pool).stream()
+                        .filter(found -> found.link().equals(id) && found.isLinkValid())
+                        .findFirst()
+                        .orElseThrow(() ->
+                                new CommandFailure(
+                                        ExitCode.FAILED,
+                                        "This device link is used, expired or mistyped; it works once, within %d minutes. Create another on the account page, or with 'sahkar member link'."
+                                                .formatted(
+                                                        DeviceLabels.LINK_VALIDITY.toMinutes())));
+        requireSameAccount(standing, savedName);
+        DeviceKey device = DeviceKey.loadOrCreate(keyFile);
+        Session session = new Session(standing);
+        if (!standing.has(device)) {
+            session.submit(link, new Statement.AddDevice(device.publicKey()), Kind.DEVICE);
+        }
+        session.remove(device, id);
+        return session.signIn(device);
+    }
+
+    private static void requireSameAccount(Standing standing, String savedName) {
+        if (!savedName.isEmpty() && !savedName.equals(standing.name())) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "This machine is signed in as %s, so nothing was changed. To sign in as %s too, add --data DIR."
+                            .formatted(savedName, standing.name()));
+        }
+    }
+
+    /**
+     * Gets an API key with this machine's signing key.
+     *
+     * @param name the account; empty for the only one that has registered the key
+     * @return empty if there is no such account, or the pool is too old to look keys up
+     */
+    public Optional<SignedIn> useDeviceKey(String name) {
+        DeviceKey device = DeviceKey.load(keyFile).orElse(null);
+        if (device == null) {
+            return Optional.empty();
+        }
+        List<Standing> accounts;
+        try {
+            accounts =
+                    device.lookUp(pool).stream()
+                            .filter(found -> name.isEmpty() || found.name().equals(name))
+                            .toList();
+        } catch (CommandFailure failure) {
+            // An older pool refuses unknown routes in one of these ways.
+            if (List.of("unknown_path", "invalid_api_key")
+                    .contains(PoolHttp.ApiError.codeOf(failure))) {
+                return Optional.empty();
+            }
+            throw failure;
+        }
+        if (accounts.size() > 1) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "This machine signs for %s; choose one with 'sahkar member recover NAME'."
+                            .formatted(
+                                    String.join(
+                                            " and ",
+                                            accounts.stream().map(Standing::name).toList())));
+        }
+        return accounts.stream().findFirst().map(standing -> new Session(standing).signIn(device));
+    }
+
+    /** Consecutive statements of one member. */
+    private final class Session {
+        private final Standing standing;
+        private long submitted;
+
+        Session(Standing standing) {
+            this.standing = standing;
+        }
+
+        void submit(DeviceKey signer, Statement.Content content, Kind kind) {
+            Statement next = standing.next(content);
+            signer.submit(
+                    pool,
+                    new Statement(
+                            next.pool(), next.member(), next.sequence() + submitted++, content),
+                    kind);
+        }
+
+        /** Does nothing for an empty id. */
+        void remove(DeviceKey signer, String id) {
+            if (!id.isEmpty()) {
+                submit(signer, new Statement.RemoveDevice(id), Kind.DEVICE);
+            }
+        }
+
+        SignedIn signIn(DeviceKey device) {
+            String apiKey = ApiKeyFormat.generate(new SecureRandom());
+            submit(device, new Statement.NewApiKey(ApiKeyFormat.hash(apiKey)), Kind.DEVICE);
+            return new SignedIn(standing.name(), apiKey);
+        }
+    }
+}
