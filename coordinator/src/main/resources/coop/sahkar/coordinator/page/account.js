@@ -11,6 +11,7 @@ import { LendMachine } from "./join.js";
 import { describeCreator } from "./keys.js";
 import { h, useState } from "./lib.js";
 import { hasMemberRole } from "./membership.js";
+import { RecoveryCode, RecoveryReminder, StorageWarning } from "./recovery.js";
 import { ConfirmButton, useAction, useFetch } from "./requests.js";
 import { renderMachineName } from "./ring.js";
 import { describeServedBy, ServedByInput, servedByField } from "./served-by.js";
@@ -220,11 +221,14 @@ export function AccountPage({ about, account, membership }) {
     h("h1", {}, t("accountTitle")),
     account?.account
       ? [
-          h(AccountStatus, { account, promptKey: "accountNeedsKey" }),
+          h(AccountStatus, { account, membership, promptKey: "accountNeedsKey" }),
+          h(RecoveryReminder, { membership, href: "#recovery" }),
           h(Usage, {}),
           (hasMemberRole(account) || account.role === "guest") && [
             h(Given, { name: account.account }),
             h(OwnKeys, {}),
+            h(StorageWarning, {}),
+            membership && h(RecoveryCode, { membership }),
             membership && h(Devices, { membership }),
             h(OwnMachines, { lends: account.lends }),
           ],

@@ -5,25 +5,30 @@ const API_KEY_STORAGE_KEY = "sahkar.key";
 /** An idle coordinator sends keep-alives far more often than this. */
 const READ_TIMEOUT_MILLIS = 60_000;
 
-/** The fallback when localStorage is unavailable. Lasts until the page is closed. */
-let inMemoryKey = "";
+/** The API key if it could not be stored. Lasts until the page is closed. @type {string | null} */
+let inMemoryKey = null;
 
 /** The API key that this browser sends; empty if there is none. */
 export function getApiKey() {
   try {
-    return localStorage.getItem(API_KEY_STORAGE_KEY) ?? "";
+    return inMemoryKey ?? localStorage.getItem(API_KEY_STORAGE_KEY) ?? "";
   } catch {
-    return inMemoryKey;
+    return "";
   }
+}
+
+/** False if closing the page signs this browser out. */
+export function isApiKeyStored() {
+  return inMemoryKey === null;
 }
 
 /** @param {string} text */
 export function setApiKey(text) {
-  inMemoryKey = text.trim();
   try {
-    localStorage.setItem(API_KEY_STORAGE_KEY, inMemoryKey);
+    localStorage.setItem(API_KEY_STORAGE_KEY, text.trim());
+    inMemoryKey = null;
   } catch {
-    // Without storage, the user is asked for the key again on the next visit.
+    inMemoryKey = text.trim();
   }
 }
 

@@ -1,16 +1,17 @@
 // Entry point: the page header, routing, and the subscription to pool state.
 
-import { HowToJoin, useAbout } from "./about.js";
-import { ApiError, getApiKey, getJson, isValidKey, setApiKey, streamEvents } from "./api.js";
+import { useAbout } from "./about.js";
+import { ApiError, getApiKey, getJson, streamEvents } from "./api.js";
 import { ChatPage } from "./chat.js";
 import { chats } from "./chats.js";
 import { formatNumber, getLanguage, setLanguage, t } from "./i18n.js";
 import { InvitePage } from "./invite.js";
 import { JoinPage } from "./join.js";
-import { focusOnMount, h, render, useEffect, useState } from "./lib.js";
-import { RecoverAccount, ReplacementWarning, useMembership } from "./membership.js";
+import { h, render, useEffect, useState } from "./lib.js";
+import { ReplacementWarning, useMembership } from "./membership.js";
 import { PoolPage } from "./pool.js";
 import { useFetch } from "./requests.js";
+import { DeviceLinkPage, SignInPrompt, useDeviceLink } from "./sign-in.js";
 import { LANGUAGES } from "./translations.js";
 
 /** @typedef {"chat" | "pool" | "join" | "together" | "operate" | "account" | "invite"} Page */
@@ -147,54 +148,6 @@ function PendingVotes({ proposals }) {
       );
 }
 
-/** @param {{ about: import("./about.js").About | null }} props */
-function ApiKeyPrompt({ about }) {
-  const [visible, setVisible] = useState(false);
-  const [invalid, setInvalid] = useState(false);
-  useEffect(() => {
-    const show = () => setVisible(true);
-    addEventListener("sahkar-key-required", show);
-    return () => removeEventListener("sahkar-key-required", show);
-  }, []);
-  const submitKey = async (/** @type {string} */ text) => {
-    const valid = text === "" || (await isValidKey(text));
-    setInvalid(!valid);
-    if (valid) {
-      setApiKey(text);
-      setVisible(false);
-      dispatchEvent(new Event("sahkar-key-set"));
-    }
-  };
-  if (!visible) {
-    return null;
-  }
-  return h(
-    "form",
-    {
-      class: "key-prompt",
-      onSubmit: (/** @type {any} */ event) => {
-        event.preventDefault();
-        submitKey(event.target.elements.key.value.trim());
-      },
-    },
-    h("p", {}, t("keyRequired"), " ", t("keyStored")),
-    h("input", {
-      ref: focusOnMount,
-      name: "key",
-      type: "password",
-      autocomplete: "off",
-      "aria-label": t("keyLabel"),
-      placeholder: t("keyLabel"),
-      defaultValue: getApiKey(),
-    }),
-    h("button", { class: "primary" }, t("keyUse")),
-    h("button", { type: "button", onClick: () => setVisible(false) }, t("cancel")),
-    invalid && h("p", { class: "error", role: "alert" }, t("keyInvalid")),
-    h(RecoverAccount, { onRecovered: submitKey }),
-    h(HowToJoin, { about }),
-  );
-}
-
 /**
  * Moves focus without changing the URL, because history entries are for pages and chats.
  * @param {MouseEvent} event
@@ -226,6 +179,8 @@ function App() {
   const [, setLanguageState] = useState(getLanguage);
   const { pool, unreachable } = usePool(page === "pool" || page === "operate");
   const about = useAbout();
+  const { fragment, close } = useDeviceLink();
+  const addsDevice = page === "account" && fragment !== "";
   const { loadedAccount, reloadAccount } = useAccount();
   const account = loadedAccount ?? null;
   const loaded = loadedAccount !== undefined;
@@ -305,14 +260,15 @@ function App() {
     ),
     unreachable && h("p", { class: "error offline", role: "status" }, t("coordinatorOffline")),
     membership && h(ReplacementWarning, { membership }),
-    page !== "invite" && h(ApiKeyPrompt, { about }),
+    page !== "invite" && !addsDevice && h(SignInPrompt, { about }),
     h(ChatPage, { about, hidden: page !== "chat" }),
     page === "pool" && h(PoolPage, { about, pool }),
     page === "join" && loaded && h(JoinPage, { about, account }),
-    page === "account" && loaded && h(AccountPage, { about, account, membership }),
-    h(InvitePage, { about, account, hidden: page !== "invite" }),
+    addsDevice && h(DeviceLinkPage, { key: fragment, fragment, account, onClose: close }),
+    page === "account" && !addsDevice && loaded && h(AccountPage, { about, account, membership }),
+    h(InvitePage, { about, account, membership, hidden: page !== "invite" }),
     page === "together" && h(GovernancePage, { account, membership, proposals }),
-    page === "operate" && h(OperatePage, { account, pool }),
+    page === "operate" && h(OperatePage, { account, membership, pool }),
   ];
 }
 

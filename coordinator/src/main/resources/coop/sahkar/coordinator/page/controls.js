@@ -31,6 +31,15 @@ export function Copyable({ text, label = "", id }) {
   );
 }
 
+/** Saves a file on the user's computer. @param {string} name @param {Blob} file */
+export function download(name, file) {
+  const link = document.createElement("a");
+  link.href = URL.createObjectURL(file);
+  link.download = name;
+  link.click();
+  URL.revokeObjectURL(link.href);
+}
+
 /**
  * A row of buttons of which one is selected.
  * @param {{ label: string, options: Record<string, string>, selected: string,

@@ -2,10 +2,13 @@
 
 import { sendJson } from "./api.js";
 import { Copyable, section, Table } from "./controls.js";
-import { t } from "./i18n.js";
-import { h } from "./lib.js";
+import { formatTime, t } from "./i18n.js";
+import { h, useState } from "./lib.js";
+import { encodeQr, QrCode } from "./qr.js";
+import { registerSeed } from "./recovery.js";
 import { ConfirmButton, LocalError, useAction } from "./requests.js";
 import {
+  base64url,
   CAN_SIGN,
   createDeviceKey,
   findDeviceKey,
@@ -16,6 +19,59 @@ import {
 /** @typedef {import("./membership.js").Membership} Membership */
 
 const DEVICE_CODE = /^MFkw[\w-]{118}$/;
+
+/** @param {{ membership: Membership }} props */
+function DeviceLink({ membership }) {
+  const { member, reload } = membership;
+  const action = useAction();
+  const [created, setCreated] = useState(/** @type {{ id: string, url: string } | null} */ (null));
+  const create = () =>
+    action
+      .run(async () => {
+        const { seed, id, baseUrl, pin } = await registerSeed("link");
+        setCreated({ id, url: `${baseUrl}/account#${base64url(seed)}${pin && `.${pin}`}` });
+      })
+      .then(reload);
+  const { link } = member;
+  const rows = created && encodeQr(created.url);
+  return [
+    h(
+      "p",
+      {},
+      h(
+        "button",
+        { type: "button", class: "primary", disabled: action.busy, onClick: create },
+        t("linkCreate"),
+      ),
+    ),
+    action.error,
+    link?.valid &&
+      link.device === created?.id &&
+      h(
+        "div",
+        { class: "card new-invitation", role: "status" },
+        h(
+          "div",
+          {},
+          h("p", {}, t("linkCreated", { when: formatTime(link.expires_at) })),
+          h(Copyable, { id: "device-link", label: t("deviceLink"), text: created.url }),
+        ),
+        rows && h(QrCode, { rows }),
+      ),
+  ];
+}
+
+function promptForCode() {
+  dispatchEvent(new Event("sahkar-key-required"));
+}
+
+/** Says what holds a key, if that is known. @param {Membership} membership @param {string} id */
+function describeDevice({ member, key }, id) {
+  if (id === member.link?.device) {
+    return t(member.link.valid ? "deviceLink" : "linkEnded");
+  }
+  return id === member.recovery_code ? t("recoveryCode") : id === key?.id && t("thisBrowser");
+}
 
 /** @param {{ onAdded: () => void }} props */
 function AddDeviceForm({ onAdded }) {
@@ -114,7 +170,11 @@ export function Devices({ membership }) {
   const row = (/** @type {string} */ id) => ({
     key: id,
     cells: [
-      [h("code", {}, id), id === key?.id && [" ", h("span", { class: "good" }, t("thisBrowser"))]],
+      [
+        h("code", {}, id),
+        " ",
+        h("span", { class: id === key?.id ? "good" : "muted" }, describeDevice(membership, id)),
+      ],
       signs &&
         member.devices.length > 1 &&
         h(ConfirmButton, {
@@ -131,7 +191,22 @@ export function Devices({ membership }) {
     h("p", {}, t("devicesIntro")),
     h(Table, { name: "devices", titles: [t("device"), ""], rows: member.devices.map(row) }),
     action.error,
-    signs && h(AddDeviceForm, { onAdded: reload }),
+    signs && member.link !== undefined && h(DeviceLink, { membership }),
+    signs &&
+      h(
+        "details",
+        { open: member.link === undefined || undefined },
+        h("summary", {}, t("deviceByCode")),
+        h(AddDeviceForm, { onAdded: reload }),
+      ),
+    !signs &&
+      CAN_SIGN &&
+      member.link !== undefined &&
+      member.devices.length > 0 && [
+        h("p", {}, t("linkHint")),
+        member.recovery_code &&
+          h("p", {}, h("button", { type: "button", onClick: promptForCode }, t("recoveryUse"))),
+      ],
     !signs && (CAN_SIGN ? h(RegisterBrowser, { membership }) : h("p", {}, t("signingUnavailable"))),
   );
 }

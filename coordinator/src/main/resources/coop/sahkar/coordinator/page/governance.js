@@ -9,6 +9,7 @@ import { MotionForm } from "./motion.js";
 import { PolicyForm, settingValue, tierName } from "./policy.js";
 import { Proposal } from "./proposal.js";
 import { PublicRecord } from "./record.js";
+import { RecoveryReminder, signOutWarning } from "./recovery.js";
 import { ConfirmButton, useAction, useFetch } from "./requests.js";
 import { Tabs, useSection } from "./tabs.js";
 
@@ -28,9 +29,10 @@ const MAX_DECIDED_SHOWN = 10;
 
 /**
  * Shows the current account, or asks for an API key with the text `promptKey`.
- * @param {{ account: Account | null, promptKey: import("./i18n.js").TextKey }} props
+ * @param {{ account: Account | null, membership: import("./membership.js").Membership | null,
+ *     promptKey: import("./i18n.js").TextKey }} props
  */
-export function AccountStatus({ account, promptKey }) {
+export function AccountStatus({ account, membership, promptKey }) {
   if (!account?.account) {
     return h(
       "p",
@@ -53,7 +55,7 @@ export function AccountStatus({ account, promptKey }) {
     h(ConfirmButton, {
       label: t("keyRemove"),
       name: t("keyRemove"),
-      warning: t("signOutWarning"),
+      warning: signOutWarning(membership),
       disabled: false,
       onConfirm: signOut,
     }),
@@ -195,7 +197,8 @@ export function GovernancePage({ account, membership, proposals }) {
     { id: "content", class: "page" },
     h("h1", {}, t("governanceTitle")),
     h("p", { class: "lead" }, t("governanceIntro")),
-    h(AccountStatus, { account, promptKey: "keyToVote" }),
+    h(AccountStatus, { account, membership, promptKey: "keyToVote" }),
+    h(RecoveryReminder, { membership, href: "account" }),
     member && !mayPropose && h("p", {}, t(member.own_key ? "candidateNote" : "issuedKeyNote")),
     h(Tabs, { page: "together", selected, onSelect: select, content }),
   );

@@ -4,6 +4,7 @@ import { sendJson } from "./api.js";
 import { Copyable, section, Table } from "./controls.js";
 import { formatNumber, formatTime, t, textForCode } from "./i18n.js";
 import { h, useState } from "./lib.js";
+import { QrCode } from "./qr.js";
 import { ConfirmButton, useAction, useFetch } from "./requests.js";
 
 /**
@@ -18,27 +19,6 @@ import { ConfirmButton, useAction, useFetch } from "./requests.js";
 /** @typedef {{ id: string, link: string, expires_at: number, qr: string[] }} NewInvitation */
 
 const POLL_MILLIS = 15_000;
-
-/** The white margin that scanners need, in modules. */
-const QUIET_ZONE = 4;
-
-/** Always dark on white: many scanners cannot read an inverted code. @param {{ rows: string[] }} props */
-function QrCode({ rows }) {
-  const size = rows.length + 2 * QUIET_ZONE;
-  const runs = rows.flatMap((row, y) =>
-    [...row.matchAll(/1+/g)].map((run) => `M${run.index} ${y}h${run[0].length}v1H${run.index}z`),
-  );
-  return h(
-    "svg",
-    {
-      class: "qr",
-      role: "img",
-      "aria-label": t("qrCode"),
-      viewBox: `${-QUIET_ZONE} ${-QUIET_ZONE} ${size} ${size}`,
-    },
-    h("path", { d: runs.join("") }),
-  );
-}
 
 /** @param {{ invitation: NewInvitation }} props */
 function NewLink({ invitation }) {

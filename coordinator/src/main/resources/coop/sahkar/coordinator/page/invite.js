@@ -10,9 +10,11 @@ import { Copyable, section } from "./controls.js";
 import { bidiIsolate, formatTime, t, textForCode } from "./i18n.js";
 import { LendMachine } from "./join.js";
 import { focusOnMount, h, useEffect, useRef, useState } from "./lib.js";
+import { RecoveryCode, StorageWarning } from "./recovery.js";
 import { createDeviceKey } from "./signing.js";
 
 /** @typedef {import("./about.js").About} About */
+/** @typedef {import("./membership.js").Membership} Membership */
 /** @typedef {{ invited_by: string | null, role: string, expires_at: number | null }} Invitation */
 /** @typedef {{ account: string, role: string, key: string, signs: boolean }} NewAccount */
 
@@ -141,8 +143,11 @@ function describeInvitation(invitation) {
   return invitation?.invited_by ? t("invitedBy", { who: bidiIsolate(invitation.invited_by) }) : "";
 }
 
-/** @param {{ about: About, created: NewAccount, account: import("./governance.js").Account | null }} props */
-function AccountCreated({ about, created, account }) {
+/**
+ * @param {{ about: About, created: NewAccount, account: import("./governance.js").Account | null,
+ *     membership: Membership | null }} props
+ */
+function AccountCreated({ about, created, account, membership }) {
   return [
     h(
       "h1",
@@ -157,10 +162,17 @@ function AccountCreated({ about, created, account }) {
       created.role === "operator" &&
         h("a", { class: "button", href: "operate" }, t("operateTitle")),
     ),
+    h(StorageWarning, {}),
+    account && membership?.signs && h(RecoveryCode, { membership }),
     section(
       "your-key",
       t("yourKey"),
-      h("p", {}, t("yourKeyIntro")),
+      h(
+        "p",
+        {},
+        t("yourKeyIntro"),
+        (created.role === "guest" || !created.signs) && ` ${t("keyIsOnlyWayBack")}`,
+      ),
       h(Copyable, { id: "api-key", label: t("keyLabel"), text: created.key }),
       h(Copyable, { id: "base-url", label: t("baseUrl"), text: apiBaseUrl(about) }),
     ),
@@ -189,9 +201,9 @@ function AccountCreated({ about, created, account }) {
 /**
  * Keeps its state while other pages are shown, so that "back" returns to the new key.
  * @param {{ about: About | null, account: import("./governance.js").Account | null,
- *     hidden: boolean }} props
+ *     membership: Membership | null, hidden: boolean }} props
  */
-export function InvitePage({ about, account, hidden }) {
+export function InvitePage({ about, account, membership, hidden }) {
   const [created, setCreated] = useState(/** @type {NewAccount | null} */ (null));
   const [link, setLink] = useState({ secret: "", read: 0 });
   useEffect(() => {
@@ -227,7 +239,7 @@ export function InvitePage({ about, account, hidden }) {
   const props = { id: "content", class: "page narrow" };
   if (created) {
     const loaded = account?.account === created.account ? account : null;
-    return h("main", props, h(AccountCreated, { about, created, account: loaded }));
+    return h("main", props, h(AccountCreated, { about, created, account: loaded, membership }));
   }
   const { secret } = link;
   const name = account?.account && bidiIsolate(account.account);

@@ -1,11 +1,9 @@
-// The signed-in member's devices, the warning about a pending key replacement, and recovery from a
-// revoked API key.
+// The signed-in member's devices, and the warning about a pending key replacement.
 
-import { getApiKey } from "./api.js";
-import { bidiIsolate, formatTime, t } from "./i18n.js";
+import { formatTime, t } from "./i18n.js";
 import { h, useEffect, useState } from "./lib.js";
 import { useAction, useFetch } from "./requests.js";
-import { CAN_SIGN, findDeviceKey, MEMBER_PATH, recoverApiKey, submitStatement } from "./signing.js";
+import { CAN_SIGN, findDeviceKey, MEMBER_PATH, submitStatement } from "./signing.js";
 
 /**
  * @typedef {object} Membership
@@ -17,29 +15,6 @@ import { CAN_SIGN, findDeviceKey, MEMBER_PATH, recoverApiKey, submitStatement } 
 
 /** The name of the coordinator's own API key, which has no account. */
 const HOST_OPERATOR = "operator-of-the-host";
-
-const SIGNER_STORAGE_KEY = "sahkar.signer";
-
-/** Remembers for whom this browser signs. @param {import("./signing.js").Member | null} member */
-function storeSigner(member) {
-  try {
-    localStorage.setItem(SIGNER_STORAGE_KEY, JSON.stringify(member));
-  } catch {
-    // Recovery is not offered.
-  }
-}
-
-/** @returns {import("./signing.js").Member | null} */
-function loadSigner() {
-  try {
-    return JSON.parse(localStorage.getItem(SIGNER_STORAGE_KEY) ?? "null");
-  } catch {
-    return null;
-  }
-}
-
-// The next user of this browser is not offered the account of a member who signed out.
-addEventListener("sahkar-key-set", () => storeSigner(null));
 
 /**
  * Whether the account is a member or a candidate for admission.
@@ -66,7 +41,6 @@ export function useMembership(account, pollMillis) {
       findDeviceKey(member).then((key) => {
         if (active) {
           const signs = CAN_SIGN && member.devices.includes(key?.id);
-          storeSigner(signs ? member : null);
           setMembership({ member, key, signs, reload });
         }
       });
@@ -108,27 +82,4 @@ export function ReplacementWarning({ membership }) {
         ),
     action.error,
   );
-}
-
-/**
- * Gets a new API key, so that an operator cannot silence a member by revoking theirs.
- * @param {{ onRecovered: (apiKey: string) => void }} props
- */
-export function RecoverAccount({ onRecovered }) {
-  const action = useAction();
-  const member = loadSigner();
-  if (!member || !getApiKey()) {
-    return null;
-  }
-  const recover = () => action.run(() => recoverApiKey(member).then(onRecovered));
-  return [
-    h(
-      "p",
-      {},
-      t("recoverIntro", { name: bidiIsolate(member.name) }),
-      " ",
-      h("button", { type: "button", disabled: action.busy, onClick: recover }, t("recover")),
-    ),
-    action.error,
-  ];
 }

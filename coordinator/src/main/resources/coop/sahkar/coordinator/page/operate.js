@@ -2,7 +2,7 @@
 
 import { apiFetch, sendJson, withReason } from "./api.js";
 import { Checklist } from "./checklist.js";
-import { Copyable, section } from "./controls.js";
+import { Copyable, download, section } from "./controls.js";
 import { Findings } from "./findings.js";
 import { AccountStatus } from "./governance.js";
 import { t } from "./i18n.js";
@@ -110,21 +110,17 @@ function Workers({ pool, membersDecide }) {
 
 function Backup() {
   const action = useAction();
-  const download = () =>
+  const save = () =>
     action.run(async () => {
       const file = await (await apiFetch("v1/backup")).blob();
-      const link = document.createElement("a");
-      link.href = URL.createObjectURL(file);
-      link.download = `sahkar-${new Date().toISOString().slice(0, 10)}.backup`;
-      link.click();
-      URL.revokeObjectURL(link.href);
+      download(`sahkar-${new Date().toISOString().slice(0, 10)}.backup`, file);
     });
   return h(
     "section",
     { "aria-labelledby": "backup" },
     h("h2", { id: "backup" }, t("backup")),
     h("p", {}, t("backupIntro")),
-    h("button", { type: "button", disabled: action.busy, onClick: download }, t("backupDownload")),
+    h("button", { type: "button", disabled: action.busy, onClick: save }, t("backupDownload")),
     action.error,
     h("p", { class: "muted" }, t("backupDaily")),
   );
@@ -150,8 +146,12 @@ function Sections({ pool }) {
   return h(Tabs, { page: "operate", selected, onSelect: select, content });
 }
 
-/** @param {{ account: import("./governance.js").Account | null, pool: import("./pool.js").Pool | null }} props */
-export function OperatePage({ account, pool }) {
+/**
+ * @param {{ account: import("./governance.js").Account | null,
+ *     membership: import("./membership.js").Membership | null,
+ *     pool: import("./pool.js").Pool | null }} props
+ */
+export function OperatePage({ account, membership, pool }) {
   const isOperator = account?.role === "operator";
   return h(
     "main",
@@ -161,7 +161,7 @@ export function OperatePage({ account, pool }) {
       h("p", {}, t("operateKey")),
       h(Copyable, { text: "sahkar keys create --account NAME --role operator" }),
     ],
-    h(AccountStatus, { account, promptKey: "keyToOperate" }),
+    h(AccountStatus, { account, membership, promptKey: "keyToOperate" }),
     isOperator && pool && h(Sections, { pool }),
   );
 }

@@ -2,6 +2,7 @@
 
 import { chats } from "./chats.js";
 import { focusComposer } from "./composer.js";
+import { download } from "./controls.js";
 import { formatTime, t } from "./i18n.js";
 import { focusOnMount, h, useRef, useState } from "./lib.js";
 
@@ -10,11 +11,7 @@ const SEARCH_THRESHOLD = 7;
 
 function exportAll() {
   const file = new Blob([chats.export()], { type: "application/json" });
-  const link = document.createElement("a");
-  link.href = URL.createObjectURL(file);
-  link.download = `sahkar-${new Date().toISOString().slice(0, 10)}.json`;
-  link.click();
-  URL.revokeObjectURL(link.href);
+  download(`sahkar-${new Date().toISOString().slice(0, 10)}.json`, file);
 }
 
 /** @param {import("./chats.js").Chat} chat @param {string} search in lower case */

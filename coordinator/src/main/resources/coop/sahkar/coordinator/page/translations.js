@@ -24,19 +24,19 @@ export const TEXTS = {
     "यह पन्ना लोड नहीं हो पाया। इसे फिर से लोड करें।",
   ],
 
-  keyRequired: ["An API key is required.", "इसके लिए API कुंजी चाहिए।"],
+  keyRequired: [
+    "Sign in with your API key or your recovery code.",
+    "अपनी API कुंजी या रिकवरी कोड से साइन इन करें।",
+  ],
   keyLabel: ["API key", "API कुंजी"],
-  keyStored: ["It is kept in this browser.", "यह इसी ब्राउज़र में रखी जाती है।"],
+  keyStored: ["This browser then stays signed in.", "फिर यह ब्राउज़र साइन इन रहेगा।"],
   keyInvalid: [
     "This key is not known here, or it was revoked. Check it, or ask whoever runs the pool for another.",
     "यह कुंजी यहाँ मान्य नहीं, या रद्द हो चुकी है। उसे जाँच लें, या पूल चलाने वाले से दूसरी माँगें।",
   ],
-  keyUse: ["Use this key", "यह कुंजी इस्तेमाल करें"],
+  keyUse: ["Continue", "आगे बढ़ें"],
 
-  recoverIntro: [
-    "Was your API key revoked? This browser can still sign for {name}.",
-    "आपकी API कुंजी रद्द हो गई? यह ब्राउज़र अब भी {name} के लिए हस्ताक्षर कर सकता है।",
-  ],
+  recoverIntro: ["This browser is registered for {name}.", "यह ब्राउज़र {name} के लिए दर्ज है।"],
   recover: ["Sign in with my signing key", "मेरी हस्ताक्षर कुंजी से साइन इन करें"],
 
   chats: ["Chats", "बातचीतें"],
@@ -58,8 +58,8 @@ export const TEXTS = {
     "इस फ़ाइल में यहाँ से निर्यात की हुई कोई बातचीत नहीं है।",
   ],
   storageUnavailable: [
-    "This browser cannot save chats: they are lost when the page is closed. Export what you need.",
-    "यह ब्राउज़र बातचीत नहीं रखता: पन्ना बंद होते ही वह चली जाएगी। जो चाहिए, उसे निर्यात कर लें।",
+    "This browser does not store this site’s data. Closing or reloading the page signs you out.",
+    "यह ब्राउज़र इस साइट का डेटा नहीं रखता। पन्ना बंद करने या फिर से लोड करने पर आप साइन आउट हो जाएँगे।",
   ],
   storageFull: [
     "This browser’s storage is full: new messages are lost when the page is closed. Delete chats that you do not need, or export them.",
@@ -230,8 +230,8 @@ export const TEXTS = {
   error_invitation_expired: ["This invitation has expired.", "इस निमंत्रण की अवधि समाप्त हो चुकी है।"],
   error_invitation_revoked: ["This invitation was revoked.", "यह निमंत्रण रद्द कर दिया गया है।"],
   error_invitation_used: [
-    "This invitation has already been used. If you used it, sign in with your API key on the Account page.",
-    "यह निमंत्रण इस्तेमाल हो चुका है। अगर आपने ही किया था, तो “खाता” पन्ने पर अपनी API कुंजी से साइन इन करें।",
+    "This invitation has already been used. If you used it, sign in on the Account page.",
+    "यह निमंत्रण इस्तेमाल हो चुका है। अगर आपने ही किया था, तो “खाता” पन्ने पर साइन इन करें।",
   ],
   error_name_invalid: ["", "यह नाम नहीं चल सकता। अक्षरों और अंकों वाला छोटा नाम चुनें।"],
   error_name_taken: [
@@ -562,8 +562,8 @@ export const TEXTS = {
 
   voting: ["Voting", "मतदान"],
   signingKeyCreated: [
-    "This browser holds the key that signs your ballots. Clearing its site data deletes the key, so add a second device on the Account page.",
-    "आपके मतपत्रों पर हस्ताक्षर करने वाली कुंजी इसी ब्राउज़र में है। साइट का डेटा मिटाने से वह भी मिट जाती है, इसलिए खाता पन्ने पर दूसरा डिवाइस जोड़ लें।",
+    "This browser holds the key that signs your ballots. Clearing its site data deletes the key, so keep a recovery code, or add a second device on the Account page.",
+    "आपके मतपत्रों पर हस्ताक्षर करने वाली कुंजी इस ब्राउज़र में है। साइट का डेटा मिटाने से वह मिट जाती है, इसलिए रिकवरी कोड रखें, या “खाता” पन्ने पर दूसरा डिवाइस जोड़ें।",
   ],
   signingUnavailable: [
     "This browser cannot sign ballots here: that needs HTTPS or localhost, and permission to store site data. To sign on the command line, run “sahkar member register”.",
@@ -600,6 +600,93 @@ export const TEXTS = {
   deviceNotRegistered: [
     "This browser is not one of your signing devices. Use one of them, or add this one to your account.",
     "यह ब्राउज़र आपके हस्ताक्षर करने वाले डिवाइसों में नहीं है। उनमें से कोई इस्तेमाल करें, या इसे अपने खाते में जोड़ें।",
+  ],
+  keyOrCode: ["API key or recovery code", "API कुंजी या रिकवरी कोड"],
+  keyIsOnlyWayBack: [
+    "It is your only way back into this account.",
+    "इस खाते में लौटने का यही एक रास्ता है।",
+  ],
+  signOutNeedsCode: [
+    "You need your API key or your recovery code to sign in again.",
+    "फिर से साइन इन करने के लिए आपकी API कुंजी या रिकवरी कोड चाहिए होगा।",
+  ],
+  signOutKeepsKey: [
+    "Anyone who uses this browser can sign in as you again. If it is shared, first remove it from your signing devices on the Account page.",
+    "इस ब्राउज़र से कोई भी आपके नाम से फिर साइन इन कर सकता है। यह साझा है, तो पहले “खाता” पन्ने पर इसे अपने डिवाइसों से हटाएँ।",
+  ],
+  storageNotKept: [
+    "This browser has not agreed to keep this site’s data. It may delete your keys and chats; Safari does so after seven days without a visit.",
+    "इस ब्राउज़र ने इस साइट का डेटा बचाए रखने की हामी नहीं भरी। वह आपकी कुंजियाँ और बातचीतें मिटा सकता है; सात दिन तक न आने पर Safari ऐसा करता है।",
+  ],
+  recoveryCode: ["Recovery code", "रिकवरी कोड"],
+  recoveryIntro: [
+    "If you lose your devices or their data, a recovery code signs you in and lets you vote again at once.",
+    "डिवाइस या उनका डेटा खो जाने पर रिकवरी कोड से आप तुरंत साइन इन करके फिर मत दे सकते हैं।",
+  ],
+  recoveryCreate: ["Create a recovery code", "रिकवरी कोड बनाएँ"],
+  recoveryExists: ["You have one.", "आपके पास एक कोड है।"],
+  recoveryReplace: ["Replace the code", "कोड बदलें"],
+  recoveryReplaceConfirm: [
+    "Your current code will stop working.",
+    "आपका मौजूदा कोड काम करना बंद कर देगा।",
+  ],
+  recoveryNeedsDevice: [
+    "Only a registered device can create a new one.",
+    "नया कोड केवल दर्ज डिवाइस बना सकता है।",
+  ],
+  recoveryShownOnce: [
+    "Save it outside this browser: it is shown only now. Anyone who has it can sign in and vote as you.",
+    "इसे इस ब्राउज़र से बाहर सहेजें: यह केवल अभी दिखेगा। जिसके पास यह हो, वह आपके नाम से साइन इन करके मत दे सकता है।",
+  ],
+  recoveryDownload: ["Download as a file", "फ़ाइल डाउनलोड करें"],
+  recoveryForManager: ["For your password manager", "आपके पासवर्ड मैनेजर के लिए"],
+  recoverySaved: ["I have saved it", "मैंने इसे सहेज लिया"],
+  recoveryFile: [
+    "This is the recovery code of {name}. Keep it secret. To sign in, enter it at {page} or run:",
+    "यह {name} का रिकवरी कोड है। इसे गुप्त रखें। साइन इन करने के लिए इसे {page} पर डालें, या यह चलाएँ:",
+  ],
+  recoveryMissing: [
+    "You have no recovery code, so losing your devices would cost you your vote for at least seven days.",
+    "आपके पास रिकवरी कोड नहीं है, इसलिए डिवाइस खो जाने पर आप कम से कम सात दिन मत नहीं दे पाएँगे।",
+  ],
+  recoverySetUp: ["Set one up", "अभी बनाएँ"],
+  recoveryUse: ["Use my recovery code", "मेरा रिकवरी कोड इस्तेमाल करें"],
+  recoveryMistyped: [
+    "This is not a whole API key or recovery code. A key starts with sk-sahkar-, and a code has eight groups of four characters. Check it for typing errors.",
+    "यह पूरी API कुंजी या रिकवरी कोड नहीं है। कुंजी sk-sahkar- से शुरू होती है, और कोड में चार-चार अक्षरों के आठ समूह होते हैं। लिखने की गलतियाँ जाँचें।",
+  ],
+  recoveryUnknown: [
+    "This recovery code was replaced, or belongs to another pool. Use your latest code.",
+    "यह रिकवरी कोड बदला जा चुका है, या किसी दूसरे पूल का है। अपना सबसे नया कोड इस्तेमाल करें।",
+  ],
+  recoveryNeedsHttps: [
+    "A browser can use a recovery code only on HTTPS or localhost. Enter an API key, or run “sahkar join” with --recovery-code.",
+    "ब्राउज़र रिकवरी कोड केवल HTTPS या localhost पर इस्तेमाल कर सकता है। API कुंजी डालें, या --recovery-code के साथ “sahkar join” चलाएँ।",
+  ],
+  deviceLink: ["Device link", "डिवाइस लिंक"],
+  deviceByCode: ["Approve a device by its code", "डिवाइस को उसके कोड से मंज़ूरी दें"],
+  linkCreate: ["Add a device by link or QR code", "लिंक या QR कोड से डिवाइस जोड़ें"],
+  linkCreated: [
+    "Scan or open this on your new device, or run “sahkar join LINK” there. It works once, until {when}. Give it to no one else: they could sign in and vote as you.",
+    "इसे अपने नए डिवाइस पर स्कैन करें या खोलें, या वहाँ “sahkar join LINK” चलाएँ। यह {when} तक एक बार चलेगा। इसे किसी और को न दें: वे आपके नाम से साइन इन करके मत दे सकेंगे।",
+  ],
+  linkEnded: ["Device link, no longer valid", "डिवाइस लिंक, अब मान्य नहीं"],
+  linkHint: [
+    "To vote in this browser, create a device link on a registered device, and open it here.",
+    "इस ब्राउज़र से मत देने के लिए किसी दर्ज डिवाइस पर डिवाइस लिंक बनाएँ और उसे यहाँ खोलें।",
+  ],
+  linkTitle: ["New device", "नया डिवाइस"],
+  linkQuestion: [
+    "This link lets this browser sign in and vote as {name}. Continue only if that is you.",
+    "इस लिंक से यह ब्राउज़र {name} के नाम से साइन इन करके मत दे सकेगा। यह आप ही हैं, तभी आगे बढ़ें।",
+  ],
+  linkSignsOut: [
+    "That signs this browser out as {name}.",
+    "इससे यह ब्राउज़र {name} के खाते से साइन आउट हो जाएगा।",
+  ],
+  linkInvalid: [
+    "This device link is used, expired or incomplete. Create another on the Account page of a registered device.",
+    "यह डिवाइस लिंक इस्तेमाल हो चुका है, इसकी अवधि बीत गई है, या यह अधूरा है। किसी दर्ज डिवाइस के “खाता” पन्ने पर नया बनाएँ।",
   ],
   replacementIntro: ["Lost every device?", "सारे डिवाइस खो गए?"],
   replacementStart: ["Replace my signing keys", "मेरी हस्ताक्षर कुंजियाँ बदलें"],
@@ -683,11 +770,11 @@ export const TEXTS = {
     "This key is for programs, which have no vote.",
     "यह कुंजी प्रोग्रामों के लिए है; उनका कोई मत नहीं होता।",
   ],
-  keyEnter: ["Enter my key", "अपनी कुंजी डालें"],
+  keyEnter: ["Sign in", "साइन इन करें"],
   keyRemove: ["Sign out", "साइन आउट करें"],
   signOutWarning: [
-    "You need your API key to sign in again.",
-    "फिर से साइन इन करने के लिए आपकी API कुंजी चाहिए होगी।",
+    "This browser cannot sign in again by itself. Without a saved API key or another device, you will be locked out.",
+    "यह ब्राउज़र अपने आप फिर साइन इन नहीं कर सकता। सहेजी हुई API कुंजी या दूसरे डिवाइस के बिना आप खाते में नहीं लौट पाएँगे।",
   ],
   keyToVote: ["To vote, you need your key.", "मत देने के लिए आपकी कुंजी चाहिए।"],
   keyToOperate: ["You need an operator’s key.", "संचालक की कुंजी चाहिए।"],

@@ -163,7 +163,7 @@ class BrowserPagesIT extends InBrowser {
         try (Visitor asha = visitor(1000, 760, ColorScheme.LIGHT)) {
             Page page = asha.page();
             asha.open("/together");
-            page.getByText("Enter my key").click();
+            page.locator("main button").getByText("Sign in").click();
             page.locator(".key-prompt input").fill(key);
             page.locator(".key-prompt .primary").click();
             page.getByText("You are \u2068asha\u2069.").waitFor();

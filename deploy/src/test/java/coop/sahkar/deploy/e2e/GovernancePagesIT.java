@@ -3,13 +3,19 @@ package coop.sahkar.deploy.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import com.google.gson.JsonObject;
+import com.google.zxing.EncodeHintType;
+import com.google.zxing.qrcode.decoder.ErrorCorrectionLevel;
+import com.google.zxing.qrcode.encoder.Encoder;
 import com.microsoft.playwright.Locator;
 import com.microsoft.playwright.Page;
 import com.microsoft.playwright.options.ColorScheme;
 import com.microsoft.playwright.options.WaitForSelectorState;
 import coop.sahkar.client.ModelInfo;
 import coop.sahkar.coordinator.accounts.HostKey;
+import coop.sahkar.deploy.cli.InProcessCli;
 import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.governance.vote.Member;
 import coop.sahkar.governance.vote.SigningKey;
 import coop.sahkar.proto.Sha256;
 import coop.sahkar.testing.ManualTime;
@@ -17,6 +23,8 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Locale;
+import java.util.Map;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -29,6 +37,21 @@ class GovernancePagesIT extends InBrowser {
               const { findDeviceKey } = await import(new URL("signing.js", app));
               const { privateKey } = await findDeviceKey({ devices: [id] });
               return crypto.subtle.exportKey("pkcs8", privateKey).then(String, String);
+            }
+            """;
+
+    private static final String ENCODE_QR =
+            """
+            async (text) => {
+              const app = document.querySelector("script[type=module]").src;
+              return (await import(new URL("qr.js", app))).encodeQr(text).join("\\n");
+            }
+            """;
+
+    private static final String NO_STORAGE =
+            """
+            for (const name of ["localStorage", "sessionStorage", "indexedDB"]) {
+              Object.defineProperty(window, name, { get() { throw new DOMException("denied"); } });
             }
             """;
 
@@ -141,6 +164,7 @@ class GovernancePagesIT extends InBrowser {
 
             laptop.open("/account");
             String laptopId = laptop.page().locator(".devices code").textContent();
+            laptop.page().getByText("Approve a device by its code").click();
             Locator field = laptop.page().getByLabel("Code of the new device");
             submit(field, code.substring(1));
             laptop.page().getByText("This is not a device code").waitFor();
@@ -161,6 +185,173 @@ class GovernancePagesIT extends InBrowser {
             phone.assertNoProblems();
             phone.screenshot("record-phone");
         }
+    }
+
+    @Test
+    void aMemberWhoseStorageWasClearedIsBackAndVotes(@TempDir Path folder) throws Exception {
+        try (Visitor kiran = join(pool(), "kiran");
+                Visitor other = join(pool(), "lata");
+                Visitor noStorage = visitor(360, 740, ColorScheme.DARK)) {
+            Page page = kiran.page();
+            page.getByText("has not agreed to keep").waitFor();
+            page.getByText("Create a recovery code").click();
+            String code = page.locator("#recovery-code").textContent();
+            kiran.assertNoProblems();
+            kiran.screenshot("recovery-code");
+            Path file = folder.resolve("recovery.txt");
+            page.waitForDownload(page.getByText("Download as a file")::click).saveAs(file);
+            propose(other, "appoint", "lata", "Opened before the loss");
+            other.page().getByText("You have no recovery code").waitFor();
+
+            List<String> sent = recordRequests(page);
+            clearStorage(page);
+            long start = System.nanoTime();
+            signIn(kiran, code.substring(1));
+            page.getByText("Check it for typing errors").waitFor();
+            submit(page.locator(".key-prompt input"), Files.readString(file));
+            page.getByText("You are \u2068kiran").waitFor();
+            vote(kiran, "Opened before the loss", "Yes");
+            System.out.printf(
+                    "Back and voted %d ms after the storage was cleared.%n",
+                    (System.nanoTime() - start) / 1_000_000);
+            assertThat(sent).isNotEmpty().noneMatch(text -> text.contains(code.substring(5, 14)));
+
+            for (int loss = 0; loss < Member.MAX_DEVICES; loss++) {
+                clearStorage(page);
+                signIn(kiran, code.toLowerCase(Locale.ROOT).replace('-', ' ').replace('0', 'o'));
+                page.locator(".devices").getByText("this browser").waitFor();
+            }
+            assertThat(
+                            Pool.succeeded(
+                                    InProcessCli.run(
+                                            Map.of("HOME", folder.toString()),
+                                            "join",
+                                            "http://" + pool().address(),
+                                            "--recovery-code",
+                                            Files.readString(file))))
+                    .contains("as kiran (member)");
+
+            noStorage.page().addInitScript(NO_STORAGE);
+            signIn(noStorage, code);
+            noStorage.page().getByText("does not store this site’s data").waitFor();
+            noStorage.page().locator("nav").getByText("Together").click();
+            castBallot(noStorage, "Opened before the loss", "No");
+        }
+    }
+
+    @Test
+    void aSecondDeviceIsAddedByALinkThatWorksOnce() throws Exception {
+        try (Visitor laptop = join(pool(), "mira");
+                Visitor phone = visitor(360, 740, ColorScheme.DARK)) {
+            propose(laptop, "appoint", "mira", "From my phone");
+            laptop.open("/account");
+            List<String> sentByLaptop = recordRequests(laptop.page());
+            laptop.page().getByText("Add a device by link or QR code").click();
+            String link = laptop.page().locator("#device-link").textContent();
+            laptop.page().locator(".qr").scrollIntoViewIfNeeded();
+            laptop.assertNoProblems();
+            laptop.screenshot("device-link");
+
+            List<String> sentByPhone = recordRequests(phone.page());
+            phone.open("/account#" + fragment(link));
+            phone.page().getByText("sign in and vote as \u2068mira").waitFor();
+            assertThat(phone.page().url()).doesNotContain("#");
+            phone.assertNoProblems();
+            phone.screenshot("device-link-phone");
+            phone.page().getByText("Add this browser").click();
+            phone.page().getByText("Create a recovery code").click();
+            phone.page().getByText("I have saved it").scrollIntoViewIfNeeded();
+            phone.assertNoProblems();
+            phone.screenshot("recovery-code-phone");
+            vote(phone, "From my phone", "Yes");
+            awaitGone(laptop.page().locator("#device-link"));
+            assertThat(List.of(sentByLaptop, sentByPhone))
+                    .allSatisfy(sent ->
+                            assertThat(sent)
+                                    .isNotEmpty()
+                                    .noneMatch(text -> text.contains(fragment(link))));
+
+            clearStorage(phone.page());
+            phone.open("/account#" + fragment(link));
+            phone.page().getByText("is used, expired or incomplete").waitFor();
+        }
+    }
+
+    @Test
+    void theQrEncoderAgreesWithZxingAtTheLimitsOfEachVersion() throws Exception {
+        try (Visitor visitor = visitor(360, 740, ColorScheme.LIGHT)) {
+            visitor.open("/");
+            int[][] versionsAndLengths = {
+                {6, 1}, {6, 134}, {7, 135}, {7, 154}, {8, 155}, {8, 192}, {9, 193}, {9, 230}
+            };
+            for (int[] limit : versionsAndLengths) {
+                String text = "https://pool.example.org/#_-".repeat(9).substring(0, limit[1]);
+                Map<EncodeHintType, Integer> hints =
+                        Map.of(
+                                EncodeHintType.QR_VERSION,
+                                limit[0],
+                                EncodeHintType.QR_MASK_PATTERN,
+                                0);
+                assertThat(visitor.page().evaluate(ENCODE_QR, text))
+                        .isEqualTo(
+                                Encoder.encode(text, ErrorCorrectionLevel.L, hints)
+                                        .getMatrix()
+                                        .toString()
+                                        .replace(" ", "")
+                                        .strip());
+            }
+        }
+    }
+
+    @Test
+    void aBrowserWithTwoAccountsSignsInToEither() throws Exception {
+        try (Visitor shared = join(pool(), "nila")) {
+            Page page = shared.page();
+            page.navigate("about:blank");
+            shared.open("/invite#" + invite(pool()));
+            signUp(page, "ojas");
+            page.locator("#api-key").waitFor();
+            shared.open("/account");
+            page.setViewportSize(360, 740);
+            for (String name : List.of("nila", "ojas")) {
+                page.locator(".devices").getByText("this browser").waitFor();
+                page.getByLabel("Sign out").click();
+                page.getByText("can sign in as you again").waitFor();
+                page.getByText("Yes, I am sure").click();
+                page.locator("main button").getByText("Sign in").click();
+                Locator offer =
+                        page.locator(".key-prompt p", new Page.LocatorOptions().setHasText(name));
+                offer.waitFor();
+                shared.screenshot("sign-in-phone");
+                offer.locator("button").click();
+                page.getByText("You are \u2068" + name).waitFor();
+            }
+        }
+    }
+
+    private static void signIn(Visitor visitor, String credential) {
+        visitor.open("/account");
+        visitor.page().locator("main button").getByText("Sign in").click();
+        submit(visitor.page().locator(".key-prompt input"), credential);
+    }
+
+    private static void clearStorage(Page page) {
+        JsonObject request = new JsonObject();
+        request.addProperty("origin", (String) page.evaluate("origin"));
+        request.addProperty("storageTypes", "all");
+        page.context().newCDPSession(page).send("Storage.clearDataForOrigin", request);
+        page.navigate("about:blank");
+    }
+
+    /** Collects the URL, headers and body of each later API request. */
+    private static List<String> recordRequests(Page page) {
+        List<String> sent = new ArrayList<>();
+        page.onRequest(request -> {
+            if (request.url().contains("/v1/")) {
+                sent.add(request.url() + request.headers() + request.postData());
+            }
+        });
+        return sent;
     }
 
     @Test
@@ -236,8 +427,9 @@ class GovernancePagesIT extends InBrowser {
 
             page.getByText("Sign out").click();
             page.getByText("Yes, I am sure").click();
-            page.getByText("Enter my key").click();
-            assertThat(page.locator(".key-prompt").textContent()).doesNotContain("signing key");
+            page.locator("main button").getByText("Sign in").click();
+            page.getByText("Sign in with my signing key").click();
+            page.getByText("You are \u2068ila").waitFor();
         }
     }
 
@@ -328,6 +520,10 @@ class GovernancePagesIT extends InBrowser {
 
     private static void vote(Visitor member, String reason, String choice) {
         member.open("/together");
+        castBallot(member, reason, choice);
+    }
+
+    private static void castBallot(Visitor member, String reason, String choice) {
         Locator button = card(member, reason).locator("button").getByText(choice);
         assertThat(member.page().waitForResponse("**/v1/statements", button::click).status())
                 .isEqualTo(200);

@@ -1,0 +1,236 @@
+// Signs in with an API key, this browser's signing key, a recovery code or a device link.
+
+import { HowToJoin } from "./about.js";
+import { getApiKey, isValidKey, setApiKey } from "./api.js";
+import { bidiIsolate, t } from "./i18n.js";
+import { focusOnMount, h, useEffect, useState } from "./lib.js";
+import { LocalError, useAction } from "./requests.js";
+import { deriveKey, findRecoveryCode } from "./seed.js";
+import {
+  CAN_SIGN,
+  createDeviceKey,
+  findDeviceKey,
+  findSigners,
+  fromBase64,
+  holdTemporarily,
+  lookUpKey,
+  recoverApiKey,
+  submitAs,
+} from "./signing.js";
+
+/** @typedef {import("./signing.js").Member} Member */
+
+/** Longer than the anchors of the account page. */
+const LINK_FRAGMENT = /^#[\w-]{16}/;
+const LINK_SECRET = /^#([\w-]{22})(?![\w-])/;
+
+/** @param {string} apiKey */
+function signIn(apiKey) {
+  setApiKey(apiKey);
+  dispatchEvent(new Event("sahkar-key-set"));
+}
+
+/** @param {Member} member */
+async function ownKey(member) {
+  return (await findDeviceKey(member)) ?? createDeviceKey(member.name);
+}
+
+/** Registers this browser, and returns a new API key. @param {import("./seed.js").Seed} seed */
+async function redeemRecoveryCode(seed) {
+  const code = await deriveKey(seed);
+  const member = (await lookUpKey(code)).find((found) => found.recovery_code === code.id);
+  if (!member) {
+    throw new LocalError("recoveryUnknown");
+  }
+  const device = await ownKey(member).catch(() => null);
+  if (!device) {
+    holdTemporarily(code); // so that a browser without storage can vote
+  } else if (!member.devices.includes(device.id)) {
+    if (member.devices.length >= member.max_devices) {
+      // The pool lists the least recently used key first.
+      const spare = member.link?.device ?? member.devices.find((id) => id !== code.id);
+      await submitAs(member, code, `remove-device ${spare}`);
+    }
+    await submitAs(member, code, `add-device ${device.code}`);
+  }
+  return recoverApiKey(member, device ?? code);
+}
+
+/** Returns the API key for what the user entered. @param {string} text */
+async function resolveCredential(text) {
+  // Only API keys are sent: anything else may be a mistyped recovery code.
+  if (text === "" || (text.startsWith("sk-") && (await isValidKey(text)))) {
+    return text;
+  }
+  if (text.startsWith("sk-") || !/(\w{4}\W*){6}/.test(text)) {
+    throw new LocalError("keyInvalid");
+  }
+  if (!CAN_SIGN) {
+    throw new LocalError("recoveryNeedsHttps");
+  }
+  const seed = await findRecoveryCode(text);
+  if (!seed) {
+    throw new LocalError("recoveryMistyped");
+  }
+  return redeemRecoveryCode(seed);
+}
+
+/** @param {{ about: import("./about.js").About | null, onClose: () => void }} props */
+function SignInForm({ about, onClose }) {
+  const action = useAction();
+  const [names, setNames] = useState(/** @type {string[]} */ ([]));
+  useEffect(() => {
+    findSigners().then(
+      (signers) => setNames([...signers.keys()].sort()),
+      () => {}, // A pool without a record has no signing keys.
+    );
+  }, []);
+  const complete = (/** @type {() => Promise<string>} */ obtainKey) =>
+    action.run(async () => {
+      signIn(await obtainKey());
+      onClose();
+    });
+  const recover = (/** @type {string} */ name) =>
+    complete(async () => {
+      const signer = (await findSigners()).get(name);
+      if (!signer) {
+        throw new LocalError("deviceNotRegistered");
+      }
+      return recoverApiKey(signer.member, signer.key);
+    });
+  const onSubmit = (/** @type {any} */ event) => {
+    event.preventDefault();
+    const text = event.target.elements.key.value.trim();
+    if (!action.busy) {
+      complete(() => resolveCredential(text));
+    }
+  };
+  return h(
+    "form",
+    { class: "key-prompt", onSubmit },
+    h("p", {}, t("keyRequired"), " ", t("keyStored")),
+    h("input", {
+      ref: focusOnMount,
+      name: "key",
+      type: "password",
+      autocomplete: "current-password",
+      "aria-label": t("keyOrCode"),
+      placeholder: t("keyOrCode"),
+      defaultValue: getApiKey(),
+    }),
+    h("button", { class: "primary", "aria-busy": action.busy }, t("keyUse")),
+    h("button", { type: "button", onClick: onClose }, t("cancel")),
+    action.error,
+    names.map((name) =>
+      h(
+        "p",
+        { key: name },
+        t("recoverIntro", { name: bidiIsolate(name) }),
+        " ",
+        h(
+          "button",
+          { type: "button", disabled: action.busy, onClick: () => recover(name) },
+          t("recover"),
+        ),
+      ),
+    ),
+    h(HowToJoin, { about }),
+  );
+}
+
+/** @param {{ about: import("./about.js").About | null }} props */
+export function SignInPrompt({ about }) {
+  const [visible, setVisible] = useState(false);
+  const hide = () => setVisible(false);
+  useEffect(() => {
+    const show = () => setVisible(true);
+    addEventListener("sahkar-key-required", show);
+    return () => removeEventListener("sahkar-key-required", show);
+  }, []);
+  return visible ? h(SignInForm, { about, onClose: hide }) : null;
+}
+
+/** Removes a device link's fragment from the address bar and the tab's history, and returns it. */
+function takeFragment() {
+  const fragment = location.hash;
+  if (!location.pathname.endsWith("/account") || !LINK_FRAGMENT.test(fragment)) {
+    return "";
+  }
+  history.replaceState(history.state, "", location.pathname);
+  return fragment;
+}
+
+/** The fragment of the device link that this tab was opened with; empty if there is none. */
+export function useDeviceLink() {
+  const [fragment, setFragment] = useState(takeFragment);
+  useEffect(() => {
+    const read = () => {
+      const taken = takeFragment();
+      setFragment((last) => taken || last);
+    };
+    addEventListener("hashchange", read);
+    return () => removeEventListener("hashchange", read);
+  }, []);
+  return { fragment, close: () => setFragment("") };
+}
+
+/** @param {string} fragment */
+async function openLink(fragment) {
+  if (!CAN_SIGN) {
+    throw new LocalError("signingUnavailable");
+  }
+  const secret = LINK_SECRET.exec(fragment)?.[1];
+  const link = secret && (await deriveKey(fromBase64(secret)));
+  const member =
+    link &&
+    (await lookUpKey(link)).find((found) => found.link?.device === link.id && found.link.valid);
+  if (!link || !member) {
+    throw new LocalError("linkInvalid");
+  }
+  return { link, member };
+}
+
+/**
+ * Opening a link does not use it up, since link previews open it too; the button does.
+ * @param {{ fragment: string, account: import("./governance.js").Account | null, onClose: () => void }} props
+ */
+export function DeviceLinkPage({ fragment, account, onClose }) {
+  const action = useAction();
+  const [name, setName] = useState("");
+  useEffect(() => {
+    action.run(async () => setName((await openLink(fragment)).member.name));
+  }, []);
+  const add = () =>
+    action.run(async () => {
+      const { link, member } = await openLink(fragment);
+      const device = await ownKey(member);
+      if (!member.devices.includes(device.id)) {
+        await submitAs(member, link, `add-device ${device.code}`);
+      }
+      await submitAs(member, device, `remove-device ${link.id}`);
+      signIn(await recoverApiKey(member, device));
+      onClose();
+    });
+  return h(
+    "main",
+    { id: "content", class: "page narrow" },
+    h("h1", {}, t("linkTitle")),
+    name && h("p", { class: "lead" }, t("linkQuestion", { name: bidiIsolate(name) })),
+    name &&
+      account?.account &&
+      account.account !== name &&
+      h("p", { class: "caution" }, t("linkSignsOut", { name: bidiIsolate(account.account) })),
+    action.error,
+    h(
+      "p",
+      { class: "choices" },
+      name &&
+        h(
+          "button",
+          { type: "button", class: "primary", disabled: action.busy, onClick: add },
+          t("deviceShowCode"),
+        ),
+      h("button", { type: "button", onClick: onClose }, t("cancel")),
+    ),
+  );
+}
