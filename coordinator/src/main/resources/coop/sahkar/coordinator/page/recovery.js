@@ -48,7 +48,7 @@ export function StorageWarning() {
     : h(
         "p",
         { class: "caution storage-warning" },
-        t(stored ? "storageNotKept" : "storageUnavailable"),
+        t(stored ? "storageNotKept" : "storageRefused"),
       );
 }
 

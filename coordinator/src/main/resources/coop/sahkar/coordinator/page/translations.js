@@ -58,8 +58,8 @@ export const TEXTS = {
     "इस फ़ाइल में यहाँ से निर्यात की हुई कोई बातचीत नहीं है।",
   ],
   storageUnavailable: [
-    "This browser does not store this site’s data. Closing or reloading the page signs you out.",
-    "यह ब्राउज़र इस साइट का डेटा नहीं रखता। पन्ना बंद करने या फिर से लोड करने पर आप साइन आउट हो जाएँगे।",
+    "This browser cannot save chats: they are lost when the page is closed. Export what you need.",
+    "यह ब्राउज़र बातचीत नहीं रखता: पन्ना बंद होते ही वह चली जाएगी। जो चाहिए, उसे निर्यात कर लें।",
   ],
   storageFull: [
     "This browser’s storage is full: new messages are lost when the page is closed. Delete chats that you do not need, or export them.",
@@ -617,6 +617,10 @@ export const TEXTS = {
   storageNotKept: [
     "This browser has not agreed to keep this site’s data. It may delete your keys and chats; Safari does so after seven days without a visit.",
     "इस ब्राउज़र ने इस साइट का डेटा बचाए रखने की हामी नहीं भरी। वह आपकी कुंजियाँ और बातचीतें मिटा सकता है; सात दिन तक न आने पर Safari ऐसा करता है।",
+  ],
+  storageRefused: [
+    "This browser does not store this site’s data. Closing or reloading the page signs you out.",
+    "यह ब्राउज़र इस साइट का डेटा नहीं रखता। पन्ना बंद करने या फिर से लोड करने पर आप साइन आउट हो जाएँगे।",
   ],
   recoveryCode: ["Recovery code", "रिकवरी कोड"],
   recoveryIntro: [

@@ -233,7 +233,7 @@ class GovernancePagesIT extends InBrowser {
 
             noStorage.page().addInitScript(NO_STORAGE);
             signIn(noStorage, code);
-            noStorage.page().getByText("does not store this site’s data").waitFor();
+            noStorage.page().getByText("reloading the page signs you out").waitFor();
             noStorage.page().locator("nav").getByText("Together").click();
             castBallot(noStorage, "Opened before the loss", "No");
         }
