@@ -114,7 +114,8 @@ public final class ApiKeyAuthenticator {
         }
         Account account = accounts.accounts().get(stored.accountId());
         if (!stored.isActive() || account == null) {
-            return refused("This API key was revoked; ask for a new one.");
+            return refused(
+                    "This API key was revoked; ask for a new one, or run 'sahkar member recover' on a registered device.");
         }
         return new Result.Accepted(Caller.of(account, stored, accounts.tierOf(account.id())));
     }

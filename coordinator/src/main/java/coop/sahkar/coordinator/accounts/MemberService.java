@@ -100,9 +100,7 @@ public final class MemberService extends AdminServiceBase {
                 log.state().accounts().findByName(statement.member()).map(Account::id).orElse("");
         // Counted apart, so that a busy day does not lock the member out.
         writes.acquire(
-                statement.content() instanceof Statement.NewApiKey
-                        ? accountId + "/sign-in"
-                        : accountId);
+                statement.content() instanceof Statement.Ballot ? accountId : accountId + "/keys");
         propose(command);
         return statement;
     }

@@ -45,11 +45,7 @@ export function StorageWarning() {
   const stored = isApiKeyStored();
   return stored && persistent
     ? null
-    : h(
-        "p",
-        { class: "caution storage-warning" },
-        t(stored ? "storageNotKept" : "storageRefused"),
-      );
+    : h("p", { class: "caution storage-warning" }, t(stored ? "storageNotKept" : "storageRefused"));
 }
 
 /** @param {{ created: NewCode, onSaved: () => void }} props */
