@@ -15,6 +15,7 @@ import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.InvitationLink;
 import coop.sahkar.proto.tls.Transport;
 import java.security.cert.X509Certificate;
+import java.time.Duration;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
@@ -29,12 +30,16 @@ public final class InvitationService extends AdminServiceBase {
     public static final int DEFAULT_DAYS = 7;
     public static final int MAX_DAYS = 90;
 
+    /** Each invitation stays in the public record for good. Operators have no limit. */
+    public static final int MAX_PER_MEMBER_AND_DAY = 50;
+
     private static final Logger LOG = LoggerFactory.getLogger(InvitationService.class);
     private static final int ID_DIGITS = 8;
     private static final int LEVEL_TIMEOUT_MILLIS = 5_000;
 
     private final Transport transport;
     private final Time time;
+    private final AttemptLimiter created;
 
     /**
      * An invitation as users see it.
@@ -63,6 +68,12 @@ public final class InvitationService extends AdminServiceBase {
         super(accounts.log, accounts.random, accounts.unixMillis);
         this.transport = transport;
         this.time = time;
+        this.created =
+                new AttemptLimiter(
+                        MAX_PER_MEMBER_AND_DAY,
+                        Duration.ofDays(1),
+                        "invitations by this member today",
+                        time::monotonicMillis);
     }
 
     /**
@@ -80,6 +91,9 @@ public final class InvitationService extends AdminServiceBase {
                                         "An invitation's role is member or operator."));
         if (granted == Role.OPERATOR) {
             AccountService.requireOperator(caller, "invites operators");
+        }
+        if (!caller.isOperator()) {
+            created.acquire(caller.account());
         }
         return add(
                 caller.actor(unixMillis.getAsLong()),

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.zxing.common.BitMatrix;
 import com.google.zxing.qrcode.decoder.Decoder;
 import coop.sahkar.coordinator.accounts.AccountService;
+import coop.sahkar.coordinator.accounts.InvitationService;
 import coop.sahkar.coordinator.accounts.SignupService;
 import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.state.WorkerRecord;
@@ -170,6 +171,18 @@ class InvitationRoutesTest {
                 .containsExactly("asha");
         set("members_invite", "off");
         assertThat(code(signUp("bela", secret))).isEqualTo("invitation_revoked");
+    }
+
+    @Test
+    void aMemberCannotGrowTheRecordWithEndlessInvitations() {
+        String asha = text(signUp("asha", invite(HOST, 1)).json(), "key");
+        set("members_invite", "on");
+        for (int i = 0; i < InvitationService.MAX_PER_MEMBER_AND_DAY; i++) {
+            String id = text(ok("POST", INVITATIONS, asha, Map.of()), "id");
+            ok("DELETE", INVITATIONS + "/" + id, asha, Map.of());
+        }
+
+        assertThat(send("POST", INVITATIONS, asha, Map.of()).status()).isEqualTo(429);
     }
 
     @Test

@@ -40,6 +40,7 @@ class WithCoordinatorTest {
             assertThat(caller.get("/metrics").body())
                     .contains("sahkar_workers_present 0.0")
                     .contains("sahkar_coordinator_leads 1.0")
+                    .contains("sahkar_record_bytes ", "sahkar_record_segments_missing 0")
                     .containsPattern("sahkar_disk_free_bytes [1-9]");
             assertGrpcResponds(gateway);
             GatewayOptions taken = options.withAddress("127.0.0.1", gateway.port());

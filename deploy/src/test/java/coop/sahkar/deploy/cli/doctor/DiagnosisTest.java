@@ -58,6 +58,16 @@ class DiagnosisTest {
     }
 
     @Test
+    void missingSegmentsAndANearlyFullRecordAreReported() {
+        pool.getRecordBuilder().setSegments(9).setBytes(200 << 20);
+        assertThat(findings()).isEmpty();
+        pool.getRecordBuilder().setMissingSegments(2);
+        assertFirst(Urgency.SOON, "lacks 2 of the public record's 9 segments");
+        pool.getRecordBuilder().setNearlyFull(true);
+        assertFirst(Urgency.NOW, "at 256 MiB it refuses revocations");
+    }
+
+    @Test
     void aRestoreAgesOut() {
         long oldest = NOW.minus(RestoreWarning.MAX_AGE).toEpochMilli();
         pool.getRestoreBuilder().setRestoredAtMillis(oldest);
