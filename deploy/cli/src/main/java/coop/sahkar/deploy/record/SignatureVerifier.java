@@ -21,7 +21,7 @@ import org.bouncycastle.crypto.signers.ECDSASigner;
  * word on a rejected signature. Thread-safe.
  */
 final class SignatureVerifier {
-    /** A cached key takes about 5 KiB. */
+    /** A cached key takes about 7 KiB. */
     private static final int MAX_CACHED_KEYS = 16_384;
 
     private static final int SCALAR_BYTES = 32;
