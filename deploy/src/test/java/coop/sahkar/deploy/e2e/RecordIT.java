@@ -35,7 +35,9 @@ class RecordIT {
             }
             assertListsPages(pool, key, firstLost);
             assertThat(pool.run("record", "verify", "--key", key))
-                    .contains("is valid", firstLost + "  entries unchanged");
+                    .contains(
+                            "is valid", firstLost + "  entries unchanged", " 6  entries downloaded")
+                    .containsPattern("[1-9]\\d+  live settings that match");
             Node worker = pool.startWorker(DONOR);
             await("the worker's checkpoint")
                     .until(() -> Files.exists(scratch.resolve("donor/worker/record-checkpoint")));
@@ -73,7 +75,9 @@ class RecordIT {
             assertThat(doctor(pool)).doesNotContain(ALARM);
             await("the page to clear").until(() -> !page(pool).contains(ALARM));
             assertThat(pool.run("record", "accept")).contains("Accepted");
-            assertThat(pool.run("record", "verify", "--key", key)).contains("is valid");
+            assertThat(pool.run("record", "verify", "--full", "--key", key))
+                    .contains("is valid")
+                    .doesNotContain("downloaded in this run");
         }
     }
 

@@ -14,6 +14,7 @@ import coop.sahkar.governance.vote.Statement;
 import coop.sahkar.proto.record.Checkpoint;
 import coop.sahkar.proto.v1.LedgerAccount;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -186,6 +187,17 @@ class RecordVerifierTest {
         assertThat(verifier.verifies(key, text + " ", signature)).isFalse();
         assertThat(List.of(signature + "==", "A".repeat(86), "?"))
                 .noneMatch(wrong -> verifier.verifies(key, text, wrong));
+    }
+
+    @Test
+    void everyPinnedEntryHasADescription() throws IOException {
+        assertThat(
+                        Files.readAllLines(
+                                Path.of("../coordinator/src/test/resources/record-entries.txt")))
+                .map(EntryText::describe)
+                .isNotEmpty()
+                .allSatisfy(text ->
+                        assertThat(text).doesNotContain("malformed", "performed", "of type", "{"));
     }
 
     @Test

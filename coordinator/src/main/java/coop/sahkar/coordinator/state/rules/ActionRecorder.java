@@ -33,6 +33,7 @@ import coop.sahkar.coordinator.state.command.Command.SetPolicy;
 import coop.sahkar.coordinator.state.command.Command.Setting;
 import coop.sahkar.coordinator.state.command.Command.SignUp;
 import coop.sahkar.coordinator.state.command.Command.WithdrawModel;
+import coop.sahkar.coordinator.state.rules.RecordEntry.Action;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.Invitation;
@@ -72,24 +73,27 @@ final class ActionRecorder {
             case ChangePolicy _, SetPolicy _, SetAccess _ -> policy(command);
             case PublishModel publish -> publication(publish.manifest().id());
             case ScheduleWithdrawal notice -> withdrawal(notice);
-            case WithdrawModel withdraw -> append(action("remove_model", withdraw.modelId()));
+            case WithdrawModel withdraw -> append(action(Action.REMOVE_MODEL, withdraw.modelId()));
             case SetDraftModel set ->
-                    modelSetting("draft_model", set.modelId(), ModelRecord::draftModelId);
+                    modelSetting(Action.DRAFT_MODEL, set.modelId(), ModelRecord::draftModelId);
             case SetContextLength set ->
-                    modelSetting("context_length", set.modelId(), ActionRecorder::contextLength);
+                    modelSetting(
+                            Action.CONTEXT_LENGTH, set.modelId(), ActionRecorder::contextLength);
             case SetPinned set ->
-                    modelSetting("pinned", set.modelId(), model -> model.pinned() ? "on" : "off");
+                    modelSetting(
+                            Action.PINNED, set.modelId(), model -> model.pinned() ? "on" : "off");
             case CompletePublication done ->
-                    appendIf(isReplacing(before, done.modelId()), "move_name", done.modelId());
+                    appendIf(isReplacing(before, done.modelId()), Action.MOVE_NAME, done.modelId());
             case ExcludeWorker exclude -> exclusion(exclude.exclusion());
-            case ReadmitWorker readmit -> append(action("readmit_worker", readmit.workerId()));
-            case Command.ClaimCredits claim -> append(action("claim_credits", claim.workerId()));
+            case ReadmitWorker readmit -> append(action(Action.READMIT_WORKER, readmit.workerId()));
+            case Command.ClaimCredits claim ->
+                    append(action(Action.CLAIM_CREDITS, claim.workerId()));
             case ForgetWorker forget ->
-                    appendIf(!actor.account().isEmpty(), "forget_worker", forget.workerId());
+                    appendIf(!actor.account().isEmpty(), Action.FORGET_WORKER, forget.workerId());
             case Command.IssueToken issue -> joinToken(issue.token());
             case Command.EnrolNode enrol -> enrolment(enrol.node().key());
             case RevokeNode revoke -> revocation(revoke);
-            case AddKey add -> operators(key("issue_key", add.key()));
+            case AddKey add -> operators(key(Action.ISSUE_KEY, add.key()));
             case RevokeKey revoke -> operators(keyRevocation(revoke.keyId()));
             case ChangeAccount change -> operators(account(change.name()));
             case PutAccount put -> operators(account(put.account().name()));
@@ -98,9 +102,9 @@ final class ActionRecorder {
             case SignUp signUp -> operators(signUp(signUp));
             case AddTicketKey add -> coordinatorKey(add.key());
             case AnnounceCoordinator announce -> announcement(announce.coordinator().id());
-            case ForgetCoordinator forget -> append(action("remove_coordinator", forget.id()));
+            case ForgetCoordinator forget -> append(action(Action.REMOVE_COORDINATOR, forget.id()));
             case Command.RaiseLevel raise ->
-                    appendIf(recordsAll(), "raise_level", Integer.toString(raise.level()));
+                    appendIf(recordsAll(), Action.RAISE_LEVEL, Integer.toString(raise.level()));
             // Recovering an API key may displace an operator key that another account issued.
             case Command.SubmitStatement _ -> recordsAll() ? operators(after) : after;
             // Their own rules write the entries.
@@ -131,8 +135,8 @@ final class ActionRecorder {
     private PoolState withdrawal(ScheduleWithdrawal notice) {
         return append(
                 notice.withdrawnAtMillis() == 0
-                        ? action("cancel_withdrawal", notice.modelId())
-                        : action("withdraw", notice.modelId())
+                        ? action(Action.CANCEL_WITHDRAWAL, notice.modelId())
+                        : action(Action.WITHDRAW, notice.modelId())
                                 .put("effective_at", notice.withdrawnAtMillis()));
     }
 
@@ -142,7 +146,8 @@ final class ActionRecorder {
 
     private PoolState exclusion(Exclusion exclusion) {
         return append(
-                action("exclude_worker", exclusion.workerId()).put("reason", exclusion.reason()));
+                action(Action.EXCLUDE_WORKER, exclusion.workerId())
+                        .put("reason", exclusion.reason()));
     }
 
     private PoolState coordinatorKey(TicketKeyRecord key) {
@@ -152,13 +157,14 @@ final class ActionRecorder {
     }
 
     private PoolState announcement(String id) {
-        return appendIf(!before.cluster().coordinators().containsKey(id), "add_coordinator", id);
+        return appendIf(
+                !before.cluster().coordinators().containsKey(id), Action.ADD_COORDINATOR, id);
     }
 
     private PoolState joinToken(JoinTokenRecord token) {
         return recordsAll()
                 ? append(
-                        action("issue_token", "")
+                        action(Action.ISSUE_TOKEN, "")
                                 .put("role", token.role().word())
                                 .put("owner", after.accounts().nameOf(token.owner()))
                                 .put("uses", token.usesLeft())
@@ -169,14 +175,14 @@ final class ActionRecorder {
     private PoolState enrolment(String nodeKey) {
         NodeRecord node = Objects.requireNonNull(after.members().nodes().get(nodeKey));
         return recordsAll() && !node.equals(before.members().nodes().get(nodeKey))
-                ? append(node("enrol_node", node))
+                ? append(node(Action.ENROL_NODE, node))
                 : after;
     }
 
     private PoolState invitation(Invitation invitation) {
         return recordsAll()
                 ? append(
-                        action("create_invitation", invitation.id())
+                        action(Action.CREATE_INVITATION, invitation.id())
                                 .put("role", invitation.role().label())
                                 .put("uses", invitation.usesLeft())
                                 .put("expires_at", invitation.expiresAtMillis()))
@@ -185,7 +191,7 @@ final class ActionRecorder {
 
     private PoolState invitationRevocation(String id) {
         boolean repeated = before.accounts().findInvitation(id).orElseThrow().revoked();
-        return appendIf(recordsAll() && !repeated, "revoke_invitation", id);
+        return appendIf(recordsAll() && !repeated, Action.REVOKE_INVITATION, id);
     }
 
     private PoolState signUp(SignUp signUp) {
@@ -197,13 +203,13 @@ final class ActionRecorder {
         Invitation invitation = after.accounts().invitations().get(signUp.invitationHash());
         Actor self = new Actor(account.id(), "", "", signUp.atMillis());
         return append(
-                RecordEntry.action("sign_up", account.name(), after, self)
+                RecordEntry.action(Action.SIGN_UP, account.name(), after, self)
                         .put("role", account.role().label())
                         .put("invitation", invitation == null ? "" : invitation.id()));
     }
 
     private PoolState modelSetting(
-            String name, String modelId, Function<ModelRecord, String> value) {
+            Action name, String modelId, Function<ModelRecord, String> value) {
         return append(
                 action(name, modelId)
                         .put(
@@ -252,7 +258,7 @@ final class ActionRecorder {
         }
         return changed.isEmpty()
                 ? state
-                : action("policy", "")
+                : action(Action.POLICY, "")
                         .putValues("changes", changed)
                         .putValues("before", previous)
                         .putTexts("overrides", overridden)
@@ -270,7 +276,7 @@ final class ActionRecorder {
         if (known == null
                 || (isReplacing(after, modelId) && !isReplacing(before, modelId))
                 || (recordsAll() && !proposalId.isEmpty())) {
-            return action("publish", modelId).put("proposal", proposalId).appendTo(state);
+            return action(Action.PUBLISH, modelId).put("proposal", proposalId).appendTo(state);
         }
         return recordsAll() ? republication(known).appendTo(state) : state;
     }
@@ -278,7 +284,7 @@ final class ActionRecorder {
     /** Sources are only counted, because they may hold credentials or a machine's address. */
     private RecordEntry republication(ModelRecord old) {
         ModelRecord model = Objects.requireNonNull(after.models().get(old.id()));
-        return action("republish", old.id())
+        return action(Action.REPUBLISH, old.id())
                 .put("sources_added", countMissing(model.sources(), old.sources()))
                 .put("sources_removed", countMissing(old.sources(), model.sources()))
                 .put("min_stages", model.minStages());
@@ -300,17 +306,17 @@ final class ActionRecorder {
                 Objects.requireNonNull(
                         before.members().nodes().get(NodeRecord.key(revoke.role(), revoke.id())));
         if (actor.isHolderOf(node.owner())) {
-            return recordsAll() ? append(node("remove_node", node)) : after;
+            return recordsAll() ? append(node(Action.REMOVE_NODE, node)) : after;
         }
         return append(
-                node("revoke_node", node)
+                node(Action.REVOKE_NODE, node)
                         .put("number", Long.toString(node.number()))
                         .put("public_key", SigningKey.encode(node.nodeKey().bytes()))
                         .put("joined_at", node.joinedAtMillis())
                         .put("foreign_micros", node.foreignMicros()));
     }
 
-    private RecordEntry node(String action, NodeRecord node) {
+    private RecordEntry node(Action action, NodeRecord node) {
         return action(action, node.id())
                 .put("role", node.role().word())
                 .put("owner", before.accounts().nameOf(node.owner()));
@@ -320,11 +326,11 @@ final class ActionRecorder {
         return before.accounts()
                 .findKey(keyId)
                 .filter(ApiKey::isActive)
-                .map(key -> key("revoke_key", key))
+                .map(key -> key(Action.REVOKE_KEY, key))
                 .orElse(after);
     }
 
-    PoolState key(String action, ApiKey key) {
+    PoolState key(Action action, ApiKey key) {
         Account account = Objects.requireNonNull(after.accounts().accounts().get(key.accountId()));
         return actor.isHolderOf(account.id())
                 ? after
@@ -339,7 +345,7 @@ final class ActionRecorder {
         Account old = before.accounts().accounts().get(account.id());
         if (old == null) {
             return append(
-                    action("create_account", name)
+                    action(Action.CREATE_ACCOUNT, name)
                             .put("role", account.role().label())
                             .put("tier", account.tier()));
         }
@@ -347,11 +353,11 @@ final class ActionRecorder {
                 old.tier().equals(account.tier())
                         ? after
                         : append(
-                                action("change_tier", name)
+                                action(Action.CHANGE_TIER, name)
                                         .put("value", account.tier())
                                         .put("before", old.tier()));
         return recordsAll() && old.role() != account.role()
-                ? action("change_role", name)
+                ? action(Action.CHANGE_ROLE, name)
                         .put("value", account.role().label())
                         .put("before", old.role().label())
                         .appendTo(state)
@@ -367,18 +373,18 @@ final class ActionRecorder {
             state =
                     old.contains(id)
                             ? state
-                            : action("appoint", after.accounts().nameOf(id)).appendTo(state);
+                            : action(Action.APPOINT, after.accounts().nameOf(id)).appendTo(state);
         }
         for (String id : old) {
             state =
                     now.contains(id)
                             ? state
-                            : action("recall", after.accounts().nameOf(id)).appendTo(state);
+                            : action(Action.RECALL, after.accounts().nameOf(id)).appendTo(state);
         }
         return state;
     }
 
-    private RecordEntry action(String action, String subject) {
+    private RecordEntry action(Action action, String subject) {
         return RecordEntry.action(action, subject, after, actor);
     }
 
@@ -386,7 +392,7 @@ final class ActionRecorder {
         return entry.appendTo(after);
     }
 
-    private PoolState appendIf(boolean condition, String action, String subject) {
+    private PoolState appendIf(boolean condition, Action action, String subject) {
         return condition ? append(action(action, subject)) : after;
     }
 

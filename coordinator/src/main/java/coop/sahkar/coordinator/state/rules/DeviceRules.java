@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.state.rules;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal.Reason;
+import coop.sahkar.coordinator.state.rules.RecordEntry.EntryType;
 import coop.sahkar.coordinator.state.rules.SigningKeyRules.Signed;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ApiKey;
@@ -162,7 +163,7 @@ final class DeviceRules {
                                         "")
                                 .withIssuers(operator ? sponsors(state, account) : List.of()),
                         limit)
-                .then(signed.entry("api_key_recovered").put("key", id)::appendTo);
+                .then(signed.entry(EntryType.API_KEY_RECOVERED).put("key", id)::appendTo);
     }
 
     /**

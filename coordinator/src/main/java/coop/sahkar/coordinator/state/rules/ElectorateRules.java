@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.state.rules;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal.Reason;
 import coop.sahkar.coordinator.state.command.Actor;
+import coop.sahkar.coordinator.state.rules.RecordEntry.EntryType;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.ApiKey;
@@ -170,7 +171,8 @@ public final class ElectorateRules {
     private static PoolState setVoting(
             PoolState state, String accountId, boolean voting, Actor actor) {
         Governance governance = state.governance();
-        return RecordEntry.of(voting ? "member_joined" : "member_left", state, actor)
+        return RecordEntry.of(
+                        voting ? EntryType.MEMBER_JOINED : EntryType.MEMBER_LEFT, state, actor)
                 .put("member", state.accounts().nameOf(accountId))
                 .appendTo(
                         StateChange.withGovernance(

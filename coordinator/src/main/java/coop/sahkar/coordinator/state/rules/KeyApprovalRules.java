@@ -4,6 +4,7 @@ import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal.Reason;
 import coop.sahkar.coordinator.state.command.Actor;
+import coop.sahkar.coordinator.state.rules.RecordEntry.EntryType;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.ApiKey;
@@ -58,7 +59,7 @@ final class KeyApprovalRules {
             return state;
         }
         Replacement pending = state.governance().member(accountId).replacement().orElseThrow();
-        return RecordEntry.of("approval_required", atMillis)
+        return RecordEntry.of(EntryType.APPROVAL_REQUIRED, atMillis)
                 .put("member", state.accounts().nameOf(accountId))
                 .put("device", pending.key().id())
                 .putTexts("issuers", issuers.stream().map(state.accounts()::nameOf).toList())
@@ -88,7 +89,7 @@ final class KeyApprovalRules {
         }
         return RuleResult.accept(
                 RecordEntry.of(
-                                "replacement_approved",
+                                EntryType.REPLACEMENT_APPROVED,
                                 state,
                                 Actor.proposal(proposal.id(), atMillis))
                         .put("member", name)

@@ -15,6 +15,7 @@ import coop.sahkar.coordinator.state.command.Command.SetContextLength;
 import coop.sahkar.coordinator.state.command.Command.SetDraftModel;
 import coop.sahkar.coordinator.state.command.Command.SetPinned;
 import coop.sahkar.coordinator.state.command.Command.Setting;
+import coop.sahkar.coordinator.state.rules.RecordEntry.Action;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.proto.tls.Role;
@@ -56,7 +57,7 @@ final class OverturnRules {
                         ? cancelReplacement(state, json, index, actor)
                         : undo(state, json, actor);
         return undone.then(next ->
-                RecordEntry.action("overturn", Integer.toString(index), next, actor)
+                RecordEntry.action(Action.OVERTURN, Integer.toString(index), next, actor)
                         .appendTo(next));
     }
 

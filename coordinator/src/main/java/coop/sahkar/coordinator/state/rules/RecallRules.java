@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.state.rules;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.state.command.Command.Setting;
+import coop.sahkar.coordinator.state.rules.RecordEntry.Action;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.ApiKey;
@@ -136,7 +137,7 @@ final class RecallRules {
         // An invitation does not name the key that created it, so all later ones are revoked.
         SortedMap<String, Long> exposedSince = new TreeMap<>(Map.of(id, Long.MIN_VALUE));
         for (ApiKey key : revoked) {
-            state = new ActionRecorder(before, state, actor).key("revoke_key", key);
+            state = new ActionRecorder(before, state, actor).key(Action.REVOKE_KEY, key);
             exposedSince.merge(key.accountId(), key.createdAtMillis(), Math::min);
         }
         for (Map.Entry<String, Member> member : before.governance().members().entrySet()) {

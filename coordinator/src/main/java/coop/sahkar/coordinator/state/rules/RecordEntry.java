@@ -4,6 +4,7 @@ import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.governance.Governance;
 import java.util.Collection;
+import java.util.Locale;
 import java.util.Map;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
@@ -11,21 +12,80 @@ import tools.jackson.databind.node.ObjectNode;
 
 /**
  * Builds one entry of the public record: a line of JSON. Every coordinator must produce the same
- * bytes, so a change to any entry's fields or their order needs a new feature level.
+ * bytes, so a change to any entry's fields or their order needs a new feature level. {@code
+ * RecordEntryTest} pins them.
  */
 final class RecordEntry {
     private static final JsonMapper JSON = new JsonMapper();
+
+    /** The entry types. Their lower-case names are in the record, so they never change. */
+    enum EntryType {
+        START,
+        COORDINATOR_KEY,
+        MEMBER_JOINED,
+        MEMBER_LEFT,
+        DEVICE_ADDED,
+        DEVICE_REMOVED,
+        REPLACEMENT_REQUESTED,
+        APPROVAL_REQUIRED,
+        REPLACEMENT_APPROVED,
+        REPLACEMENT_CANCELLED,
+        REPLACEMENT_COMPLETED,
+        API_KEY_RECOVERED,
+        PROPOSAL,
+        BALLOT,
+        RESULT,
+        ACTION,
+        POSTING
+    }
+
+    /** The actions of {@link EntryType#ACTION}, named in the same way. */
+    enum Action {
+        POLICY,
+        PUBLISH,
+        REPUBLISH,
+        WITHDRAW,
+        CANCEL_WITHDRAWAL,
+        REMOVE_MODEL,
+        MOVE_NAME,
+        DRAFT_MODEL,
+        CONTEXT_LENGTH,
+        PINNED,
+        EXCLUDE_WORKER,
+        READMIT_WORKER,
+        FORGET_WORKER,
+        CLAIM_CREDITS,
+        ISSUE_TOKEN,
+        ENROL_NODE,
+        REMOVE_NODE,
+        REVOKE_NODE,
+        CREATE_INVITATION,
+        REVOKE_INVITATION,
+        SIGN_UP,
+        CREATE_ACCOUNT,
+        CHANGE_ROLE,
+        CHANGE_TIER,
+        ISSUE_KEY,
+        REVOKE_KEY,
+        APPOINT,
+        RECALL,
+        ADD_COORDINATOR,
+        REMOVE_COORDINATOR,
+        RAISE_LEVEL,
+        RESTORE_BACKUP,
+        OVERTURN
+    }
 
     private final ObjectNode json = JSON.createObjectNode();
 
     private RecordEntry() {}
 
-    static RecordEntry of(String type, long atMillis) {
-        return new RecordEntry().put("type", type).put("at", atMillis);
+    static RecordEntry of(EntryType type, long atMillis) {
+        return new RecordEntry().put("type", label(type)).put("at", atMillis);
     }
 
     /** Starts an entry that names its actor. */
-    static RecordEntry of(String type, PoolState state, Actor actor) {
+    static RecordEntry of(EntryType type, PoolState state, Actor actor) {
         return of(type, actor.atMillis())
                 .put("by", state.accounts().nameOf(actor.account()))
                 .put("key_issued_by", state.accounts().nameOf(actor.keyIssuedBy()))
@@ -34,12 +94,18 @@ final class RecordEntry {
     }
 
     /** Starts the entry of an administrative action. */
-    static RecordEntry action(String action, String subject, PoolState state, Actor actor) {
-        return of("action", state, actor).put("action", action).put("subject", subject);
+    static RecordEntry action(Action action, String subject, PoolState state, Actor actor) {
+        return of(EntryType.ACTION, state, actor)
+                .put("action", label(action))
+                .put("subject", subject);
     }
 
     static JsonNode read(PoolState state, int index) {
         return JSON.readTree(state.governance().record().entry(index));
+    }
+
+    static String label(Enum<?> name) {
+        return name.name().toLowerCase(Locale.ROOT);
     }
 
     /** Adds a field, unless the text is empty. */

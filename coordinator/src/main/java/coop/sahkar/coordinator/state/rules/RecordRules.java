@@ -8,6 +8,8 @@ import coop.sahkar.coordinator.state.TicketKeyRecord;
 import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.state.command.Command.OpenProposal;
 import coop.sahkar.coordinator.state.command.Command.SealRecord;
+import coop.sahkar.coordinator.state.rules.RecordEntry.Action;
+import coop.sahkar.coordinator.state.rules.RecordEntry.EntryType;
 import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.ledger.Posting;
 import coop.sahkar.governance.record.MerkleLog;
@@ -69,7 +71,7 @@ public final class RecordRules {
         settings.keySet()
                 .removeIf(name -> FeatureLevel.requiredForSetting(name) > FeatureLevel.RECORD);
         state =
-                RecordEntry.of("start", atMillis)
+                RecordEntry.of(EntryType.START, atMillis)
                         .put(
                                 "nonce",
                                 HexFormat.of().toHexDigits(nonce.high())
@@ -92,7 +94,7 @@ public final class RecordRules {
 
     /** Publishes a key that may sign checkpoints. */
     static PoolState addCoordinatorKey(PoolState state, TicketKeyRecord key, long atMillis) {
-        return RecordEntry.of("coordinator_key", atMillis)
+        return RecordEntry.of(EntryType.COORDINATOR_KEY, atMillis)
                 .put("key_id", key.keyId())
                 .put("public_key", SigningKey.encode(key.publicKey().bytes()))
                 .appendTo(state);
@@ -102,7 +104,7 @@ public final class RecordRules {
     public static PoolState restored(PoolState state, long atMillis) {
         return state.governance().hasRecord()
                 ? RecordEntry.action(
-                                "restore_backup",
+                                Action.RESTORE_BACKUP,
                                 "",
                                 state,
                                 new Actor(Actor.HOST, "", "", atMillis))
@@ -245,7 +247,7 @@ public final class RecordRules {
         if (newlySpent.isEmpty() && newlyEarned.isEmpty()) {
             return state;
         }
-        return RecordEntry.of("posting", atMillis)
+        return RecordEntry.of(EntryType.POSTING, atMillis)
                 .putAmounts("earned", newlyEarned)
                 .putAmounts("spent", newlySpent)
                 .appendTo(

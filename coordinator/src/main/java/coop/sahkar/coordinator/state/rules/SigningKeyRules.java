@@ -6,6 +6,7 @@ import coop.sahkar.coordinator.state.Refusal.Reason;
 import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.state.command.Command.RegisterSigningKey;
 import coop.sahkar.coordinator.state.command.Command.SubmitStatement;
+import coop.sahkar.coordinator.state.rules.RecordEntry.EntryType;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.vote.DeviceLabels;
@@ -40,7 +41,7 @@ public final class SigningKeyRules {
                     .put("signature", signature);
         }
 
-        RecordEntry entry(String type) {
+        RecordEntry entry(EntryType type) {
             return RecordEntry.of(type, atMillis).put("member", account.name());
         }
     }
@@ -137,7 +138,7 @@ public final class SigningKeyRules {
         List<SigningKey> devices =
                 Stream.concat(member.devices().stream(), Stream.of(key)).toList();
         return RuleResult.accept(
-                signed.prove(describe(signed.entry("device_added"), key))
+                signed.prove(describe(signed.entry(EntryType.DEVICE_ADDED), key))
                         .appendTo(with(state, signed.account().id(), member.withDevices(devices))));
     }
 
@@ -156,7 +157,7 @@ public final class SigningKeyRules {
                     "this is the member's only device; add another before you remove it");
         }
         return RuleResult.accept(
-                signed.prove(signed.entry("device_removed").put("device", deviceId))
+                signed.prove(signed.entry(EntryType.DEVICE_REMOVED).put("device", deviceId))
                         .appendTo(with(state, signed.account().id(), member.withDevices(devices))));
     }
 
@@ -217,7 +218,7 @@ public final class SigningKeyRules {
                         false);
         PoolState next =
                 describe(
-                                RecordEntry.of("replacement_requested", register.atMillis())
+                                RecordEntry.of(EntryType.REPLACEMENT_REQUESTED, register.atMillis())
                                         .put("member", state.accounts().nameOf(accountId)),
                                 register.key())
                         .put("effective_at", effectiveAt)
@@ -239,7 +240,7 @@ public final class SigningKeyRules {
         PoolState state =
                 cancelReplacement(before, accountId, new Actor(accountId, "", "", atMillis));
         return describe(
-                        RecordEntry.of("device_added", atMillis)
+                        RecordEntry.of(EntryType.DEVICE_ADDED, atMillis)
                                 .put("member", state.accounts().nameOf(accountId)),
                         key)
                 .appendTo(
@@ -253,7 +254,7 @@ public final class SigningKeyRules {
         Member member = state.governance().member(accountId);
         return member.replacement().isEmpty()
                 ? state
-                : RecordEntry.of("replacement_cancelled", state, actor)
+                : RecordEntry.of(EntryType.REPLACEMENT_CANCELLED, state, actor)
                         .put("member", state.accounts().nameOf(accountId))
                         .appendTo(with(state, accountId, member.withReplacement(Optional.empty())));
     }
@@ -280,7 +281,7 @@ public final class SigningKeyRules {
                             .member(due.getKey())
                             .replacedBy(key, state.governance().record().size());
             state =
-                    RecordEntry.of("replacement_completed", atMillis)
+                    RecordEntry.of(EntryType.REPLACEMENT_COMPLETED, atMillis)
                             .put("member", state.accounts().nameOf(due.getKey()))
                             .put("device", key.id())
                             .appendTo(with(state, due.getKey(), replaced));

@@ -6,6 +6,7 @@ import coop.sahkar.coordinator.state.Refusal.Reason;
 import coop.sahkar.coordinator.state.command.Command.CastVote;
 import coop.sahkar.coordinator.state.command.Command.CloseProposal;
 import coop.sahkar.coordinator.state.rules.KeyApprovalRules.Electorate;
+import coop.sahkar.coordinator.state.rules.RecordEntry.EntryType;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.vote.Member;
@@ -155,7 +156,7 @@ public final class VoteRules {
         Map<String, String> changes = new LinkedHashMap<>();
         proposal.changes().forEach(change -> changes.put(change.name(), change.value()));
         RecordEntry entry =
-                RecordEntry.of("proposal", proposal.openedAtMillis())
+                RecordEntry.of(EntryType.PROPOSAL, proposal.openedAtMillis())
                         .put("id", proposal.id())
                         .put("author", state.accounts().nameOf(proposal.author()))
                         .put("kind", proposal.motion().kind().label())
@@ -283,7 +284,7 @@ public final class VoteRules {
                 proposal.filing().map(Filing::secret).orElse(true)
                         ? next
                         : proof.apply(
-                                        RecordEntry.of("ballot", vote.atMillis())
+                                        RecordEntry.of(EntryType.BALLOT, vote.atMillis())
                                                 .put("proposal", proposal.id())
                                                 .put(
                                                         "member",
@@ -344,7 +345,7 @@ public final class VoteRules {
     }
 
     private static RecordEntry resultEntry(Proposal proposal, Result result) {
-        return RecordEntry.of("result", result.atMillis())
+        return RecordEntry.of(EntryType.RESULT, result.atMillis())
                 .put("proposal", proposal.id())
                 .put("outcome", result.outcome().name().toLowerCase(Locale.ROOT))
                 .put("yes", result.yes())
