@@ -178,7 +178,7 @@ public final class Baselines {
             List<String> header = in.lines().limit(HEADER_LINES).toList();
             Checkpoint checkpoint =
                     Checkpoint.parse(header.size() < HEADER_LINES ? "" : header.getLast());
-            long headerBytes = String.join("", header).length() + HEADER_LINES;
+            long headerBytes = (long) String.join("", header).length() + HEADER_LINES;
             if (Files.size(file) < headerBytes + (long) checkpoint.size() * LEAF_LINE_BYTES) {
                 throw new IllegalArgumentException("hashes are missing");
             }
