@@ -224,7 +224,7 @@ class GovernancePagesIT extends InBrowser {
             assertThat(
                             Pool.succeeded(
                                     InProcessCli.run(
-                                            Map.of("HOME", folder.toString()),
+                                            Map.of("SAHKAR_DATA", folder.toString()),
                                             "join",
                                             "http://" + pool().address(),
                                             "--recovery-code",
