@@ -43,8 +43,8 @@ public final class RecordVerifier {
     /** Whether the pool is known to have reached feature level 18. */
     private boolean hasMemberRights;
 
-    /** An entry's leaf hash, and the entry unless it is malformed. */
-    private record Parsed(byte[] hash, @Nullable LogEntry entry) {}
+    /** An entry's leaf hash in hex, and the entry unless it is malformed. */
+    private record Parsed(String hash, @Nullable LogEntry entry) {}
 
     RecordVerifier() {}
 
@@ -73,7 +73,7 @@ public final class RecordVerifier {
                         .toList();
         for (Parsed next : parsed) {
             int index = size();
-            String hash = HexFormat.of().formatHex(next.hash());
+            String hash = next.hash();
             if (index == 0) {
                 members.setPoolId(hash);
             }
@@ -83,14 +83,15 @@ public final class RecordVerifier {
             } catch (IllegalArgumentException | ArithmeticException e) {
                 findings.report(index, String.valueOf(e.getMessage()));
             }
-            frontier = frontier.append(next.hash());
+            frontier = frontier.append(HexFormat.of().parseHex(hash));
         }
         members.endPage();
-        return parsed.stream().map(Parsed::hash).toList();
+        return parsed.stream().map(next -> HexFormat.of().parseHex(next.hash())).toList();
     }
 
     private Parsed prepare(int index, String line) {
-        byte[] hash = Merkle.leafHash(line.getBytes(StandardCharsets.UTF_8));
+        String hash =
+                HexFormat.of().formatHex(Merkle.leafHash(line.getBytes(StandardCharsets.UTF_8)));
         try {
             LogEntry entry = LogEntry.parse(index, line);
             var _ = entry.has("signature") && members.isSigned(entry);
