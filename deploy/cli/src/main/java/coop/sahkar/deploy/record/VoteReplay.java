@@ -16,6 +16,7 @@ import java.util.Optional;
 import java.util.SortedMap;
 import java.util.SortedSet;
 import java.util.TreeMap;
+import java.util.TreeSet;
 
 /** Checks proposals and ballots, and recounts each result. */
 final class VoteReplay {
@@ -46,7 +47,7 @@ final class VoteReplay {
         }
         boolean keyApproval = proposal.text("kind").equals("approve_key");
         if (keyApproval) {
-            proposal.texts("excluded").forEach(electorate::remove);
+            electorate.removeAll(new TreeSet<>(proposal.texts("excluded")));
         }
         require(members.get(proposal.text("author")).voting(), "its author has no vote");
         require(
