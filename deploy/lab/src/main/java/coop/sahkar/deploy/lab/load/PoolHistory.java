@@ -15,7 +15,9 @@ import coop.sahkar.coordinator.state.rules.RecordRules;
 import coop.sahkar.coordinator.state.rules.Transition;
 import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Account;
+import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.ApiKey;
+import coop.sahkar.governance.DailyUsage;
 import coop.sahkar.governance.Role;
 import coop.sahkar.governance.ledger.UsageBatch;
 import coop.sahkar.governance.ledger.Work;
@@ -44,6 +46,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
+import java.util.SortedMap;
 import java.util.TreeMap;
 
 /**
@@ -74,6 +77,40 @@ public final class PoolHistory {
                         new TicketKeyRecord(
                                 KEY_ID, new Encoded(coordinatorKey.getPublic().getEncoded()))));
         apply(new Command.RaiseLevel(FeatureLevel.SUPPORTED));
+    }
+
+    /** Starts with many accounts, far faster than {@link #addAccount} could add them. */
+    static PoolHistory foundedBy(List<String> names, long startMillis) {
+        SortedMap<String, Account> accounts = new TreeMap<>();
+        SortedMap<String, ApiKey> keys = new TreeMap<>();
+        for (String name : names) {
+            accounts.put(
+                    name,
+                    new Account(name, name, Role.MEMBER, AccessPolicy.MEMBER, startMillis, true));
+            ApiKey key = apiKey(name, startMillis);
+            keys.put(key.hash(), key);
+        }
+        PoolState empty = PoolState.EMPTY;
+        return new PoolHistory(
+                new PoolState(
+                        empty.policy(),
+                        empty.workers(),
+                        empty.models(),
+                        empty.placement(),
+                        empty.ticketKeys(),
+                        new AccountRegistry(
+                                AccessPolicy.DEFAULT,
+                                accounts,
+                                keys,
+                                DailyUsage.NONE,
+                                new TreeMap<>()),
+                        empty.ledger(),
+                        empty.cluster(),
+                        empty.members(),
+                        empty.assembly(),
+                        empty.governance(),
+                        empty.recent()),
+                startMillis);
     }
 
     public PoolState state() {
@@ -133,15 +170,12 @@ public final class PoolHistory {
         apply(
                 new Command.PutAccount(
                         new Account(name, name, Role.MEMBER, AccessPolicy.MEMBER, nowMillis)));
-        apply(
-                new Command.AddKey(
-                        new ApiKey(
-                                name,
-                                Sha256.hexOf(name.getBytes(StandardCharsets.UTF_8)),
-                                name,
-                                "",
-                                nowMillis,
-                                0)));
+        apply(new Command.AddKey(apiKey(name, nowMillis)));
+    }
+
+    private static ApiKey apiKey(String name, long atMillis) {
+        return new ApiKey(
+                name, Sha256.hexOf(name.getBytes(StandardCharsets.UTF_8)), name, "", atMillis, 0);
     }
 
     public SigningKey newDevice() {

@@ -10,7 +10,6 @@ import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.log.SegmentStore;
 import coop.sahkar.coordinator.log.SnapshotCodec;
-import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.deploy.lab.common.BenchException;
 import coop.sahkar.governance.ledger.UsageBatch;
 import coop.sahkar.governance.ledger.Work;
@@ -126,15 +125,11 @@ public final class RecordBench {
         SegmentStore segments = new SegmentStore(files);
         SplittableRandom random = new SplittableRandom(1);
         int days = years * DAYS_PER_YEAR;
-        PoolHistory pool =
-                new PoolHistory(
-                        PoolState.EMPTY,
-                        System.currentTimeMillis() - Duration.ofDays(days).toMillis());
         List<String> names = IntStream.range(0, accounts).mapToObj(i -> "member-" + i).toList();
-        for (String name : names) {
-            pool.addAccount(name);
-            pool.apply(pool.registration(name, false));
-        }
+        PoolHistory pool =
+                PoolHistory.foundedBy(
+                        names, System.currentTimeMillis() - Duration.ofDays(days).toMillis());
+        names.forEach(name -> pool.apply(pool.registration(name, false)));
         for (int day = 1; day <= days; day++) {
             if (day % DAYS_PER_YEAR == 1) {
                 steps.accept("simulating year %s of %s".formatted(day / DAYS_PER_YEAR + 1, years));
