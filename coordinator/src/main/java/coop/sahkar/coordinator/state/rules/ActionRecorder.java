@@ -366,6 +366,9 @@ final class ActionRecorder {
 
     /** Records who has gained or lost the operator role. */
     PoolState operators(PoolState recorded) {
+        if (before.accounts().equals(after.accounts())) {
+            return recorded; // Listing the operators reads every key, which is slow for a ballot.
+        }
         SortedSet<String> old = before.accounts().operators();
         SortedSet<String> now = after.accounts().operators();
         PoolState state = recorded;
