@@ -363,7 +363,7 @@ public final class Gateway implements AutoCloseable {
                 (c, _) -> pages.model(c, String.valueOf(c.pathParam("id"))));
         mountLlama(builder, pool, inference, heads);
         PolicyPage policy = new PolicyPage(pool);
-        mount(builder, "/v1/policy", (_, _) -> policy.policy());
+        mount(builder, "/v1/policy", (context, _) -> policy.policy(context));
         mount(builder, "/v1/usage", (context, _) -> policy.usage(context));
         mountOllama(builder, pool, inference);
         mount(builder, "/health", (_, _) -> pages.ready());
@@ -433,6 +433,7 @@ public final class Gateway implements AutoCloseable {
         AccountService accounts = pool.accessControl().accounts();
         new AssemblyRoutes(
                         accounts,
+                        visibility.names(),
                         (caller, minutes) ->
                                 pool.createJoinToken(
                                         caller.actor(pool.time().unixMillis()), minutes))

@@ -9,6 +9,9 @@ import coop.sahkar.coordinator.gateway.admin.AdminEndpoint.AdminRequest;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
+import coop.sahkar.coordinator.gateway.http.Callers;
+import coop.sahkar.coordinator.page.PageVisibility;
+import coop.sahkar.coordinator.page.WorkerPseudonyms;
 import coop.sahkar.coordinator.state.rules.VoteRules;
 import coop.sahkar.governance.vote.Motion;
 import coop.sahkar.governance.vote.Proposal;
@@ -27,6 +30,7 @@ public final class AssemblyRoutes {
     private static final int JOIN_TOKEN_TTL_MINUTES = 60;
 
     private final AccountService accounts;
+    private final WorkerPseudonyms names;
     private final BiFunction<Caller, Integer, String> joinTokens;
 
     /**
@@ -34,8 +38,12 @@ public final class AssemblyRoutes {
      *
      * @param joinTokens creates a join token for one worker, valid for the given minutes
      */
-    public AssemblyRoutes(AccountService accounts, BiFunction<Caller, Integer, String> joinTokens) {
+    public AssemblyRoutes(
+            AccountService accounts,
+            WorkerPseudonyms names,
+            BiFunction<Caller, Integer, String> joinTokens) {
         this.accounts = accounts;
+        this.names = names;
         this.joinTokens = joinTokens;
     }
 
@@ -80,7 +88,7 @@ public final class AssemblyRoutes {
         json.put("members_decide", accounts.policy().votes().membersDecide());
         json.put("pool_id", accounts.localState().governance().poolId());
         ArrayNode data = json.putArray("data");
-        accounts.assembly().proposals().forEach(p -> data.add(json(p, request.caller())));
+        accounts.assembly().proposals().forEach(p -> data.add(json(p, request)));
         return Json.response(200, json);
     }
 
@@ -97,7 +105,7 @@ public final class AssemblyRoutes {
         Proposal created =
                 accounts.assembly()
                         .propose(request.caller(), body.text("why", ""), motion, changes);
-        return Json.response(200, json(created, request.caller()));
+        return Json.response(200, json(created, request));
     }
 
     private HttpResponse vote(AdminRequest request) {
@@ -109,11 +117,15 @@ public final class AssemblyRoutes {
         Proposal updated =
                 accounts.assembly()
                         .vote(request.caller(), request.pathParam("id"), body.flag("in_favour"));
-        return Json.response(200, json(updated, request.caller()));
+        return Json.response(200, json(updated, request));
     }
 
-    private ObjectNode json(Proposal proposal, Caller caller) {
+    private ObjectNode json(Proposal proposal, AdminRequest request) {
+        Caller caller = request.caller();
         ProposalMessage message = ProposalMessages.toMessage(accounts, proposal);
+        if (Callers.visibility(request.context()) != PageVisibility.NAMES) {
+            message = ProposalMessages.redact(message, proposal, names);
+        }
         ObjectNode json = Json.object().put("object", "proposal").put("id", message.getId());
         json.put("author", message.getAuthor());
         json.put("why", message.getWhy());

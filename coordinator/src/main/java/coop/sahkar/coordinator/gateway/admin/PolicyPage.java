@@ -12,6 +12,7 @@ import coop.sahkar.coordinator.gateway.core.Problems;
 import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.coordinator.limits.UsageSnapshot;
+import coop.sahkar.coordinator.page.PageVisibility;
 import coop.sahkar.governance.PolicySettings;
 import coop.sahkar.governance.Tier;
 import coop.sahkar.governance.vote.Proposal;
@@ -35,7 +36,7 @@ public final class PolicyPage {
     }
 
     /** {@code GET /v1/policy}: public, no API key required. */
-    public HttpResponse policy() {
+    public HttpResponse policy(ServiceRequestContext context) {
         PolicySettings settings = accessControl.accounts().policy();
         ObjectNode page = Json.object();
         page.put("object", "policy");
@@ -49,7 +50,7 @@ public final class PolicyPage {
         putRetention(page.putArray("retained"), settings);
         putVisibility(page.putObject("seen_by"));
         putWithdrawal(page.putObject("withdrawal"), settings);
-        putDecisions(page.putObject("decisions"), settings);
+        putDecisions(page.putObject("decisions"), settings, Callers.visibility(context));
         return Json.response(200, page);
     }
 
@@ -72,14 +73,18 @@ public final class PolicyPage {
         }
     }
 
-    private void putDecisions(ObjectNode json, PolicySettings settings) {
+    private void putDecisions(ObjectNode json, PolicySettings settings, PageVisibility visibility) {
         json.put("by", settings.votes().membersDecide() ? "members" : "operators");
         ArrayNode proposed = json.putArray("proposed");
         AccountService accounts = accessControl.accounts();
         for (Proposal proposal : accounts.assembly().proposals()) {
             if (proposal.isOpen()) {
                 ObjectNode entry = proposed.addObject().put("id", proposal.id());
-                entry.put("why", proposal.reason());
+                entry.put(
+                        "why",
+                        visibility == PageVisibility.NAMES
+                                ? proposal.reason()
+                                : ProposalMessages.publicRationale(proposal));
                 ObjectNode changes = entry.putObject("changes");
                 proposal.changes().forEach(change -> changes.put(change.name(), change.value()));
                 entry.put("until", proposal.closesAtMillis() / 1_000);

@@ -1,17 +1,54 @@
 package coop.sahkar.coordinator.gateway.admin;
 
 import coop.sahkar.coordinator.accounts.AccountService;
+import coop.sahkar.coordinator.page.WorkerPseudonyms;
+import coop.sahkar.governance.vote.Motion;
 import coop.sahkar.governance.vote.Proposal;
 import coop.sahkar.governance.vote.Proposal.Result;
 import coop.sahkar.proto.v1.PolicySetting;
 import coop.sahkar.proto.v1.ProposalMessage;
+import java.util.Arrays;
+import java.util.EnumSet;
 import java.util.Locale;
+import java.util.Set;
+import java.util.stream.Collectors;
 
 /** Converts proposals to their public form, which has vote counts but not who voted. */
 final class ProposalMessages {
     private static final String OPEN = "open";
 
+    /** The other kinds are about accounts or their machines. */
+    private static final Set<Motion.Kind> IMPERSONAL =
+            EnumSet.of(
+                    Motion.Kind.POLICY,
+                    Motion.Kind.PUBLISH,
+                    Motion.Kind.REPLACE,
+                    Motion.Kind.WITHDRAW);
+
     private ProposalMessages() {}
+
+    /** Returns a proposal's rationale for visitors; empty if it is about a person. */
+    static String publicRationale(Proposal proposal) {
+        return IMPERSONAL.contains(proposal.motion().kind()) ? proposal.reason() : "";
+    }
+
+    /** Returns the message for visitors, with labels instead of account names. */
+    static ProposalMessage redact(
+            ProposalMessage message, Proposal proposal, WorkerPseudonyms names) {
+        Motion.Kind kind = proposal.motion().kind();
+        ProposalMessage.Builder visible =
+                message.toBuilder()
+                        .setAuthor(names.pseudonym(message.getAuthor()))
+                        .setWhy(publicRationale(proposal))
+                        .clearRecordEntry();
+        if (!IMPERSONAL.contains(kind) && kind != Motion.Kind.OVERTURN) {
+            visible.setSubject(
+                    Arrays.stream(message.getSubject().split(",", -1))
+                            .map(names::pseudonym)
+                            .collect(Collectors.joining(",")));
+        }
+        return visible.build();
+    }
 
     static ProposalMessage toMessage(AccountService accounts, Proposal proposal) {
         ProposalMessage.Builder message =
