@@ -21,7 +21,7 @@ import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
 
 /** A fake worker that immediately reports its assigned shards as serving. */
-final class FakeWorker implements StreamObserver<CoordinatorMessage> {
+public final class FakeWorker implements StreamObserver<CoordinatorMessage> {
     final String id;
     final List<CoordinatorMessage> received = new CopyOnWriteArrayList<>();
     private final StreamObserver<WorkerMessage> out;
@@ -40,39 +40,36 @@ final class FakeWorker implements StreamObserver<CoordinatorMessage> {
             long memoryBytes,
             int protocolVersion,
             boolean defersServing) {
-        this(channel, id, memoryBytes, protocolVersion, defersServing, false);
+        this(channel, hello(id, memoryBytes, protocolVersion), defersServing);
     }
 
     /** A worker that announces extended sampling; all others here are like released workers. */
     static FakeWorker withExtendedSampling(Channel channel, String id) {
-        return new FakeWorker(channel, id, 1_000_000_000, Limits.PROTOCOL_VERSION, false, true);
+        return new FakeWorker(channel, hello(id).setExtendedSampling(true), false);
     }
 
-    private FakeWorker(
-            Channel channel,
-            String id,
-            long memoryBytes,
-            int protocolVersion,
-            boolean defersServing,
-            boolean extendedSampling) {
-        this.id = id;
+    public FakeWorker(Channel channel, WorkerHello.Builder hello, boolean defersServing) {
+        this.id = hello.getWorkerId();
         this.defersServing = defersServing;
         this.out = WorkerControlGrpc.newStub(channel).attach(this);
-        out.onNext(
-                WorkerMessage.newBuilder()
-                        .setHello(
-                                WorkerHello.newBuilder()
-                                        .setProtocol(
-                                                ProtocolVersion.newBuilder()
-                                                        .setSpeaks(protocolVersion)
-                                                        .setUnderstandsFrom(protocolVersion))
-                                        .setWorkerId(id)
-                                        .setEndpoint("127.0.0.1:4000")
-                                        .setMemoryBytes(memoryBytes)
-                                        .setDecodeBytesPerSecond(1_000_000_000)
-                                        .setExtendedSampling(extendedSampling)
-                                        .setThreads(1))
-                        .build());
+        out.onNext(WorkerMessage.newBuilder().setHello(hello).build());
+    }
+
+    public static WorkerHello.Builder hello(String id) {
+        return hello(id, 1_000_000_000, Limits.PROTOCOL_VERSION);
+    }
+
+    private static WorkerHello.Builder hello(String id, long memoryBytes, int protocolVersion) {
+        return WorkerHello.newBuilder()
+                .setProtocol(
+                        ProtocolVersion.newBuilder()
+                                .setSpeaks(protocolVersion)
+                                .setUnderstandsFrom(protocolVersion))
+                .setWorkerId(id)
+                .setEndpoint("127.0.0.1:4000")
+                .setMemoryBytes(memoryBytes)
+                .setDecodeBytesPerSecond(1_000_000_000)
+                .setThreads(1);
     }
 
     FakeWorker(Channel channel, String id) {
@@ -84,14 +81,14 @@ final class FakeWorker implements StreamObserver<CoordinatorMessage> {
         out.onNext(message);
     }
 
-    void leave() {
+    public void leave() {
         send(
                 WorkerMessage.newBuilder()
                         .setLeaving(WorkerLeaving.newBuilder().setReason("test"))
                         .build());
     }
 
-    synchronized void kill() {
+    public synchronized void kill() {
         out.onError(new IllegalStateException("the worker was killed"));
     }
 

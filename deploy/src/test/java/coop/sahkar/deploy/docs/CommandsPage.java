@@ -1,9 +1,6 @@
 package coop.sahkar.deploy.docs;
 
 import coop.sahkar.deploy.cli.Commands;
-import java.io.IOException;
-import java.nio.file.Files;
-import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.Set;
 import java.util.stream.Collectors;
@@ -19,9 +16,6 @@ import picocli.CommandLine.Model.UsageMessageSpec;
  * texts.
  */
 final class CommandsPage {
-    private static final Path FILE = Page.ROOT.resolve("docs/commands.md");
-    private static final String BEGIN = "<!-- written by DocumentationTest -->\n";
-
     /** Options that every command has; the page describes them once. */
     private static final Set<String> COMMON = Set.of("--help", "--config", "--verbose");
 
@@ -41,17 +35,6 @@ final class CommandsPage {
                 });
         commands.all().forEach(page::command);
         return page.text.toString();
-    }
-
-    /** Returns the current content of the page after its introduction. */
-    static String written() throws IOException {
-        String all = Files.readString(FILE);
-        return all.substring(all.indexOf(BEGIN) + BEGIN.length());
-    }
-
-    static void write(String content) throws IOException {
-        String all = Files.readString(FILE);
-        Files.writeString(FILE, all.substring(0, all.indexOf(BEGIN)) + BEGIN + content);
     }
 
     private void exitCodes() {

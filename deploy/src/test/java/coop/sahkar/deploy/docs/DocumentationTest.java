@@ -58,6 +58,11 @@ class DocumentationTest {
     /** JDK types that the documentation mentions. */
     private static final Set<String> JDK = Set.of("Flow");
 
+    private static final String GENERATED = "<!-- written by DocumentationTest -->\n";
+
+    /** It lists every route, but describes none. */
+    private static final String ACCESS_PAGE = "docs/access.md";
+
     private static List<Page> pages = List.of();
     private static Commands commands = new Commands();
 
@@ -183,7 +188,11 @@ class DocumentationTest {
 
     @Test
     void routesAndSettingsAreDocumented() throws IOException {
-        String all = pages.stream().map(Page::text).collect(Collectors.joining());
+        String all =
+                pages.stream()
+                        .filter(page -> !page.file().endsWith(ACCESS_PAGE))
+                        .map(Page::text)
+                        .collect(Collectors.joining());
         assertThat(SourceIndex.routes()).allMatch(all::contains);
         SourceIndex.settings()
                 .forEach((name, value) -> {
@@ -195,19 +204,30 @@ class DocumentationTest {
                 });
     }
 
-    /**
-     * To regenerate the page: {@code ./mvnw -pl deploy -am test -Dtest=DocumentationTest
-     * -Dsahkar.docs.update=true}.
-     */
     @Test
     void thePageOfCommandsListsThemAll() throws IOException {
-        String content = CommandsPage.of(commands);
+        assertGenerated("docs/commands.md", CommandsPage.of(commands));
+    }
+
+    @Test
+    void theAccessPageListsEveryOperation() throws IOException {
+        assertGenerated(ACCESS_PAGE, AccessPage.tables());
+    }
+
+    /**
+     * Checks the part of a page after its introduction. To regenerate it: {@code ./mvnw -pl deploy
+     * -am test -Dtest=DocumentationTest -Dsahkar.docs.update=true}.
+     */
+    private static void assertGenerated(String page, String content) throws IOException {
+        Path file = Page.ROOT.resolve(page);
+        String text = Files.readString(file);
+        String expected = text.substring(0, text.indexOf(GENERATED)) + GENERATED + content;
         if (Boolean.getBoolean("sahkar.docs.update")) {
-            CommandsPage.write(content);
+            Files.writeString(file, expected);
         }
-        assertThat(CommandsPage.written())
-                .as("docs/commands.md; regenerate it with -Dsahkar.docs.update=true")
-                .isEqualTo(content);
+        assertThat(Files.readString(file))
+                .as("%s; regenerate it with -Dsahkar.docs.update=true", page)
+                .isEqualTo(expected);
     }
 
     private static Stream<Example> examples() {

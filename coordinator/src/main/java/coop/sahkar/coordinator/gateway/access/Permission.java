@@ -55,6 +55,11 @@ public enum Permission {
         return nodes;
     }
 
+    /** Whether a caller with neither an API key nor a certificate can have this permission. */
+    public boolean admitsVisitors() {
+        return this == ANYONE || this == MONITORING || this == USER;
+    }
+
     /** Whether a caller's role suffices. */
     boolean allows(Caller caller, AccountService accounts) {
         return switch (this) {

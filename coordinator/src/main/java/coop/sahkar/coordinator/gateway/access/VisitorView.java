@@ -7,14 +7,14 @@ import coop.sahkar.coordinator.page.PageVisibility;
  * response. Below {@code names}, every response has labels in place of names and addresses.
  */
 public enum VisitorView {
-    LABELS("labels"),
-    LABELS_UNLESS_NONE("labels; refused at `none`"),
-    LABELS_UNLESS_NONE_AND_PUBLIC("labels; refused at `none` if the pool has a public name"),
+    LABELS("all but names"),
+    LABELS_UNLESS_NONE("all but names; nothing at `none`"),
+    LABELS_UNLESS_NONE_AND_PUBLIC("all but names; nothing at `none` if the pool has a public name"),
     LABELS_UNLESS_NONE_AND_KEY_REQUIRED(
-            "labels; refused at `none` if the key is invalid or `anonymous` is off"),
-    NAMES_ONLY("refused below `names`"),
+            "all but names; nothing at `none` if the key is invalid or `anonymous` is off"),
+    NAMES_ONLY("nothing below `names`"),
     /** A coordinator that joins a pool without TLS has no credentials. */
-    NAMES_OR_DIRECT("refused below `names`, unless the caller connects directly without TLS");
+    NAMES_OR_DIRECT("nothing below `names`, unless the caller connects directly without TLS");
 
     private final String description;
 
