@@ -84,18 +84,7 @@ class HonestRecordTest {
             }
             MerkleLog record =
                     RecordRules.restored(pool.state(), pool.nowMillis()).governance().record();
-            TestRecord restored = new TestRecord(pool);
-            restored.entries.add(record.entry(record.size() - 1));
-            IncrementalVerifier.Result result = restored.verify(resumed);
-            Findings findings = result.findings();
-            assertThat(result.resumedSize()).isPositive();
-            assertThat(findings)
-                    .usingRecursiveComparison()
-                    .isEqualTo(restored.verify(Files.createTempDirectory(folder, "")).findings());
-            result.verifier().ledger().compare(RecordVerifierTest.liveLedger(pool), findings);
-            result.verifier().comparePolicy(pool.state().settings().all(), record.size(), findings);
-
-            assertThat(findings.problems()).isEmpty();
+            Findings findings = verifyRestored(pool, record, resumed);
             secretVotes += findings.count(Findings.Count.SECRET_VOTES);
             for (int i = 0; i < record.size(); i++) {
                 LogEntry entry = LogEntry.parse(i, record.entry(i));
@@ -129,6 +118,24 @@ class HonestRecordTest {
                                 "replacement_approved",
                                 "replacement_cancelled"))
                 .allSatisfy(event -> assertThat(events).contains(event + " by vote"));
+    }
+
+    /** A resumed run must find exactly what a full run finds. */
+    private Findings verifyRestored(PoolHistory pool, MerkleLog record, Path resumed)
+            throws IOException {
+        TestRecord restored = new TestRecord(pool);
+        restored.entries.add(record.entry(record.size() - 1));
+        IncrementalVerifier.Result result = restored.verify(resumed);
+        Findings findings = result.findings();
+        assertThat(result.resumedSize()).isPositive();
+        assertThat(findings)
+                .usingRecursiveComparison()
+                .isEqualTo(restored.verify(Files.createTempDirectory(folder, "")).findings());
+        result.verifier().ledger().compare(RecordVerifierTest.liveLedger(pool), findings);
+        result.verifier().comparePolicy(pool.state().settings().all(), record.size(), findings);
+
+        assertThat(findings.problems()).isEmpty();
+        return findings;
     }
 
     private void step(PoolHistory pool, String id, ModelRecord model) {
@@ -200,17 +207,7 @@ class HonestRecordTest {
     private Command issuedReplacement(PoolHistory pool, String id, String name) {
         String issuer = NAMES.get((NAMES.indexOf(name) + 1) % NAMES.size());
         long now = pool.nowMillis();
-        pool.attempt(
-                new Command.AddKey(
-                        new ApiKey(
-                                id,
-                                keyHash(),
-                                name,
-                                "",
-                                now,
-                                0,
-                                Optional.of(Role.MEMBER),
-                                issuer)));
+        pool.attempt(issuedKey(id, name, Role.MEMBER, issuer, now));
         return new Command.RegisterSigningKey(id, pool.newDevice(), true, now);
     }
 
@@ -243,20 +240,15 @@ class HonestRecordTest {
                             Optional.empty(),
                             pick(List.of("member", "guest", "gold")),
                             now);
-            case 8 ->
-                    new Command.AddKey(
-                            new ApiKey(
-                                    id,
-                                    keyHash(),
-                                    name,
-                                    "",
-                                    now,
-                                    0,
-                                    Optional.of(Role.OPERATOR),
-                                    pick(NAMES)));
+            case 8 -> issuedKey(id, name, Role.OPERATOR, pick(NAMES), now);
             case 9 -> new Command.SetPinned(model.id(), random.nextBoolean());
             default -> new Command.AddKey(new ApiKey(id, keyHash(), name, "", now, 0));
         };
+    }
+
+    private Command issuedKey(String id, String name, Role role, String issuer, long now) {
+        return new Command.AddKey(
+                new ApiKey(id, keyHash(), name, "", now, 0, Optional.of(role), issuer));
     }
 
     private Command.Setting setting() {
