@@ -43,7 +43,7 @@ public enum AddressScope {
     }
 
     /** Returns the narrower of the two scopes. */
-    public AddressScope atMost(AddressScope limit) {
+    public AddressScope limitTo(AddressScope limit) {
         return covers(limit) ? limit : this;
     }
 

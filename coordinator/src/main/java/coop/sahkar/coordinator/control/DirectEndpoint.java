@@ -68,11 +68,11 @@ record DirectEndpoint(String endpoint, AddressScope scope, boolean needsProbe) {
         AddressScope scope = AddressScope.of(address);
         if (local && address.isLoopbackAddress()) {
             // Debian maps the machine's host name to 127.0.1.1; its network may resolve it too.
-            AddressScope named = AddressScope.ofEndpoint(advertised).atMost(AddressScope.NETWORK);
+            AddressScope named = AddressScope.ofEndpoint(advertised).limitTo(AddressScope.NETWORK);
             return new DirectEndpoint(advertised, named, !assumeReachable);
         }
         if (onThisMachine && !(local && assumeReachable)) {
-            scope = scope.atMost(AddressScope.NETWORK); // such a probe passes no firewall
+            scope = scope.limitTo(AddressScope.NETWORK); // such a probe passes no firewall
         }
         boolean own =
                 (local && onThisMachine) || (!origin.proxied() && address.equals(origin.address()));
