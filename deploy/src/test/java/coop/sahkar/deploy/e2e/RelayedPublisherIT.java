@@ -125,7 +125,8 @@ class RelayedPublisherIT {
     void aLoopbackAddressFromElsewhereIsNeitherDialedNorHandedOut() throws Exception {
         try (InProcessPool pool = InProcessPool.start(scratch, ManualTime.START);
                 ServerSocketChannel bystander = ServerSocketChannel.open()) {
-            bystander.bind(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0)).configureBlocking(false);
+            bystander.bind(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0));
+            bystander.configureBlocking(false);
             pool.serve(1);
             for (String host : List.of("127.0.0.1", "localhost", "2130706433", "[::ffff:7f00:1]")) {
                 String endpoint = host + ":" + bystander.socket().getLocalPort();
