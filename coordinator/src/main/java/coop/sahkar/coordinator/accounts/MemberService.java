@@ -140,6 +140,6 @@ public final class MemberService extends AdminServiceBase {
     /** An operator who created an account's first key must not use up its holder's limit. */
     void countWrite(Caller caller) {
         boolean shared = caller.key().filter(key -> !key.allIssuers().isEmpty()).isPresent();
-        writes.acquire(shared ? caller.account() + "/shared" : caller.account());
+        writes.acquire(shared ? caller.account() + ":shared" : caller.account());
     }
 }

@@ -12,6 +12,7 @@ import com.linecorp.armeria.server.HttpService;
 import com.linecorp.armeria.server.Server;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import com.linecorp.armeria.server.grpc.GrpcService;
+import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.gateway.AccessTestPool.HeadBehaviour;
 import coop.sahkar.coordinator.gateway.AccessTestPool.Sender;
 import coop.sahkar.coordinator.gateway.OperationClient.Reply;
@@ -571,6 +572,29 @@ class AccessTableTest {
                             assertThat(call(host, endpoint, "unknown", false).getFirst().body())
                                     .as(endpoint.name())
                                     .contains("Not every coordinator of the pool supports"));
+        }
+    }
+
+    @Test
+    void withoutAQuorumOnlyOperationsThatCheckNoKeyRespond() {
+        GatewayOptions options =
+                GatewayFixture.OPTIONS.withPublicAddress(new PublicAddress("localhost", 443));
+        try (GatewayFixture cutOff = new GatewayFixture(options);
+                OperationClient visitor =
+                        new OperationClient(cutOff.gateway.url(), Transport.OPEN, null, "none")) {
+            cutOff.pool.log.ageMillis = ApiKeyAuthenticator.MAX_STALENESS_MILLIS + 1;
+            for (Endpoint endpoint : ENDPOINTS) {
+                Permission permission = endpoint.row().permission();
+                boolean checksKey =
+                        permission.nodes() == null
+                                && permission != Permission.ANYONE
+                                && permission != Permission.MONITORING;
+                Reply reply = call(visitor, endpoint, "unknown", false).getFirst();
+                assertThat(reply.body().contains("has not reached a majority"))
+                        .as("%s: %s", endpoint.name(), reply.status())
+                        .isEqualTo(checksKey);
+            }
+            assertThat(cutOff.caller.get("/metrics").status()).isEqualTo(200);
         }
     }
 
