@@ -526,10 +526,16 @@ class AccessTableTest {
         requests.put(
                 "DELETE /v1/workers/{id}/exclusion",
                 reason -> operator.send("DELETE", exclusion + "?reason=" + reason, Map.of()));
+        requests.putAll(grpcRequestsThatNeedAReason(pool, keyIds.getLast()));
+        return requests;
+    }
+
+    private static Map<String, Function<String, Reply>> grpcRequestsThatNeedAReason(
+            AccessTestPool pool, String keyId) {
+        Map<String, Function<String, Reply>> requests = new HashMap<>();
         Map.<MethodDescriptor<?, ?>, String>of(
                         AccountsGrpc.getCreateKeyMethod(), "account: 'pangolin' tier: 'member'",
-                        AccountsGrpc.getRevokeKeyMethod(),
-                                "key_id: '%s'".formatted(keyIds.getLast()),
+                        AccountsGrpc.getRevokeKeyMethod(), "key_id: '%s'".formatted(keyId),
                         AccountsGrpc.getSetPolicyMethod(),
                                 "settings {name: 'pool.default_answer_tokens' value: '50'}",
                         AccountsGrpc.getProposeMethod(),
