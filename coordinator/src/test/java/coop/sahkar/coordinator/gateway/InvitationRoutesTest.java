@@ -117,6 +117,19 @@ class InvitationRoutesTest {
     }
 
     @Test
+    void routesWithoutAKeyTakeOnlySmallBodies() {
+        String body = "{\"padding\":\"%s\"}".formatted("x".repeat(8_192));
+        for (String path :
+                List.of(
+                        "/v1/signup",
+                        "/v1/signup/check",
+                        "/v1/statements",
+                        "/v1/signing-keys/lookup")) {
+            assertThat(fixture.caller.post(path, body).status()).as(path).isEqualTo(413);
+        }
+    }
+
+    @Test
     void guessingIsRateLimited() {
         String secret = invite(HOST, 1);
         for (int i = 0; i < SignupService.MAX_FAILURES_PER_HOUR; i++) {

@@ -34,7 +34,8 @@ public abstract class JsonService implements HttpService {
         if (!acceptsContentType(request.contentType())) {
             return httpError(context, 415, "Send the request as content-type: application/json.");
         }
-        context.setMaxRequestLength(maxBodyBytes());
+        context.setMaxRequestLength(
+                Math.min(context.maxRequestLength(), maxBodyBytes())); // a route may allow less
         // A cached result would keep the body in memory until the response ends.
         AggregationOptions options = AggregationOptions.builder().cacheResult(false).build();
         return HttpResponse.of(
@@ -81,7 +82,7 @@ public abstract class JsonService implements HttpService {
         }
         try (InputStream gzip = new GZIPInputStream(aggregated.content().toInputStream())) {
             byte[] body = inflate(context, gzip);
-            return body.length > maxBodyBytes()
+            return body.length > context.maxRequestLength()
                     ? HttpErrorHandler.response(HttpStatus.REQUEST_ENTITY_TOO_LARGE, context.path())
                     : restrictAndHandle(
                             context,
@@ -95,7 +96,7 @@ public abstract class JsonService implements HttpService {
     /** Stops soon after the size limit. */
     private byte[] inflate(ServiceRequestContext context, InputStream gzip) throws IOException {
         ByteString body = ByteString.EMPTY;
-        while (body.size() <= maxBodyBytes()) {
+        while (body.size() <= context.maxRequestLength()) {
             byte[] chunk = gzip.readNBytes(INFLATE_CHUNK_BYTES);
             if (chunk.length == 0) {
                 break;
