@@ -24,6 +24,7 @@ class UsageErrorsTest {
                 "status extra | takes no 'extra'; 'sahkar status --help' shows its usage",
                 "-c host:7311 status | must come after the command: 'sahkar COMMAND -c'",
                 "keys show | has no action 'show'; use create, list or revoke",
+                "keys create bela | 'sahkar keys create --account bela'",
                 "identity | needs an action: init, token, join, list or revoke",
                 "identity token --role wroker | 'wroker' is not one of COORDINATOR, WORKER, CLIENT",
                 "chat hi --ca nofile.pem | --ca: nofile.pem is not a readable file",

@@ -1,5 +1,7 @@
 package coop.sahkar.deploy.cli.admin;
 
+import static java.nio.file.StandardOpenOption.CREATE;
+
 import coop.sahkar.deploy.cli.connect.OperatorOptions;
 import coop.sahkar.deploy.cli.connect.ReasonOption;
 import coop.sahkar.deploy.cli.support.CommandFailure;
@@ -116,6 +118,12 @@ public final class KeysCommand extends Subcommand {
     }
 
     private int create() {
+        if (!keyId.isEmpty()) { // or the caller would pass on a key of their own
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "Name the account with an option: 'sahkar keys create --account %s'."
+                            .formatted(keyId));
+        }
         CreateKeyRequest request =
                 CreateKeyRequest.newBuilder()
                         .setAccount(account)
