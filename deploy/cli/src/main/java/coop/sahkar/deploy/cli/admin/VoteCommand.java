@@ -116,9 +116,11 @@ public final class VoteCommand extends Subcommand {
         ProposalMessage proposal = member.call(stub -> stub.propose(request));
         output.print(out(), () -> fields(proposal), proposal::getId);
         note(
-                "The %d members can vote until %s: sahkar vote yes %s"
+                "%s can vote until %s: sahkar vote yes %s"
                         .formatted(
-                                proposal.getMembers(),
+                                proposal.getMembers() == 1
+                                        ? "One member"
+                                        : "The %d members".formatted(proposal.getMembers()),
                                 HumanFormat.timestamp(proposal.getClosesAtMillis()),
                                 proposal.getId()));
         note(ballotVisibility(proposal));
