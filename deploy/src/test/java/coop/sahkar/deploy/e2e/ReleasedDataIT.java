@@ -415,6 +415,49 @@ class ReleasedDataIT {
         });
     }
 
+    @Test
+    void format9KeepsSegmentsRecoveryCodesAndTheVerifiersState() throws IOException {
+        Path fixture = Path.of("src/test/resources/released/9").toAbsolutePath();
+        PoolState state = PoolBackup.read(Files.readAllBytes(fixture.resolve("backup")));
+        assertThat(state.governance().record().sealedSize()).isEqualTo(27);
+        assertThat(state.cluster().restore().restoredAtMillis()).isEqualTo(1_798_551_623_515L);
+        String bela = state.accounts().findByName("bela").orElseThrow().id();
+        assertThat(state.governance().member(bela).replacement().orElseThrow().needsApproval())
+                .isTrue();
+
+        run(
+                Map.of(),
+                "coordinator",
+                "restore",
+                fixture.resolve("backup").toString(),
+                "--id",
+                "alpha");
+        Folders.copy(fixture.resolve("data/record"), data().resolve("record"));
+
+        withCoordinator(address -> {
+            await().untilAsserted(() ->
+                    assertThat(runAsOperator(address, "record"))
+                            .contains("p-63a3b9 missed its quorum"));
+            assertThat(runAsOperator(address, "member", "list"))
+                    .contains("after approval of bela:396ba7e2be9be1fa");
+            assertThat(runAsOperator(address, "keys", "list"))
+                    .containsPattern("(?m)^key-fa61147118cf0252 +bela .* asha$");
+            String key =
+                    runAsOperator(
+                                    address,
+                                    "member",
+                                    "recover",
+                                    "--recovery-code",
+                                    "6vxc fsgf vdye kxnw ft1w ahc7 t3fj 8zs1")
+                            .strip();
+            assertThat(runAsOperator(address, "member", "--key", key))
+                    .contains("bela has a vote", "Recovery code 4ea12bd5e5fa5e0f", "(this machine)")
+                    .doesNotContain("396ba7e2be9be1fa");
+            assertThat(runAsOperator(address, "record", "verify", "--key", key))
+                    .contains("is valid", "27  entries unchanged");
+        });
+    }
+
     /** The roots were computed from the fixtures with a separate implementation of RFC 9162. */
     @ParameterizedTest
     @CsvSource({
