@@ -220,7 +220,7 @@ class FaultsTest {
         Caller.Reply reply = Caller.result(pending);
         assertThat(reply.status()).isEqualTo(503);
         assertThat(reply.json().get("error").get("message").stringValue())
-                .contains("Worker a sent nothing");
+                .containsPattern("^Worker [0-9a-f]{8} sent nothing");
         assertCancelled(head);
     }
 

@@ -96,15 +96,21 @@ class ExtremeValuesIT extends WithPool {
                     }
                 });
         String cause = "produced NaN or infinite " + values;
+        String key = pool().run("keys", "create", "--account", "asha").strip();
         for (int i = 0; i < REQUESTS; i++) {
             // Prompt logprobs take another path through the tail.
             String echo = i % 2 == 0 ? "" : ",\"echo\":true,\"logprobs\":1";
-            HttpResponse<String> response = complete(HEALTHY + echo);
+            HttpResponse<String> response =
+                    complete(HEALTHY + echo, "authorization", "Bearer " + key);
             assertThat(response.statusCode()).as(response.body()).isEqualTo(500);
             assertThat(response.body())
                     .containsPattern("workers: worker-., worker-.")
                     .contains(cause);
         }
+        assertThat(complete(HEALTHY).body())
+                .as("to a visitor")
+                .contains("could not compute the model")
+                .doesNotContain("worker-", cause);
         assertThat(pool().run("status")).contains("failing\n", "failed on every route");
         assertThat(pool().run("status", "-v"))
                 .containsPattern("failing\\n")
@@ -164,11 +170,11 @@ class ExtremeValuesIT extends WithPool {
         pool().time().pause();
     }
 
-    private HttpResponse<String> complete(String fields) throws Exception {
+    private HttpResponse<String> complete(String fields, String... headers) throws Exception {
         String body =
                 "{\"model\":\"%s\",\"max_tokens\":4,\"temperature\":0,\"ignore_eos\":true,%s}"
                         .formatted(pool().model(), fields);
-        return new Http(pool().address()).post("/v1/completions", body);
+        return new Http(pool().address(), headers).post("/v1/completions", body);
     }
 
     private String fault() {
