@@ -110,7 +110,10 @@ class StreamErrorIT {
                 .containsExactlyInAnyOrder("message", "type", "param", "code");
         assertThat(error.get("type").asString()).isEqualTo("server_error");
         assertThat(error.get("code").asString()).isEqualTo("worker_lost");
-        assertThat(error.get("message").asString()).contains("worker-");
+        assertThat(error.get("message").asString())
+                .as("a visitor sees a label")
+                .containsPattern("^Worker [0-9a-f]{8} ")
+                .doesNotContain("worker-");
         assertThat(events.subList(0, events.size() - 1))
                 .noneMatch(event -> json(event).has("error"));
     }
