@@ -39,7 +39,10 @@ public final class AuditLoop implements AutoCloseable {
     private final AuditCounts counts = new AuditCounts();
     private final ScheduledExecutorService scheduler;
     private @Nullable Auditor auditor; // null unless leading
-    private long nextAuditMillis;
+    private long lastAuditMillis;
+
+    /** The next pause as a multiple of the interval, so that a new interval applies at once. */
+    private double pauseFactor;
 
     /**
      * Creates the loop without starting it.
@@ -78,12 +81,12 @@ public final class AuditLoop implements AutoCloseable {
                 auditor = null;
             } else if (auditor == null) {
                 auditor = new Auditor(log, probes, counts, random, unixMillis);
-                scheduleNext(interval);
-            } else if (liveness.clockMillis() >= nextAuditMillis) {
-                scheduleNext(interval); // applies even if this audit throws
+                scheduleNext(1);
+            } else if (liveness.clockMillis() - lastAuditMillis >= interval * pauseFactor) {
+                scheduleNext(1); // applies even if this audit throws
                 NavigableMap<String, WorkerPresence> serving = servingWorkers();
                 auditor.audit(state, serving, useMicros(state));
-                scheduleNext(auditor.hasSuspects(serving) ? interval / SUSPECT_SPEEDUP : interval);
+                scheduleNext(auditor.hasSuspects(serving) ? SUSPECT_SPEEDUP : 1);
             }
         } catch (InterruptedException closing) {
             Thread.currentThread().interrupt();
@@ -102,9 +105,14 @@ public final class AuditLoop implements AutoCloseable {
                         .sum();
     }
 
-    /** Schedules the next audit after 0.5 to 1.5 intervals, so that workers cannot predict it. */
-    private void scheduleNext(int millis) {
-        nextAuditMillis = liveness.clockMillis() + millis / 2 + random.nextLong(1L + millis);
+    /**
+     * Schedules the next audit after 0.5 to 1.5 intervals, so that workers cannot predict it.
+     *
+     * @param speedup divides the pause
+     */
+    private void scheduleNext(int speedup) {
+        lastAuditMillis = liveness.clockMillis();
+        pauseFactor = (0.5 + random.nextDouble()) / speedup;
     }
 
     private NavigableMap<String, WorkerPresence> servingWorkers() {
