@@ -11,6 +11,7 @@ import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.Command.ExcludeWorker;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.governance.ledger.Work;
+import java.util.Collection;
 import java.util.List;
 import java.util.NavigableMap;
 import java.util.Objects;
@@ -65,19 +66,42 @@ final class Auditor {
             RandomGenerator random,
             LongSupplier unixMillis) {
         this.log = log;
-        this.probes = (probe, avoid, prefer) -> count(probes.run(probe, avoid, prefer));
+        this.probes = new CountingRunner(probes);
         this.generator = new ProbeGenerator(this.probes, random);
         this.counts = counts;
         this.random = random;
         this.unixMillis = unixMillis;
     }
 
-    private ProbeResult count(ProbeResult result) {
-        if (result instanceof ProbeResult.Completed completed) {
-            promptTokens += completed.promptTokens();
-            completionTokens += completed.tokens().size();
+    /** Adds the tokens of each probe to those of the running trial. */
+    private final class CountingRunner implements ProbeRunner {
+        private final ProbeRunner delegate;
+
+        CountingRunner(ProbeRunner delegate) {
+            this.delegate = delegate;
         }
-        return result;
+
+        @Override
+        public ProbeResult run(
+                ProbeRequest probe, Collection<String> avoid, Collection<String> prefer)
+                throws InterruptedException {
+            ProbeResult result = delegate.run(probe, avoid, prefer);
+            if (result instanceof ProbeResult.Completed completed) {
+                promptTokens += completed.promptTokens();
+                completionTokens += completed.tokens().size();
+            }
+            return result;
+        }
+
+        @Override
+        public boolean isNearTie(
+                ProbeRequest probe,
+                Collection<String> avoid,
+                Collection<String> prefer,
+                List<Integer> tokens)
+                throws InterruptedException {
+            return delegate.isNearTie(probe, avoid, prefer, tokens);
+        }
     }
 
     /** Returns whether any of these workers is under suspicion. */

@@ -4,7 +4,6 @@ import java.util.Collection;
 import java.util.List;
 
 /** Runs probe requests on routes of workers. */
-@FunctionalInterface
 public interface ProbeRunner {
     /**
      * Runs a probe and waits, with a timeout, for the full completion.
@@ -20,12 +19,10 @@ public interface ProbeRunner {
      * the output is so close behind the best that rounding explains it: 8-bit rows on a slow link,
      * or other batches.
      */
-    default boolean isNearTie(
+    boolean isNearTie(
             ProbeRequest probe,
             Collection<String> avoid,
             Collection<String> prefer,
             List<Integer> tokens)
-            throws InterruptedException {
-        return false;
-    }
+            throws InterruptedException;
 }

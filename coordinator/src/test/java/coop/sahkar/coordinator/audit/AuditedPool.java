@@ -36,6 +36,7 @@ final class AuditedPool implements ProbeRunner {
 
     static final int BLOCKS = 6;
     private static final int PROMPT_TOKENS = 16;
+    private static final int LOSSY_TOKEN = 2;
 
     private static final List<String> SHARDS = List.of("a", "b", "c");
 
@@ -51,6 +52,10 @@ final class AuditedPool implements ProbeRunner {
 
     final FakeLog log = new FakeLog();
     final Map<String, Fault> faults = new TreeMap<>();
+
+    /** Honest workers whose output always differs at a near tie, as with 8-bit rows. */
+    final Set<String> lossy = new TreeSet<>();
+
     final Set<String> absent = new TreeSet<>();
     private final int copies;
     private final Random random;
@@ -141,6 +146,15 @@ final class AuditedPool implements ProbeRunner {
         return new ProbeResult.Completed(route, PROMPT_TOKENS, tokens, " and why");
     }
 
+    @Override
+    public boolean isNearTie(
+            ProbeRequest request,
+            Collection<String> avoid,
+            Collection<String> prefer,
+            List<Integer> tokens) {
+        return tokens.get(1) == LOSSY_TOKEN;
+    }
+
     private List<Integer> output(ProbeRequest request, List<String> route) {
         int correct = request.hashCode();
         boolean nearTie = Math.floorMod(correct, 100) < NEAR_TIE_PERCENT;
@@ -154,6 +168,7 @@ final class AuditedPool implements ProbeRunner {
             }
         }
         int rounding = nearTie ? Math.floorMod(31 * correct + route.hashCode(), 2) : 0;
-        return List.of(correct, rounding, wrong);
+        boolean isLossy = route.stream().anyMatch(lossy::contains);
+        return List.of(correct, isLossy ? LOSSY_TOKEN : rounding, wrong);
     }
 }

@@ -37,6 +37,16 @@ class AuditorTest {
         }
     }
 
+    @Test
+    void aWorkerThatDiffersOnlyAtNearTiesIsNotExcluded() throws InterruptedException {
+        AuditedPool pool = new AuditedPool(3, 1);
+        pool.lossy.add("b2");
+
+        audit(pool, 600, 1);
+
+        assertThat(pool.excluded()).isEmpty();
+    }
+
     @ParameterizedTest
     @EnumSource(Fault.class)
     void excludesExactlyTheFaultyWorker(Fault fault) throws InterruptedException {
