@@ -10,9 +10,18 @@ import org.jspecify.annotations.Nullable;
  * A worker that a route should prefer because it has the session's KV cache.
  *
  * @param span the shard that holds the session or its shared prefix, as the worker's other shards
- *     do not; null for any shard
+ *     do not; null if the worker is {@link #required}
  */
 public record PreferredStage(String workerId, @Nullable Span span) {
+    /** Returns a worker that a route includes, with any of its shards, however slow it is. */
+    public static PreferredStage required(String workerId) {
+        return new PreferredStage(workerId, null);
+    }
+
+    boolean isRequired() {
+        return span == null;
+    }
+
     /** Returns the stages of an earlier route. */
     public static List<PreferredStage> fromRoute(Ticket route) {
         return route.stages().stream().map(PreferredStage::of).toList();

@@ -47,6 +47,9 @@ public record RouteQuery(
     /** Encoding an image again and computing its rows takes seconds. */
     private static final long IMAGE_AFFINITY_BONUS_MICROS = 1_000_000;
 
+    /** More than any route takes for a token. */
+    private static final long REQUIRED_BONUS_MICROS = 3_600_000_000L;
+
     public RouteQuery {
         avoid = Set.copyOf(avoid);
         prefer = List.copyOf(prefer);
@@ -179,6 +182,9 @@ public record RouteQuery(
     }
 
     long affinityBonusMicros() {
+        if (prefer.stream().anyMatch(PreferredStage::isRequired)) {
+            return REQUIRED_BONUS_MICROS;
+        }
         return images ? IMAGE_AFFINITY_BONUS_MICROS : AFFINITY_BONUS_MICROS;
     }
 

@@ -108,6 +108,23 @@ class RouterTest {
         assertThat(preferring(List.of(swamped, idle), 10_000)).isEqualTo("idle");
     }
 
+    @Test
+    void includesARequiredWorkerHoweverSlowOrFar() {
+        List<StageOffer> offers =
+                List.of(
+                        offer("head", 0, 2),
+                        offer("near", 2, 4),
+                        new StageOffer("far", "f:1", new Span(2, 4), 900_000, 64, 64, 9, 0));
+        List<PreferredStage> required = List.of(PreferredStage.required("far"));
+        long bonus = RouteQuery.newSession("m", 1).withSharedPrefix(required).affinityBonusMicros();
+        LinkCosts links = (_, to) -> to.workerId().equals("far") ? 300_000 : 100;
+
+        Optional<Router.Route> route =
+                Router.route(4, offers, RouteCriteria.of(1, required, bonus, 7), links);
+
+        assertThat(names(route.map(Router.Route::stages))).isEqualTo("head far");
+    }
+
     private static String preferring(List<StageOffer> offers, long affinityBonusMicros) {
         RouteCriteria criteria =
                 RouteCriteria.of(

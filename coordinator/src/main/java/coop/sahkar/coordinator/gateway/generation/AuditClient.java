@@ -106,9 +106,7 @@ public final class AuditClient implements ProbeRunner {
                                 request.getModel(),
                                 RequestRules.positionsToReserve(request),
                                 Set.copyOf(avoid),
-                                prefer.stream()
-                                        .map(worker -> new PreferredStage(worker, null))
-                                        .toList(),
+                                prefer.stream().map(PreferredStage::required).toList(),
                                 null,
                                 0,
                                 "")
