@@ -4,9 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.deploy.demo.Distribution;
-import coop.sahkar.proto.v1.AuditsStatus;
 import coop.sahkar.testing.SystemStage;
 import java.nio.file.Path;
+import org.awaitility.core.ConditionTimeoutException;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
@@ -23,6 +23,7 @@ class AuditIT {
     /** A verdict needs three workers with the same layers. */
     private static final int WORKERS = 3;
 
+    private static final int LAYERS = 6;
     private static final int TRIALS_OF_A_NEW_WORKER = 2;
     private static final String FAULTY = "worker-2";
 
@@ -42,6 +43,12 @@ class AuditIT {
                 corruptAndAwaitExclusion(pool);
                 assertExcluded(pool);
                 readmit(pool);
+            } catch (ConditionTimeoutException timeout) {
+                throw new AssertionError(
+                        "%s; status: %s; client: %s%n%s"
+                                .formatted(
+                                        timeout.getMessage(), pool.status(), client, pool.logs()),
+                        timeout);
             } finally {
                 client.stop();
             }
@@ -51,12 +58,19 @@ class AuditIT {
 
     private static void corruptAndAwaitExclusion(TestPool pool) throws Exception {
         await("the trials of new workers")
-                .until(() -> trials(pool) >= WORKERS * TRIALS_OF_A_NEW_WORKER);
+                .until(() ->
+                        pool.status().getAudits().getAgreed() >= WORKERS * TRIALS_OF_A_NEW_WORKER);
         await("earnings that can be withheld").until(() -> hasEarned(pool, FAULTY));
         assertThat(BadMemory.corrupt(pool.node(FAULTY).pid(), Distribution.bundledModel()))
-                .isPositive();
+                .isGreaterThanOrEqualTo(LAYERS);
         await("the faulty worker to be found")
-                .until(() -> !pool.statusOf(FAULTY).getExcluded().isEmpty());
+                .until(() -> {
+                    // In this order, because an excluded worker exits.
+                    boolean alive = pool.node(FAULTY).alive();
+                    boolean excluded = !pool.statusOf(FAULTY).getExcluded().isEmpty();
+                    assertThat(alive || excluded).as("it crashed:%n%s", pool.logs()).isTrue();
+                    return excluded;
+                });
     }
 
     private void assertExcluded(TestPool pool) throws Exception {
@@ -81,11 +95,6 @@ class AuditIT {
         pool.startWorker(FAULTY);
         pool.awaitOneShardEach(WORKERS);
         assertThat(pool.statusOf(FAULTY).getExcluded()).isEmpty();
-    }
-
-    private static long trials(TestPool pool) {
-        AuditsStatus audits = pool.status().getAudits();
-        return audits.getAgreed() + audits.getOutvoted() + audits.getOpen();
     }
 
     private static boolean hasEarned(TestPool pool, String worker) {

@@ -4,12 +4,11 @@ import coop.sahkar.worker.gguf.GgufFile;
 import coop.sahkar.worker.gguf.GgufTensor;
 import java.io.IOException;
 import java.io.RandomAccessFile;
-import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;
 import java.nio.ByteBuffer;
-import java.nio.ByteOrder;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.Arrays;
 import java.util.Map;
 import java.util.Random;
 import java.util.TreeMap;
@@ -21,6 +20,9 @@ import java.util.TreeMap;
 final class BadMemory {
     /** llama.cpp aligns tensors to multiples of this many bytes. */
     private static final int ALIGNMENT = 32;
+
+    /** A small Java heap lies below this. It may keep a downloaded matrix, and its objects move. */
+    private static final long JAVA_HEAP_END = 1L << 32;
 
     private static final int WINDOW_BYTES = 1 << 20;
 
@@ -35,71 +37,87 @@ final class BadMemory {
      * Corrupts one matrix in each layer that the worker holds.
      *
      * @param model the model that the worker serves, in Q8_0
-     * @return the number of matrices found
+     * @return the number of corrupted matrices
      */
     static int corrupt(long pid, Path model) throws IOException {
         Path process = Path.of("/proc", Long.toString(pid));
-        int found = 0;
-        try (GgufFile file = GgufFile.open(model);
-                RandomAccessFile memory =
-                        new RandomAccessFile(process.resolve("mem").toFile(), "rw")) {
-            Map<Long, GgufTensor> byFirstBytes = new TreeMap<>();
-            for (GgufTensor tensor : file.tensors()) {
-                if (tensor.name().endsWith("ffn_down.weight")) {
-                    byFirstBytes.put(firstBytes(file.data(tensor)), tensor);
-                }
-            }
+        Map<Long, byte[]> matrices = matricesByFirstBytes(model);
+        int corrupted = 0;
+        try (RandomAccessFile memory =
+                new RandomAccessFile(process.resolve("mem").toFile(), "rw")) {
             for (String line : Files.readAllLines(process.resolve("maps"))) {
                 if (line.contains(" rw-p ")) {
-                    String[] ends = line.substring(0, line.indexOf(' ')).split("-", 2);
-                    long end = Long.parseLong(ends[1], 16);
-                    for (long at = Long.parseLong(ends[0], 16); at < end; at += WINDOW_BYTES) {
-                        int bytes = (int) Math.min(WINDOW_BYTES, end - at);
-                        found += corrupt(memory, at, bytes, byFirstBytes);
+                    for (Map.Entry<Long, byte[]> matrix : find(memory, line, matrices).entrySet()) {
+                        memory.seek(matrix.getKey());
+                        memory.write(scramble(matrix.getValue()));
+                        corrupted++;
                     }
                 }
             }
         }
-        return found;
+        return corrupted;
     }
 
-    private static long firstBytes(MemorySegment data) {
-        return data.get(ValueLayout.JAVA_LONG_UNALIGNED.withOrder(ByteOrder.LITTLE_ENDIAN), 0);
-    }
-
-    private static int corrupt(
-            RandomAccessFile memory, long at, int bytes, Map<Long, GgufTensor> byFirstBytes)
-            throws IOException {
-        byte[] window = new byte[bytes];
-        try {
-            memory.seek(at);
-            memory.readFully(window);
-        } catch (IOException unreadable) {
-            return 0;
+    private static Map<Long, byte[]> matricesByFirstBytes(Path model) throws IOException {
+        Map<Long, byte[]> matrices = new TreeMap<>();
+        try (GgufFile file = GgufFile.open(model)) {
+            for (GgufTensor tensor : file.tensors()) {
+                if (tensor.name().endsWith("ffn_down.weight")) {
+                    byte[] weights = file.data(tensor).toArray(ValueLayout.JAVA_BYTE);
+                    matrices.put(ByteBuffer.wrap(weights).getLong(), weights);
+                }
+            }
         }
-        int found = 0;
-        ByteBuffer words = ByteBuffer.wrap(window).order(ByteOrder.LITTLE_ENDIAN);
-        for (int i = 0; i + Long.BYTES <= bytes; i += ALIGNMENT) {
-            GgufTensor tensor = byFirstBytes.get(words.getLong(i));
-            if (tensor != null) {
-                scramble(memory, at + i, tensor.bytes());
-                found++;
+        return matrices;
+    }
+
+    /**
+     * Returns the whole matrices in a mapping, by address. A network buffer often keeps the start
+     * of one, followed by other data.
+     *
+     * @param mapping a line of {@code /proc/PID/maps}
+     */
+    private static Map<Long, byte[]> find(
+            RandomAccessFile memory, String mapping, Map<Long, byte[]> byFirstBytes) {
+        Map<Long, byte[]> found = new TreeMap<>();
+        String[] ends = mapping.substring(0, mapping.indexOf(' ')).split("-", 2);
+        long start = Math.max(JAVA_HEAP_END, Long.parseLong(ends[0], 16));
+        long end = Long.parseLong(ends[1], 16);
+        for (long at = start; at < end; at += WINDOW_BYTES) {
+            ByteBuffer window =
+                    ByteBuffer.wrap(read(memory, at, (int) Math.min(WINDOW_BYTES, end - at)));
+            for (int i = 0; i + Long.BYTES <= window.limit(); i += ALIGNMENT) {
+                byte[] weights = byFirstBytes.get(window.getLong(i));
+                if (weights != null
+                        && Arrays.equals(weights, read(memory, at + i, weights.length))) {
+                    found.put(at + i, weights);
+                }
             }
         }
         return found;
     }
 
-    private static void scramble(RandomAccessFile memory, long at, long bytes) throws IOException {
-        byte[] weights = new byte[(int) bytes];
-        memory.seek(at);
-        memory.readFully(weights);
+    /** Returns no bytes if the range is not mapped. */
+    private static byte[] read(RandomAccessFile memory, long at, int length) {
+        byte[] bytes = new byte[length];
+        try {
+            memory.seek(at);
+            memory.readFully(bytes);
+            return bytes;
+        } catch (IOException unreadable) {
+            return new byte[0];
+        }
+    }
+
+    /** The noise depends only on the weights, so the worker's output is the same in every run. */
+    private static byte[] scramble(byte[] original) {
+        byte[] weights = original.clone();
         byte[] noise = new byte[BLOCK_BYTES - SCALE_BYTES];
-        Random random = new Random(at);
+        Random random = new Random(Arrays.hashCode(original));
         for (int block = 0; block + BLOCK_BYTES <= weights.length; block += BLOCK_BYTES) {
             random.nextBytes(noise);
             System.arraycopy(noise, 0, weights, block + SCALE_BYTES, noise.length);
         }
-        memory.seek(at);
-        memory.write(weights);
+        return weights;
     }
 }

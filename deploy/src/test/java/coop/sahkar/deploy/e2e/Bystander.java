@@ -3,7 +3,6 @@ package coop.sahkar.deploy.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.client.Completion;
-import coop.sahkar.client.InferenceException;
 import coop.sahkar.testing.TestDefaults;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
@@ -16,7 +15,7 @@ final class Bystander {
     private final Pool pool;
     private final String expected;
     private final List<Completion> completions = new CopyOnWriteArrayList<>();
-    private final List<InferenceException> failures = new CopyOnWriteArrayList<>();
+    private final List<RuntimeException> failures = new CopyOnWriteArrayList<>();
     private final Thread thread = new Thread(this::requestLoop, "bystander");
     private volatile boolean stopped;
 
@@ -40,7 +39,7 @@ final class Bystander {
         do { // at least once: a short test can end before this thread runs
             try {
                 completions.add(story(pool));
-            } catch (InferenceException e) {
+            } catch (RuntimeException e) {
                 failures.add(e);
             }
         } while (!stopped);
@@ -62,6 +61,12 @@ final class Bystander {
                                 .noneMatch(stage -> stage.workerId().equals(faulty)))
                 .extracting(Completion::text)
                 .allMatch(expected::equals);
+    }
+
+    @Override
+    public String toString() {
+        return "%s completions and %s failures, the first: %s"
+                .formatted(completions.size(), failures.size(), failures.stream().findFirst());
     }
 
     /** Stops the loop after the current request. */
