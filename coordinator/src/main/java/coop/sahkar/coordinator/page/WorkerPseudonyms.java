@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.page;
 import coop.sahkar.coordinator.common.HmacSecret;
 import coop.sahkar.proto.MarkedText;
 import coop.sahkar.proto.Wire;
+import coop.sahkar.proto.v1.Mention;
 import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.PoolStatus;
@@ -10,6 +11,7 @@ import coop.sahkar.proto.v1.RepairStatus;
 import coop.sahkar.proto.v1.WorkerStatus;
 import java.nio.charset.StandardCharsets;
 import java.util.HexFormat;
+import java.util.List;
 
 /**
  * Replaces worker names with opaque pseudonyms. A pseudonym is stable while this coordinator runs,
@@ -47,14 +49,14 @@ public final class WorkerPseudonyms {
         return text.anonymized(this::pseudonym);
     }
 
+    private String redact(String text, List<Mention> mentions) {
+        return redact(Wire.fromWire(text, mentions));
+    }
+
     /** Returns a model's status without worker names and sources. */
     public ModelStatus redact(ModelStatus model) {
         return model.toBuilder()
-                .setExplanation(
-                        redact(
-                                Wire.fromWire(
-                                        model.getExplanation(),
-                                        model.getExplanationMentionsList())))
+                .setExplanation(redact(model.getExplanation(), model.getExplanationMentionsList()))
                 .clearExplanationMentions()
                 .clearSources()
                 .build();
@@ -65,10 +67,7 @@ public final class WorkerPseudonyms {
         ModelCoverage.Builder redacted =
                 model.toBuilder()
                         .setExplanation(
-                                redact(
-                                        Wire.fromWire(
-                                                model.getExplanation(),
-                                                model.getExplanationMentionsList())))
+                                redact(model.getExplanation(), model.getExplanationMentionsList()))
                         .clearExplanationMentions()
                         .setFault(model.getFault().isEmpty() ? "" : FOR_MEMBERS);
         if (!model.getCopy().getProblem().isEmpty()) {
