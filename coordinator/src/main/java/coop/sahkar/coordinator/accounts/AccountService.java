@@ -187,7 +187,7 @@ public final class AccountService extends AdminServiceBase {
     private KeyListing listing(ApiKey key, Account account) {
         boolean unknown =
                 key.createdBy().equals(ApiKey.UNKNOWN_ISSUER)
-                        || (log.state().cluster().level() < FeatureLevel.MEMBER_RIGHTS
+                        || (!log.state().cluster().hasMemberRights()
                                 && key.isOwn()
                                 && !account.signedUp());
         return new KeyListing(key, account, unknown ? "" : nameOf(key.createdBy()));
@@ -195,7 +195,7 @@ public final class AccountService extends AdminServiceBase {
 
     /** Returns the value of {@link ApiKey#issuers} for a new key. */
     private List<String> issuers(Caller caller, Account account) {
-        if (log.state().cluster().level() < FeatureLevel.MEMBER_RIGHTS) {
+        if (!log.state().cluster().hasMemberRights()) {
             return List.of();
         }
         return Stream.concat(

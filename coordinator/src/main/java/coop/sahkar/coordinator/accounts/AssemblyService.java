@@ -131,7 +131,7 @@ public final class AssemblyService extends AdminServiceBase {
         RecordReader record = new RecordReader(state.governance().record(), log.segments());
         try {
             return RecordRules.overturnedEntry(motion)
-                    .filter(_ -> state.cluster().level() >= FeatureLevel.MEMBER_RIGHTS)
+                    .filter(_ -> state.cluster().hasMemberRights())
                     .filter(index -> index < record.size())
                     .map(record::prove);
         } catch (MissingSegmentException e) {

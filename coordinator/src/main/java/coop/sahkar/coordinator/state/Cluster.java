@@ -23,6 +23,11 @@ public record Cluster(
         coordinators = Collections.unmodifiableSortedMap(new TreeMap<>(coordinators));
     }
 
+    /** Whether the pool has reached {@link FeatureLevel#MEMBER_RIGHTS}. */
+    public boolean hasMemberRights() {
+        return level >= FeatureLevel.MEMBER_RIGHTS;
+    }
+
     /** Returns the announced gateway addresses, in order of coordinator id. */
     public List<String> gateways() {
         return coordinators.values().stream()

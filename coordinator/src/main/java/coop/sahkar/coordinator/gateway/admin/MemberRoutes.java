@@ -10,7 +10,6 @@ import coop.sahkar.coordinator.gateway.admin.AdminEndpoint.AdminRequest;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.coordinator.gateway.http.ApiPaths;
-import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.rules.ElectorateRules;
 import coop.sahkar.coordinator.state.rules.VoteRules;
@@ -75,7 +74,7 @@ public final class MemberRoutes {
         ObjectNode json = json(state, accountId, VoteRules.members(state));
         json.put("pool_id", state.governance().poolId()).put("sequence", member.sequence());
         json.put("max_devices", Member.MAX_DEVICES);
-        if (state.cluster().level() >= FeatureLevel.MEMBER_RIGHTS) {
+        if (state.cluster().hasMemberRights()) {
             DeviceLabels labels = member.labels();
             json.put("recovery_code", labels.recoveryCode().map(SigningKey::id).orElse(null));
             json.putNull("link");

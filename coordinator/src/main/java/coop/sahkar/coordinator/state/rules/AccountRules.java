@@ -72,7 +72,7 @@ final class AccountRules {
         }
         if (existing.isEmpty()
                 && change.name().equals(Actor.HOST)
-                && KeyApprovalRules.isEnabled(state)) {
+                && state.cluster().hasMemberRights()) {
             return RuleResult.refuse(
                     state,
                     Reason.INVALID,

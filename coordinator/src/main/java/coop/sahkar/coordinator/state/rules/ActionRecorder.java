@@ -1,7 +1,6 @@
 package coop.sahkar.coordinator.state.rules;
 
 import coop.sahkar.coordinator.state.Exclusion;
-import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.JoinTokenRecord;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.NodeRecord;
@@ -129,7 +128,7 @@ final class ActionRecorder {
 
     /** Older coordinators write fewer entries, and all coordinators must write the same. */
     private boolean recordsAll() {
-        return after.cluster().level() >= FeatureLevel.MEMBER_RIGHTS;
+        return after.cluster().hasMemberRights();
     }
 
     private PoolState withdrawal(ScheduleWithdrawal notice) {

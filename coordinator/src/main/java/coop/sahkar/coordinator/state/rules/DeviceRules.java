@@ -1,6 +1,5 @@
 package coop.sahkar.coordinator.state.rules;
 
-import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal.Reason;
 import coop.sahkar.coordinator.state.rules.RecordEntry.EntryType;
@@ -30,10 +29,6 @@ final class DeviceRules {
 
     private DeviceRules() {}
 
-    private static boolean isEnabled(PoolState state) {
-        return state.cluster().level() >= FeatureLevel.MEMBER_RIGHTS;
-    }
-
     /** Returns why a statement is not allowed for its signer, or for a new key of this kind. */
     static Optional<String> check(PoolState state, Signed signed, Kind kind) {
         Member member = state.governance().member(signed.account().id());
@@ -53,7 +48,7 @@ final class DeviceRules {
         if (kind == Kind.DEVICE) {
             return Optional.empty();
         }
-        return isEnabled(state) && content instanceof Statement.AddDevice add
+        return state.cluster().hasMemberRights() && content instanceof Statement.AddDevice add
                 ? checkLabel(state, member, add.key(), kind)
                 : Optional.of("only 'add-device' takes a kind, once every coordinator is upgraded");
     }
@@ -80,7 +75,7 @@ final class DeviceRules {
 
     /** Updates the labels and the order of a member's keys after an accepted statement. */
     static PoolState afterStatement(PoolState state, Signed signed, Kind kind) {
-        if (!isEnabled(state)) {
+        if (!state.cluster().hasMemberRights()) {
             return state;
         }
         Member member = state.governance().member(signed.account().id());
@@ -116,7 +111,7 @@ final class DeviceRules {
 
     /** Signing in keeps a role that the account still has, and never restores a revoked one. */
     private static boolean hasOwnKey(PoolState state, Account account, Role role) {
-        return isEnabled(state)
+        return state.cluster().hasMemberRights()
                 && state.accounts().keysOf(account.id()).stream()
                         .anyMatch(key ->
                                 key.isActive() && key.isOwn() && key.roleFor(account) == role);
@@ -146,7 +141,7 @@ final class DeviceRules {
             Optional<ApiKey> evicted = keyToEvict(state, active);
             if (evicted.isPresent()) {
                 next = AccountRules.revokeKey(state, evicted.get().id(), signed.atMillis()).state();
-            } else if (isEnabled(state)) {
+            } else if (state.cluster().hasMemberRights()) {
                 limit++; // so that no key in use by a program is revoked
             }
         }
@@ -168,7 +163,7 @@ final class DeviceRules {
 
     /**
      * Returns the accounts whose recall would end an operator's role. A new operator key inherits
-     * them, or whoever created the account could sign in and keep the role after a recall.
+     * them, or the account's creator could sign in and keep the role after a recall.
      */
     private static List<String> sponsors(PoolState state, Account account) {
         return state.accounts().keysOf(account.id()).stream()
@@ -188,7 +183,7 @@ final class DeviceRules {
      */
     private static Optional<ApiKey> keyToEvict(PoolState state, List<ApiKey> active) {
         Optional<ApiKey> issued = active.stream().filter(key -> !key.isOwn()).findFirst();
-        if (issued.isPresent() || !isEnabled(state)) {
+        if (issued.isPresent() || !state.cluster().hasMemberRights()) {
             return issued;
         }
         return active.stream()

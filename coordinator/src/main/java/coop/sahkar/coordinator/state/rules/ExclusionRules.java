@@ -1,7 +1,6 @@
 package coop.sahkar.coordinator.state.rules;
 
 import coop.sahkar.coordinator.state.Exclusion;
-import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.Membership;
 import coop.sahkar.coordinator.state.NodeRecord;
 import coop.sahkar.coordinator.state.PoolState;
@@ -40,8 +39,7 @@ public final class ExclusionRules {
         }
         SortedMap<String, Exclusion> excluded = new TreeMap<>(state.members().excluded());
         excluded.put(id, exclusion);
-        if (excluded.size() > MAX_EXCLUDED
-                && state.cluster().level() >= FeatureLevel.MEMBER_RIGHTS) {
+        if (excluded.size() > MAX_EXCLUDED && state.cluster().hasMemberRights()) {
             excluded.values().stream()
                     .filter(old -> !isKnown(state, old.workerId()))
                     .min(Comparator.comparingLong(Exclusion::atMillis))

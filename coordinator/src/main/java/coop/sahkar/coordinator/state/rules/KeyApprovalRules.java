@@ -35,10 +35,6 @@ final class KeyApprovalRules {
     /** The account ids that vote on an approval, and the rules of that vote. */
     record Electorate(SortedSet<String> voters, VotingRules rules) {}
 
-    static boolean isEnabled(PoolState state) {
-        return state.cluster().level() >= FeatureLevel.MEMBER_RIGHTS;
-    }
-
     /**
      * Whether an API key may displace a pending request. The member's own key always may, and an
      * account's first key outranks one that was issued later.
@@ -180,7 +176,7 @@ final class KeyApprovalRules {
      * first key, and holds the pending replacements that need approval.
      */
     static PoolState upgrade(PoolState before, PoolState after, long atMillis) {
-        if (isEnabled(before) || !isEnabled(after)) {
+        if (before.cluster().hasMemberRights() || !after.cluster().hasMemberRights()) {
             return after;
         }
         Map<String, String> creators = new TreeMap<>();

@@ -1,6 +1,5 @@
 package coop.sahkar.coordinator.state.rules;
 
-import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.JoinTokenRecord;
 import coop.sahkar.coordinator.state.Membership;
 import coop.sahkar.coordinator.state.NodeRecord;
@@ -77,7 +76,7 @@ public final class MembershipRules {
         Membership members = state.members();
         NodeRecord node = enrol.node();
         // Revocations are never refused, so enrolment keeps their number bounded.
-        if (state.cluster().level() >= FeatureLevel.MEMBER_RIGHTS
+        if (state.cluster().hasMemberRights()
                 && !members.nodes().containsKey(node.key())
                 && members.revoked().values().stream()
                                 .filter(until -> until > node.joinedAtMillis())
@@ -175,7 +174,7 @@ public final class MembershipRules {
         SortedMap<Long, Long> revoked = new TreeMap<>(members.revoked());
         revoked.values().removeIf(until -> until <= revoke.nowMillis());
         revoked.put(node.number(), revoke.untilMillis());
-        if (revoked.size() > MAX_REVOKED && state.cluster().level() < FeatureLevel.MEMBER_RIGHTS) {
+        if (revoked.size() > MAX_REVOKED && !state.cluster().hasMemberRights()) {
             return tooManyRevoked(state);
         }
         return RuleResult.accept(

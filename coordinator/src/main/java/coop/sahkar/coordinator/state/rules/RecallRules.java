@@ -37,7 +37,7 @@ final class RecallRules {
      */
     static PoolState afterVote(
             PoolState before, PoolState after, Proposal proposal, long atMillis) {
-        if (!KeyApprovalRules.isEnabled(before)) {
+        if (!before.cluster().hasMemberRights()) {
             return after;
         }
         Actor vote = Actor.proposal(proposal.id(), atMillis);
@@ -96,7 +96,7 @@ final class RecallRules {
      * first keys stay valid, so that an operator can hand over to a successor.
      */
     static PoolState afterCommand(PoolState before, PoolState after, long atMillis) {
-        if (!KeyApprovalRules.isEnabled(before)) {
+        if (!before.cluster().hasMemberRights()) {
             return after;
         }
         PoolState state = after;
@@ -113,7 +113,7 @@ final class RecallRules {
 
     /** Whether an account issued a key that a recall would revoke. */
     static boolean hasIssuedKeys(PoolState state, String accountId) {
-        return KeyApprovalRules.isEnabled(state)
+        return state.cluster().hasMemberRights()
                 && state.accounts().keys().values().stream()
                         .anyMatch(key -> key.isActive() && key.issuedBy().equals(accountId));
     }

@@ -133,29 +133,29 @@ public final class RecordRules {
 
     /** Whether the record exceeds its limit; from feature level 18 it has none. */
     static boolean isOverfull(PoolState state) {
-        return !canSeal(state) && state.governance().record().bytes() > MAX_BYTES;
+        return !state.cluster().hasMemberRights()
+                && state.governance().record().bytes() > MAX_BYTES;
     }
 
     /** Whether postings have stopped, so that the members can still vote in a limited record. */
     public static boolean isNearlyFull(PoolState state) {
-        return !canSeal(state) && state.governance().record().bytes() >= MAX_BYTES / 4 * 3;
-    }
-
-    private static boolean canSeal(PoolState state) {
-        return state.cluster().level() >= FeatureLevel.MEMBER_RIGHTS;
+        return !state.cluster().hasMemberRights()
+                && state.governance().record().bytes() >= MAX_BYTES / 4 * 3;
     }
 
     /** Returns the command that seals the next segment; empty until that is full. */
     public static Optional<SealRecord> dueSeal(PoolState state) {
         MerkleLog record = state.governance().record();
         OptionalInt end =
-                canSeal(state) ? record.nextSegmentEnd(SEGMENT_BYTES) : OptionalInt.empty();
+                state.cluster().hasMemberRights()
+                        ? record.nextSegmentEnd(SEGMENT_BYTES)
+                        : OptionalInt.empty();
         return end.stream().mapToObj(at -> new SealRecord(record.sealedSize(), at)).findFirst();
     }
 
     static RuleResult seal(PoolState state, SealRecord seal) {
         MerkleLog record = state.governance().record();
-        if (!canSeal(state)
+        if (!state.cluster().hasMemberRights()
                 || seal.start() != record.sealedSize()
                 || seal.end() <= seal.start()
                 || seal.end() > record.size()) {

@@ -198,7 +198,7 @@ public final class SigningKeyRules {
             PoolState state, ApiKey apiKey, RegisterSigningKey register) {
         String accountId = apiKey.accountId();
         Member member = state.governance().member(accountId);
-        boolean approvals = KeyApprovalRules.isEnabled(state);
+        boolean approvals = state.cluster().hasMemberRights();
         Replacement pending = member.replacement().orElse(null);
         if (approvals && pending != null && !KeyApprovalRules.mayDisplace(state, apiKey, pending)) {
             return RuleResult.refuse(

@@ -350,8 +350,7 @@ public final class Transition {
             return RuleResult.refuse(
                     state, Reason.INVALID, "another key is called %s".formatted(key.keyId()));
         }
-        if (keys.size() > MAX_TICKET_KEYS
-                && state.cluster().level() >= FeatureLevel.MEMBER_RIGHTS) {
+        if (keys.size() > MAX_TICKET_KEYS && state.cluster().hasMemberRights()) {
             // Every former coordinator and every restore has left a key behind.
             SortedSet<String> unused = new TreeSet<>(state.ticketKeys().keySet());
             state.cluster().coordinators().values().forEach(c -> unused.remove(c.ticketKeyId()));
