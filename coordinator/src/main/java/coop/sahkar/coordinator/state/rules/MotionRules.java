@@ -116,19 +116,24 @@ final class MotionRules {
                                 state, state.governance().withApprovedModels(approved)));
     }
 
-    /**
-     * Withdraws a model with the policy's notice, or the approval of one that was never published.
-     */
+    /** Drops a model's approval, and withdraws it with the policy's notice if it is published. */
     static RuleResult withdraw(PoolState state, String subject, Actor actor) {
         SortedMap<String, String> approved = new TreeMap<>(state.governance().approvedModels());
-        if (approved.remove(subject) != null) {
-            return RuleResult.accept(
-                    StateChange.withGovernance(
-                            state, state.governance().withApprovedModels(approved)));
+        boolean wasApproved = approved.remove(subject) != null;
+        PoolState next =
+                StateChange.withGovernance(state, state.governance().withApprovedModels(approved));
+        // Older coordinators drop only the approval, even of a published model.
+        ModelRecord model = state.models().get(subject);
+        boolean withdraws =
+                state.cluster().hasMemberRights()
+                        && model != null
+                        && model.withdrawnAtMillis() == 0;
+        if (wasApproved && !withdraws) {
+            return RuleResult.accept(next);
         }
         long noticeMillis = Duration.ofSeconds(state.policy().withdrawalNoticeSeconds()).toMillis();
         return run(
-                state,
+                next,
                 new ScheduleWithdrawal(subject, actor.atMillis(), actor.atMillis() + noticeMillis),
                 actor);
     }

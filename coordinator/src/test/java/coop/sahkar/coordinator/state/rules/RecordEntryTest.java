@@ -51,6 +51,8 @@ import java.util.regex.Pattern;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /**
  * Pins the bytes of the record's entries, since every release must compute the same hashes. One
@@ -148,6 +150,23 @@ class RecordEntryTest {
         assertThat(refusalToOverturn("republish")).contains("publish it again");
         assertThat(refusalToOverturn("issue_token")).contains("revoke the machine's certificate");
         assertThat(refusalToOverturn("sign_up")).contains("expel");
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {FeatureLevel.SPLIT_POINTS, FeatureLevel.MEMBER_RIGHTS})
+    void aVoteWithdrawsAPublishedModelThatAlsoHasAnApproval(int level) {
+        writeHistory(level);
+        ModelManifest model = model("tiny", 1);
+        publish(model, "sahkar://home.test:1", 0, Naming.SHARED);
+        adopt("p8", new Motion(Motion.Kind.REPLACE, model.id()));
+        assertThat(state.governance().approvedModels()).containsKey(model.id());
+
+        adopt("p9", new Motion(Motion.Kind.WITHDRAW, model.id()));
+
+        assertThat(state.governance().approvedModels()).isEmpty();
+        assertThat(state.modelsNamed(model.id()).getFirst().isWithdrawn(Long.MAX_VALUE))
+                .as("an older log replays unchanged")
+                .isEqualTo(level == FeatureLevel.MEMBER_RIGHTS);
     }
 
     private String refusalToOverturn(String action) {
