@@ -252,7 +252,10 @@ class LeaveIT {
         for (int i = 0; i < CLIENTS; i++) {
             var _ = Thread.ofVirtual().start(() -> requestUntilFailure(two));
         }
-        await().until(() -> two.shards().stream().anyMatch(shard -> shard.getSessions() > 0));
+        // The other worker may still report the sessions of an earlier drain.
+        await().until(() ->
+                two.statusOf("worker-1").getShardsList().stream()
+                        .anyMatch(shard -> shard.getSessions() > 0));
         two.node("worker-2").signal("STOP");
         worker.signal("TERM");
         await().until(() -> worker.output().substring(outputLength).contains(WAITING));
