@@ -19,6 +19,14 @@ public interface GenerationSink {
     void onPrefill(int positions);
 
     /**
+     * A heartbeat: the generation is alive, but there was nothing else to report for a second.
+     *
+     * @param position the positions that the stage furthest behind holds; 0 if unknown
+     * @param target the positions that it must reach; 0 if unknown
+     */
+    default void onAlive(int position, int target) {}
+
+    /**
      * Tokens were committed.
      *
      * @param position position of the first token

@@ -24,6 +24,8 @@ import java.util.Arrays;
  * @param cacheTtlMillis how long stages may cache the session after it ends; 0 disables caching
  * @param drafter proposes draft tokens; ownership passes to the engine thread
  * @param images the prompt's images; ownership passes to the engine thread
+ * @param standby whether to compute only this head's layers for the tokens and cache them, so that
+ *     this head can take the session over; nothing is sampled or sent to other stages
  */
 @SuppressWarnings("ArrayRecordComponent")
 public record GenerationStart(
@@ -38,7 +40,38 @@ public record GenerationStart(
         int turn,
         int cacheTtlMillis,
         Drafter drafter,
-        PromptImages images) {
+        PromptImages images,
+        boolean standby) {
+
+    /** Creates a start that is not a standby. */
+    public GenerationStart(
+            SealedTicket ticket,
+            Sampling sampling,
+            int[] prompt,
+            int[] committed,
+            int deliveredTokens,
+            int maxTokens,
+            TextAssembler assembler,
+            GenerationSink sink,
+            int turn,
+            int cacheTtlMillis,
+            Drafter drafter,
+            PromptImages images) {
+        this(
+                ticket,
+                sampling,
+                prompt,
+                committed,
+                deliveredTokens,
+                maxTokens,
+                assembler,
+                sink,
+                turn,
+                cacheTtlMillis,
+                drafter,
+                images,
+                false);
+    }
 
     /** Creates a start whose prompt has no images. */
     public GenerationStart(
@@ -128,7 +161,8 @@ public record GenerationStart(
                 turn,
                 cacheTtlMillis,
                 drafter,
-                images);
+                images,
+                standby);
     }
 
     /** Frees what the start owns, if the generation will not run. */
