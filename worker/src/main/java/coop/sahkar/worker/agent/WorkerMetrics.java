@@ -203,16 +203,16 @@ final class WorkerMetrics {
                 StageStats::rowsReused);
         stageCounter(
                 "sahkar_stage_moved",
-                "Sessions whose KV cache was migrated from a draining worker",
-                StageStats::kvTransfers);
+                "Sessions taken over from a draining worker after a replay in advance",
+                StageStats::handovers);
         stageCounter(
                 "sahkar_stage_rows_moved",
-                "Positions received by KV cache migration",
-                StageStats::rowsTransferred);
+                "Positions that those sessions held when they were taken over",
+                StageStats::rowsHandedOver);
         stageCounter(
                 "sahkar_stage_not_moved",
-                "Sessions from a draining worker that were recomputed instead of migrated",
-                StageStats::kvTransferFailures);
+                "Sessions that this head moved off a draining worker without a replay in advance",
+                StageStats::handoverFailures);
         stageCounter(
                 "sahkar_stage_drafts", "Draft tokens proposed by this head", StageStats::drafts);
         stageCounter(

@@ -177,7 +177,7 @@ final class GenerationManager {
                                 : List.of(),
                         start.images().spans(),
                         start.drafter().wantsMtp() && !start.sampling().embedding());
-        return Open.atHead(start.ticket(), start.sampling(), retention, null, profile, tokens);
+        return Open.atHead(start.ticket(), start.sampling(), retention, profile, tokens);
     }
 
     /**

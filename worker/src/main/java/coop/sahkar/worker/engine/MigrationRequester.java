@@ -45,7 +45,7 @@ final class MigrationRequester {
         for (StageSession session : table.all()) {
             if (session.generation() != null) {
                 generations.withGeneration(session, HeadGeneration::onHeadLeaving);
-            } else if (!session.isMigrating()) {
+            } else {
                 String self = session.self().workerId();
                 Leaving message = new Leaving(session.id(), session.epoch(), self);
                 outbox.send(session.ticket().head(), message);

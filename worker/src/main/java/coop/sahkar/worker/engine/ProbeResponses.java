@@ -1,7 +1,6 @@
 package coop.sahkar.worker.engine;
 
 import coop.sahkar.proto.Ticket;
-import coop.sahkar.worker.engine.session.IncomingKvTransfer;
 import coop.sahkar.worker.engine.session.StageMetrics;
 import coop.sahkar.worker.engine.session.StageSession;
 import coop.sahkar.worker.stage.StageMessage.Probe;
@@ -26,7 +25,6 @@ final class ProbeResponses {
      */
     static ProbeResponse of(
             StageSession session, int epoch, int stage, int round, StageMetrics meter) {
-        IncomingKvTransfer transfer = session.incomingTransfer();
         int firstDraft = session.drafts().first();
         return new ProbeResponse(
                 session.id(),
@@ -34,9 +32,7 @@ final class ProbeResponses {
                 stage,
                 round,
                 session.epoch() == epoch,
-                transfer == null
-                        ? Math.min(session.held(), firstDraft)
-                        : transfer.positionsReceived(),
+                Math.min(session.held(), firstDraft),
                 Math.min(session.end(), firstDraft),
                 session.isFlowing(),
                 Math.min(session.sentEnd(), firstDraft),

@@ -1,7 +1,6 @@
 package coop.sahkar.worker.engine;
 
 import coop.sahkar.proto.Problem;
-import coop.sahkar.proto.RelayEndpoint;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
@@ -22,7 +21,6 @@ import coop.sahkar.worker.engine.session.FrameRules;
 import coop.sahkar.worker.engine.session.FrameTensors;
 import coop.sahkar.worker.engine.session.Outbox;
 import coop.sahkar.worker.engine.session.PrefixCache;
-import coop.sahkar.worker.engine.session.SessionState;
 import coop.sahkar.worker.engine.session.SessionTable;
 import coop.sahkar.worker.engine.session.StageMetrics;
 import coop.sahkar.worker.engine.session.StageSession;
@@ -48,8 +46,6 @@ import coop.sahkar.worker.stage.StageMessage.DraftsLost;
 import coop.sahkar.worker.stage.StageMessage.Failed;
 import coop.sahkar.worker.stage.StageMessage.Frame;
 import coop.sahkar.worker.stage.StageMessage.Frames;
-import coop.sahkar.worker.stage.StageMessage.KvChunk;
-import coop.sahkar.worker.stage.StageMessage.KvRequest;
 import coop.sahkar.worker.stage.StageMessage.Leaving;
 import coop.sahkar.worker.stage.StageMessage.Open;
 import coop.sahkar.worker.stage.StageMessage.Probe;
@@ -109,8 +105,6 @@ public final class StageCore {
     private final BatchOutputReader outputs;
     private final ReplayHandler replay;
     private final RouteRequester routes;
-    private final KvTransferSender kvSender;
-    private final KvTransferReceiver kvReceiver;
     private final MigrationRequester migration;
     private final Speculator speculator;
 
@@ -146,8 +140,6 @@ public final class StageCore {
         this.replay = new ReplayHandler(outbox, meter, limits, policy);
         this.generations = new GenerationManager(loaded, policy, limits);
         this.outputs = new BatchOutputReader(stage, nanoClock, table::size);
-        this.kvSender = new KvTransferSender(table, scheduler, outbox, stage, limits);
-        this.kvReceiver = new KvTransferReceiver(table, stage, outbox, replay, meter, limits);
         this.migration = new MigrationRequester(table, outbox, generations);
         this.speculator =
                 new Speculator(stage, links, outbox, table, scheduler, requested.maxDrafts());
@@ -344,9 +336,6 @@ public final class StageCore {
                             s -> onWorkerLeaving(s, leaving.workerId(), nanoClock.getAsLong()));
             case Probe probe -> onProbe(probe);
             case ProbeResponse response -> ifCurrent(response, s -> onProbeResponse(s, response));
-            case KvRequest requested -> kvSender.onRequest(requested, nanoClock.getAsLong());
-            case KvChunk part ->
-                    ifCurrent(part, s -> kvReceiver.onPart(s, part, nanoClock.getAsLong()));
         }
     }
 
@@ -408,12 +397,9 @@ public final class StageCore {
         Problem problem = lostProblem(workerId, reason);
         long now = nanoClock.getAsLong();
         for (StageSession session : table.all()) {
-            kvReceiver.onPeerLost(session, workerId, now);
             if (session.generation() != null) {
                 onWorkerLost(session, workerId, problem, now);
-            } else if (!session.isMigrating()
-                    && session.dependsOn(workerId)
-                    && session.markPeerLost(workerId, now)) {
+            } else if (session.dependsOn(workerId) && session.markPeerLost(workerId, now)) {
                 RouteStage head = session.ticket().head();
                 if (!head.workerId().equals(workerId)) {
                     Failed failed = new Failed(session.id(), session.epoch(), problem, workerId);
@@ -439,10 +425,9 @@ public final class StageCore {
         }
     }
 
-    /** Stops accepting new sessions and clears the prefix cache. */
+    /** Stops accepting new sessions; cached ones may continue. */
     public void drain() {
         admission.drain();
-        table.clearCache();
     }
 
     /** Sets the lent memory that cached sessions may use. */
@@ -462,14 +447,9 @@ public final class StageCore {
         table.expire(now);
         migration.tick(now);
         for (StageSession session : table.all()) {
-            if (session.state() instanceof SessionState.Migrating(var transfer)) {
-                kvSender.tick(session, transfer, now);
-                continue;
-            }
             if (!session.state().isActive()) {
                 continue; // an earlier session has preempted it
             }
-            kvReceiver.tick(session, now);
             speculator.reportLoss(session);
             if (replay.canContinue(session)) {
                 resend(session, session.downstreamState().resendFrom(), now);
@@ -485,6 +465,10 @@ public final class StageCore {
                 replay.requestFrom(session, session.requestedFrom(), now);
             }
         }
+    }
+
+    SessionTable table() {
+        return table;
     }
 
     public List<StageSession> sessions() {
@@ -521,10 +505,8 @@ public final class StageCore {
                 && ticket.epoch() == existing.epoch()
                 && existing.upstream() != null
                 && !existing.isCached()) {
-            if (existing.incomingTransfer() == null) {
-                // A duplicate Open: repeat the reply.
-                replay.reportHeld(existing, nanoClock.getAsLong());
-            }
+            // A duplicate Open: repeat the reply.
+            replay.reportHeld(existing, nanoClock.getAsLong());
             return;
         }
         boolean stale = existing != null && existing.isStaleEpoch(ticket.epoch());
@@ -532,11 +514,6 @@ public final class StageCore {
             // Only the head itself opens a head's sessions.
             meter.droppedMessages.incrementAndGet();
             return;
-        }
-        if (existing != null && existing.isMigrating() && existing.kv().isOffloaded()) {
-            // The session returned, but its KV cache is being transferred away.
-            free(existing);
-            existing = null;
         }
         long now = nanoClock.getAsLong();
         Problem problem =
@@ -555,7 +532,7 @@ public final class StageCore {
         if (session.isRenewedRoute()) {
             session.restoreKv();
             scheduler.remove(session);
-            kvReceiver.onReopened(session, open, now);
+            replay.reportHeld(session, now);
         }
     }
 
@@ -682,7 +659,7 @@ public final class StageCore {
      */
     private @Nullable StageSession findCurrent(SessionId id, int epoch) {
         StageSession session = table.find(id);
-        if (session == null || session.epoch() != epoch || session.isMigrating()) {
+        if (session == null || session.epoch() != epoch) {
             meter.droppedMessages.incrementAndGet();
             return null;
         }
@@ -774,9 +751,7 @@ public final class StageCore {
         if (session == null || close.epoch() < session.epoch()) {
             return;
         }
-        if (close.thisStageOnly() && close.cacheMillis() > 0 && session.generation() == null) {
-            kvSender.retain(session, close.cacheMillis(), nanoClock.getAsLong());
-        } else if (close.thisStageOnly()) {
+        if (close.thisStageOnly()) {
             free(session);
         } else if (!session.isCached()) {
             end(session, close.cacheMillis());
@@ -812,7 +787,7 @@ public final class StageCore {
         if (next != null) {
             outbox.send(next, new Close(session.id(), session.epoch(), cacheMillis));
         }
-        if (cacheMillis > 0 && session.state().isActive() && !admission.isDraining()) {
+        if (cacheMillis > 0 && session.state().isActive()) {
             int cappedMillis = Math.min(cacheMillis, PrefixCache.MAX_TTL_MILLIS);
             scheduler.remove(session);
             long now = nanoClock.getAsLong();
@@ -965,24 +940,18 @@ public final class StageCore {
 
     private void switchRoute(StageSession session, RouteRepair.Reopen step, long nowNanos) {
         SealedTicket next = step.next();
-        SealedTicket previous = session.sealed();
-        Ticket old = previous.ticket();
+        Ticket old = session.ticket();
         HeadGeneration generation = session.generation();
         if (generation == null) {
             throw new IllegalStateException(
                     "cannot repair the route of a session without a generation");
         }
         CachedPrefix retention = session.retention().withPositions(generation.fixedPositions());
-        boolean hasLeavingWorker =
-                old.stages().stream()
-                        .map(RouteStage::workerId)
-                        .anyMatch(step.leavingWorkers()::contains);
         Open open =
                 Open.atHead(
                         next,
                         session.sampling(),
                         retention,
-                        hasLeavingWorker ? previous : null,
                         session.profile().withTokens(generation.fixedPositions() + 1),
                         generation.snapshotTokens().tokens());
         scheduler.remove(session);
@@ -996,40 +965,20 @@ public final class StageCore {
                 session,
                 running -> running.onRerouted(next, session.held(), step.repairNanos(), nowNanos));
         forwardOpen(open);
-        closeDropped(old, next.ticket(), step.leavingWorkers(), retention.positions());
+        closeDropped(old, next.ticket());
         feed(session, nanoClock.getAsLong());
     }
 
     /** Closes the session on the stages that the new route no longer uses. */
-    private void closeDropped(Ticket old, Ticket next, Set<String> leavingWorkers, int positions) {
+    private void closeDropped(Ticket old, Ticket next) {
         for (RouteStage stage : old.stages()) {
             boolean kept =
                     next.stages().stream()
                             .filter(other -> other.workerId().equals(stage.workerId()))
                             .anyMatch(other -> other.span().equals(stage.span()));
             if (!kept) {
-                int millis =
-                        leavingWorkers.contains(stage.workerId())
-                                ? kvRetentionMillis(stage, next, positions)
-                                : 0;
-                outbox.send(stage, new Close(old.session(), old.epoch(), millis, true));
+                outbox.send(stage, new Close(old.session(), old.epoch(), 0, true));
             }
         }
-    }
-
-    /**
-     * How long a leaving stage keeps its KV cache. The timeout is stretched only if a successor
-     * will request the cache; otherwise it always runs out, and would only delay the leave.
-     */
-    private int kvRetentionMillis(RouteStage leavingStage, Ticket next, int positions) {
-        boolean requested =
-                positions >= KvTransferReceiver.MIN_POSITIONS
-                        && !RelayEndpoint.relayed(leavingStage.endpoint())
-                        && next.stages().stream()
-                                .filter(stage -> stage.span().equals(leavingStage.span()))
-                                .anyMatch(stage -> !RelayEndpoint.relayed(stage.endpoint()));
-        return requested
-                ? Math.toIntExact(limits.scaleTimeout(KvTransferSender.RETENTION_MILLIS))
-                : KvTransferSender.RETENTION_MILLIS;
     }
 }

@@ -12,7 +12,6 @@ import coop.sahkar.proto.v1.LinkReply;
 import coop.sahkar.proto.v1.LinkSignal;
 import coop.sahkar.proto.v1.LinkWelcome;
 import coop.sahkar.proto.v1.RingMessage;
-import coop.sahkar.worker.stage.StageMessage;
 import io.grpc.netty.shaded.io.netty.channel.ChannelFuture;
 import io.grpc.netty.shaded.io.netty.handler.ssl.SslContext;
 import java.net.InetSocketAddress;
@@ -20,11 +19,6 @@ import java.util.ArrayDeque;
 import java.util.List;
 import java.util.Optional;
 import java.util.Queue;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.Future;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import java.util.function.BiConsumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -57,7 +51,6 @@ final class OutboundLink {
     // All fields below are guarded by this.
     private final Queue<AddressedMessage> queue = new ArrayDeque<>();
     private long queuedBytes;
-    private CompletableFuture<@Nullable Void> flushed = CompletableFuture.completedFuture(null);
     private State state = State.CONNECTING;
     private HiddenCodec codec = HiddenCodec.F32;
     private List<HiddenCodec> codecs = List.of(HiddenCodec.F32);
@@ -69,7 +62,6 @@ final class OutboundLink {
     private @Nullable Standby standby;
 
     private boolean welcomed;
-    private boolean carriesKv;
     private @Nullable SocketLink socket;
 
     /**
@@ -255,7 +247,6 @@ final class OutboundLink {
     void send(AddressedMessage message) {
         String overflow;
         synchronized (this) {
-            carriesKv |= message.message() instanceof StageMessage.KvChunk;
             switch (state) {
                 case BROKEN -> {
                     return;
@@ -281,9 +272,6 @@ final class OutboundLink {
                 || queuedBytes + bytes > options.maxQueuedBytes()) {
             return "its send queue is full: %d messages (%d bytes)"
                     .formatted(queue.size(), queuedBytes);
-        }
-        if (queue.isEmpty()) {
-            flushed = new CompletableFuture<>();
         }
         queue.add(message);
         queuedBytes += bytes;
@@ -312,9 +300,6 @@ final class OutboundLink {
             AddressedMessage message = queue.remove();
             queuedBytes -= RingMessageEncoder.queuedBytes(message.message());
             write(message);
-        }
-        if (queue.isEmpty()) {
-            flushed.complete(null);
         }
     }
 
@@ -348,34 +333,6 @@ final class OutboundLink {
         }
     }
 
-    /** How long closing waits for the peer; stretched where it could lose a KV cache. */
-    synchronized long closeTimeoutMillis() {
-        return carriesKv
-                ? time.stretch(RingOptions.CLOSE_TIMEOUT_MILLIS)
-                : RingOptions.CLOSE_TIMEOUT_MILLIS;
-    }
-
-    /**
-     * Waits for the queue to empty if the link has carried a KV cache. A leaving worker closes
-     * right after its last transfer, possibly while the link is still connecting.
-     */
-    void flushKv() {
-        Future<?> pending;
-        synchronized (this) {
-            if (!carriesKv) {
-                return;
-            }
-            pending = flushed;
-        }
-        try {
-            pending.get(closeTimeoutMillis(), TimeUnit.MILLISECONDS);
-        } catch (ExecutionException | TimeoutException e) {
-            log.info("The KV cache for {} was not sent in time and will be recomputed", peer);
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-        }
-    }
-
     /**
      * Closes the link gracefully, so that data in flight still arrives. Does not notify the
      * listener.
@@ -398,7 +355,6 @@ final class OutboundLink {
         }
         queue.clear();
         queuedBytes = 0;
-        flushed.complete(null);
         return true;
     }
 

@@ -18,7 +18,6 @@ import java.net.InetSocketAddress;
 import java.net.UnknownHostException;
 import java.util.ArrayList;
 import java.util.HashMap;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.RejectedExecutionException;
@@ -405,12 +404,11 @@ final class OutboundLinks implements Links {
                     .forEach(link -> addIfNotNull(open, link));
             peers.clear();
         }
-        open.forEach(OutboundLink::flushKv);
-        Map<ChannelFuture, Long> closing = new LinkedHashMap<>();
+        List<ChannelFuture> closing = new ArrayList<>();
         for (OutboundLink link : open) {
             ChannelFuture channel = link.close();
             if (channel != null) {
-                closing.put(channel, link.closeTimeoutMillis());
+                closing.add(channel);
             }
         }
         closing.forEach(OutboundLinks::awaitClosed);
@@ -422,9 +420,9 @@ final class OutboundLinks implements Links {
         }
     }
 
-    private static void awaitClosed(ChannelFuture closed, long millis) {
+    private static void awaitClosed(ChannelFuture closed) {
         try {
-            if (!closed.await(millis, TimeUnit.MILLISECONDS)) {
+            if (!closed.await(RingOptions.CLOSE_TIMEOUT_MILLIS, TimeUnit.MILLISECONDS)) {
                 var _ = closed.channel().close();
             }
         } catch (InterruptedException e) {

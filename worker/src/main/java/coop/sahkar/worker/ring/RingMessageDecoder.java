@@ -16,8 +16,6 @@ import coop.sahkar.proto.v1.DraftFrames;
 import coop.sahkar.proto.v1.DraftsLost;
 import coop.sahkar.proto.v1.Frame;
 import coop.sahkar.proto.v1.Frames;
-import coop.sahkar.proto.v1.KvPart;
-import coop.sahkar.proto.v1.KvWanted;
 import coop.sahkar.proto.v1.NeedFrom;
 import coop.sahkar.proto.v1.OpenSession;
 import coop.sahkar.proto.v1.Probe;
@@ -81,8 +79,6 @@ public final class RingMessageDecoder {
             case FAILED -> route(failed(wire.getFailed(), block, sender), block, sender);
             case LEAVING -> route(leaving(wire.getLeaving(), block, sender), block, sender);
             case PROBE -> route(probe(wire.getProbe()), block, sender);
-            case KV_WANTED -> route(kvWanted(wire.getKvWanted(), sender), block, sender);
-            case KV_PART -> route(kvPart(wire.getKvPart(), block, sender), block, sender);
             case PROBE_ANSWER ->
                     route(probeAnswer(wire.getProbeAnswer(), block, sender), block, sender);
             case DRAFT_FRAMES ->
@@ -90,7 +86,8 @@ public final class RingMessageDecoder {
             case COST_SURVEY -> route(survey(wire.getCostSurvey(), block, sender), block, sender);
             case DRAFTS_LOST ->
                     route(draftsLost(wire.getDraftsLost(), block, sender), block, sender);
-            case SIGNAL -> List.of();
+            // An older worker that asks in vain for a KV cache recomputes it.
+            case SIGNAL, KV_WANTED, KV_PART -> List.of();
             case HELLO -> throw new LinkViolation("Worker " + sender + " sent a second hello.");
             case MESSAGE_NOT_SET ->
                     throw new LinkViolation("Worker " + sender + " sent an unrecognized message.");
@@ -114,8 +111,6 @@ public final class RingMessageDecoder {
                         inbox.offer(close);
                 case SessionRouter.Refuse(RouteStage head, StageMessage.Failed failure) ->
                         links.send(head, failure);
-                case SessionRouter.Reply(RouteStage to, StageMessage message) ->
-                        links.send(to, message);
                 case SessionRouter.Reject(Problem problem) -> throw new LinkViolation(problem);
             }
         }
@@ -171,7 +166,6 @@ public final class RingMessageDecoder {
                         wire.getStage(),
                         SamplingAdapter.fromWire(sampling),
                         CachedPrefixAdapter.read(wire, sealed.ticket()),
-                        wire.hasBefore() ? directory.verifyIgnoringExpiry(wire.getBefore()) : null,
                         encrypted && key == null ? new Encrypted(wire.getTailSecrets()) : key,
                         CachedPrefixAdapter.readProfile(wire, sealed.ticket()));
         return directory.onMessage(open, SessionStages.ANY, sender);
@@ -185,56 +179,6 @@ public final class RingMessageDecoder {
                     case Tickets.Valid(SealedTicket sealed) -> sealed;
                 };
         return new StageMessage.Probe(ticket, wire.getStage(), wire.getRound());
-    }
-
-    private StageMessage kvWanted(KvWanted wire, String sender) throws LinkViolation {
-        if (wire.getFormat().length() > Limits.MAX_KV_FORMAT || wire.getPositions() < 0) {
-            throw new LinkViolation("Worker %s sent an invalid KV request.".formatted(sender));
-        }
-        SealedTicket sealed = directory.verifyIgnoringExpiry(wire.getTicket());
-        if (sealed == null) {
-            throw new LinkViolation(SessionRouter.unauthorizedKvRequest(sender));
-        }
-        return new StageMessage.KvRequest(
-                workerId,
-                sealed,
-                wire.getStage(),
-                wire.getTurn(),
-                wire.getPositions(),
-                wire.getFormat(),
-                wire.getOffset());
-    }
-
-    private @Nullable StageMessage kvPart(KvPart wire, int block, String sender)
-            throws LinkViolation {
-        RingSession session =
-                find(wire.getSessionHigh(), wire.getSessionLow(), wire.getEpoch(), block);
-        if (session == null) {
-            return null;
-        }
-        boolean withinLimits =
-                wire.getBytes() >= 0
-                        && wire.getBytes() <= Limits.MAX_KV_BYTES
-                        && wire.getPart().size() <= Limits.MAX_KV_PART_BYTES
-                        && wire.getTokensCount() <= wire.getPositions();
-        if (!withinLimits) {
-            throw new LinkViolation(
-                    "Worker %s sent a KV part that exceeds the limits.".formatted(sender));
-        }
-        requirePosition(0, wire.getPositions(), session, sender);
-        int[] tokens = new int[wire.getTokensCount()];
-        for (int i = 0; i < tokens.length; i++) {
-            tokens[i] = token(wire.getTokens(i), session, sender);
-        }
-        return new StageMessage.KvChunk(
-                session.ticket.session(),
-                wire.getEpoch(),
-                sender,
-                wire.getPositions(),
-                wire.getBytes(),
-                wire.getOffset(),
-                tokens,
-                wire.getPart().asReadOnlyByteBuffer());
     }
 
     private @Nullable StageMessage probeAnswer(ProbeAnswer wire, int block, String sender)

@@ -9,8 +9,6 @@ import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.CloseSession;
 import coop.sahkar.proto.v1.Frame;
 import coop.sahkar.proto.v1.Frames;
-import coop.sahkar.proto.v1.KvPart;
-import coop.sahkar.proto.v1.KvWanted;
 import coop.sahkar.proto.v1.NeedFrom;
 import coop.sahkar.proto.v1.OpenSession;
 import coop.sahkar.proto.v1.Probe;
@@ -80,8 +78,6 @@ public final class RingMessageEncoder {
                                     .setEpoch(l.epoch()));
             case StageMessage.Failed f -> wire.setFailed(failed(f));
             case StageMessage.Probe p -> wire.setProbe(probe(p));
-            case StageMessage.KvRequest w -> wire.setKvWanted(kvWanted(w));
-            case StageMessage.KvChunk p -> wire.setKvPart(kvPart(p));
             case StageMessage.ProbeResponse a -> wire.setProbeAnswer(probeAnswer(a));
         }
         return wire;
@@ -109,12 +105,6 @@ public final class RingMessageEncoder {
                             + open.sampling().grammar().length()
                             + secretBytes(open)
                             + (long) ENVELOPE_BYTES;
-            case StageMessage.KvRequest request ->
-                    request.ticket().bytes().length + (long) ENVELOPE_BYTES;
-            case StageMessage.KvChunk part ->
-                    part.data().remaining()
-                            + (long) part.tokens().length * Integer.BYTES
-                            + ENVELOPE_BYTES;
             case StageMessage.Probe probe -> probe.ticket().bytes().length + (long) ENVELOPE_BYTES;
             case StageMessage.Tokens tokens -> {
                 long bytes = 0;
@@ -138,9 +128,6 @@ public final class RingMessageEncoder {
 
     private static OpenSession open(StageMessage.Open open) {
         OpenSession.Builder wire = OpenSession.newBuilder();
-        if (open.previousTicket() != null) {
-            wire.setBefore(Tickets.toWire(open.previousTicket()));
-        }
         CachedPrefixAdapter.write(open.cachedPrefix(), wire);
         CachedPrefixAdapter.write(open.profile(), wire);
         switch (open.secrets()) {
@@ -164,33 +151,6 @@ public final class RingMessageEncoder {
             case Encrypted(ByteString bytes) -> bytes.size();
             case TokenKey key -> (long) key.prefix().length * Integer.BYTES;
         };
-    }
-
-    private static KvWanted kvWanted(StageMessage.KvRequest request) {
-        return KvWanted.newBuilder()
-                .setTicket(Tickets.toWire(request.ticket()))
-                .setStage(request.stage())
-                .setTurn(request.turn())
-                .setPositions(request.positions())
-                .setFormat(request.format())
-                .setOffset(request.offset())
-                .build();
-    }
-
-    private static KvPart kvPart(StageMessage.KvChunk part) {
-        KvPart.Builder wire =
-                KvPart.newBuilder()
-                        .setSessionHigh(part.session().high())
-                        .setSessionLow(part.session().low())
-                        .setEpoch(part.epoch())
-                        .setPositions(part.positions())
-                        .setBytes(part.bytes())
-                        .setOffset(part.offset())
-                        .setPart(UnsafeByteOperations.unsafeWrap(part.data()));
-        for (int token : part.tokens()) {
-            wire.addTokens(token);
-        }
-        return wire.build();
     }
 
     private static Probe probe(StageMessage.Probe probe) {

@@ -100,7 +100,7 @@ public final class SessionDirectory {
                 }
                 case SessionRouter.Evict(StageInbox inbox, StageMessage.Close close) ->
                         inbox.offer(close);
-                case SessionRouter.Deliver _, SessionRouter.Reply _ ->
+                case SessionRouter.Deliver _ ->
                         throw new IllegalStateException("unexpected action for a head: " + action);
             }
         }

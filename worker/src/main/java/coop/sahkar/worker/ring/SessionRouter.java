@@ -17,8 +17,6 @@ import coop.sahkar.worker.stage.StageMessage.DraftsLost;
 import coop.sahkar.worker.stage.StageMessage.Failed;
 import coop.sahkar.worker.stage.StageMessage.Frame;
 import coop.sahkar.worker.stage.StageMessage.Frames;
-import coop.sahkar.worker.stage.StageMessage.KvChunk;
-import coop.sahkar.worker.stage.StageMessage.KvRequest;
 import coop.sahkar.worker.stage.StageMessage.Leaving;
 import coop.sahkar.worker.stage.StageMessage.Open;
 import coop.sahkar.worker.stage.StageMessage.Probe;
@@ -65,7 +63,7 @@ import org.jspecify.annotations.Nullable;
  * </pre>
  *
  * <p>Other session messages are delivered if the stage is open in exactly their epoch, and are
- * dropped otherwise. Probes and KV requests carry a ticket and need no open session.
+ * dropped otherwise. A probe carries a ticket and needs no open session.
  */
 public final class SessionRouter {
     /** An action that the driver must perform. */
@@ -82,9 +80,6 @@ public final class SessionRouter {
 
     /** The session cannot be served here; notify its head. */
     public record Refuse(RouteStage head, Failed failure) implements Action {}
-
-    /** Send a response to a peer. */
-    public record Reply(RouteStage to, StageMessage message) implements Action {}
 
     /** The request is malformed or not authorized by its ticket; close the sender's link. */
     public record Reject(Problem problem) implements Action {}
@@ -137,7 +132,6 @@ public final class SessionRouter {
         return switch (message) {
             case Open open -> onOpen(open, sender, nowMillis);
             case Probe probe -> List.of(onProbe(probe, sender));
-            case KvRequest request -> List.of(onKvRequest(request, sender));
             case Frames(List<Frame> frames) ->
                     split(frames, f -> find(f.session(), f.epoch(), block, nowMillis), Frames::new);
             case Tokens(List<Token> tokens) ->
@@ -154,7 +148,6 @@ public final class SessionRouter {
             case Failed m -> deliver(m, find(m.session(), m.epoch(), block, nowMillis));
             case Leaving m -> deliver(m, find(m.session(), m.epoch(), block, nowMillis));
             case ProbeResponse m -> deliver(m, find(m.session(), m.epoch(), block, nowMillis));
-            case KvChunk m -> deliver(m, find(m.session(), m.epoch(), block, nowMillis));
             case Close close -> {
                 RingSession session = find(close.session(), close.epoch(), block, nowMillis);
                 if (session != null) {
@@ -359,20 +352,6 @@ public final class SessionRouter {
                 : new Deliver(shard.inbox(), probe);
     }
 
-    /** Only the worker that replaces a local stage in a new route may request its KV cache. */
-    private Action onKvRequest(KvRequest request, String sender) {
-        Ticket ticket = request.ticket().ticket();
-        if (!isDownstreamStageOf(sender, ticket, request.stage())) {
-            return new Reject(unauthorizedKvRequest(sender));
-        }
-        Shard shard = shardAt(ticket, request.stage());
-        return shard == null
-                ? new Reply(
-                        ticket.stages().get(request.stage()),
-                        KvChunk.none(ticket.session(), ticket.epoch(), workerId))
-                : new Deliver(shard.inbox(), request);
-    }
-
     private static boolean isDownstreamStageOf(String worker, Ticket ticket, int stage) {
         return stage > 0
                 && stage < ticket.stages().size()
@@ -420,12 +399,6 @@ public final class SessionRouter {
     private Refuse refuse(Ticket ticket, Problem problem) {
         return new Refuse(
                 ticket.head(), new Failed(ticket.session(), ticket.epoch(), problem, workerId));
-    }
-
-    static Problem unauthorizedKvRequest(String sender) {
-        return Problem.of(
-                Problem.Kind.UNAUTHORIZED,
-                "The ticket does not allow worker %s to request this KV cache.".formatted(sender));
     }
 
     private static Problem staleEpoch(int epoch) {

@@ -30,8 +30,6 @@ public sealed interface StageMessage {
      * @param sampling the tail's sampling parameters
      * @param cachedPrefix how much a stage that already has the session may reuse; it discards the
      *     rest
-     * @param previousTicket the previous route, already verified, if a worker that is leaving it
-     *     can supply its KV cache; otherwise null
      * @param secrets null if token ids and sampling parameters travel unencrypted
      * @param profile what stages need to know for reserving, scheduling and caching
      */
@@ -40,7 +38,6 @@ public sealed interface StageMessage {
             int stage,
             Sampling sampling,
             CachedPrefix cachedPrefix,
-            @Nullable SealedTicket previousTicket,
             @Nullable TailSecrets secrets,
             GenerationProfile profile)
             implements StageMessage {
@@ -53,36 +50,18 @@ public sealed interface StageMessage {
                 SealedTicket ticket,
                 Sampling sampling,
                 CachedPrefix cachedPrefix,
-                @Nullable SealedTicket previousTicket,
                 GenerationProfile profile,
                 int[] tokens) {
             TailSecrets secrets =
                     ticket.ticket().tailKey().isEmpty()
                             ? null
                             : TailSecrets.TokenKey.generate(tokens, cachedPrefix.maxPositions());
-            return new Open(ticket, 0, sampling, cachedPrefix, previousTicket, secrets, profile);
+            return new Open(ticket, 0, sampling, cachedPrefix, secrets, profile);
         }
 
         /** Opens a session whose token ids and sampling parameters are not encrypted. */
-        public Open(
-                SealedTicket ticket,
-                int stage,
-                Sampling sampling,
-                CachedPrefix cachedPrefix,
-                @Nullable SealedTicket previousTicket) {
-            this(
-                    ticket,
-                    stage,
-                    sampling,
-                    cachedPrefix,
-                    previousTicket,
-                    null,
-                    GenerationProfile.NONE);
-        }
-
-        /** Opens a session without KV migration from a leaving worker. */
         public Open(SealedTicket ticket, int stage, Sampling sampling, CachedPrefix cachedPrefix) {
-            this(ticket, stage, sampling, cachedPrefix, null);
+            this(ticket, stage, sampling, cachedPrefix, null, GenerationProfile.NONE);
         }
 
         /** Opens a session for which no stage has cached state. */
@@ -100,8 +79,7 @@ public sealed interface StageMessage {
 
         /** Returns this message addressed to the next stage. */
         public Open forNextStage() {
-            return new Open(
-                    ticket, stage + 1, sampling, cachedPrefix, previousTicket, secrets, profile);
+            return new Open(ticket, stage + 1, sampling, cachedPrefix, secrets, profile);
         }
     }
 
@@ -395,8 +373,8 @@ public sealed interface StageMessage {
     /**
      * Tells a stage that the session's generation has ended.
      *
-     * @param cacheMillis how long the KV cache may be kept for the next chat turn or, with {@code
-     *     thisStageOnly}, for the replacement worker; 0 frees it immediately
+     * @param cacheMillis how long the KV cache may be kept for the next chat turn; 0 frees it
+     *     immediately
      * @param thisStageOnly true if the downstream stages continue on another route
      */
     record Close(SessionId session, int epoch, int cacheMillis, boolean thisStageOnly)
@@ -415,58 +393,6 @@ public sealed interface StageMessage {
     /** Tells the head that a stage is draining. It keeps working until the session has migrated. */
     record Leaving(SessionId session, int epoch, String workerId)
             implements StageMessage, SessionMessage {}
-
-    /**
-     * Requests a session's KV cache from the worker that the sender replaces in a route.
-     *
-     * @param leavingWorkerId the worker being replaced
-     * @param ticket the sender's route, already verified
-     * @param stage the sender's index in that route
-     * @param turn the current turn; KV state from another turn is unusable
-     * @param positions the maximum prefix length requested
-     * @param format the sender's {@link Stage#kvFormat}
-     * @param offset the first byte of the requested portion
-     */
-    record KvRequest(
-            String leavingWorkerId,
-            SealedTicket ticket,
-            int stage,
-            int turn,
-            int positions,
-            String format,
-            long offset)
-            implements StageMessage {}
-
-    /**
-     * A chunk of a session's serialized KV cache.
-     *
-     * @param epoch the epoch of the requesting route
-     * @param workerId the sender
-     * @param positions the prefix length that all chunks together hold; 0 if nothing is available
-     * @param bytes the total size of all chunks
-     * @param offset the first byte of this chunk
-     * @param tokens in a tail's first chunk, the token at each position; otherwise empty. Must not
-     *     be modified
-     * @param data the chunk, read-only
-     */
-    @SuppressWarnings("ArrayRecordComponent")
-    record KvChunk(
-            SessionId session,
-            int epoch,
-            String workerId,
-            int positions,
-            long bytes,
-            long offset,
-            int[] tokens,
-            ByteBuffer data)
-            implements StageMessage, SessionMessage {
-
-        /** Returns the response for a session without available KV state. */
-        public static KvChunk none(SessionId session, int epoch, String workerId) {
-            return new KvChunk(
-                    session, epoch, workerId, 0, 0, 0, new int[0], ByteBuffer.allocate(0));
-        }
-    }
 
     /**
      * Tells the head that a stage cannot continue a session.
@@ -493,7 +419,7 @@ public sealed interface StageMessage {
      * @param round the round of the probe
      * @param open whether the session is open at the stage in this epoch; if not, the remaining
      *     fields are undefined
-     * @param cachedPositions positions in the KV cache, or received so far during a KV migration
+     * @param cachedPositions positions in the KV cache
      * @param receivedPositions the cached positions plus those waiting to be computed
      * @param downstreamSynced whether the next stage has reported which positions it holds; true at
      *     the tail

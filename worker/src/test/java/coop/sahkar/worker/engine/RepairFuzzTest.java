@@ -54,7 +54,6 @@ class RepairFuzzTest {
     private Random random = new Random(0);
     private List<RouteStage> route = List.of();
     private int diskReads;
-    private long kvTransfers;
     private int draftWaits;
     private final Set<String> faultedWorkers = new LinkedHashSet<>();
 
@@ -66,14 +65,11 @@ class RepairFuzzTest {
             } catch (AssertionError | RuntimeException e) {
                 throw new AssertionError("seed " + seed, e);
             }
-            kvTransfers +=
-                    ring.workers.values().stream().mapToLong(w -> w.stats().kvTransfers()).sum();
             draftWaits += ring.draftWaits;
             diskReads += ring.workers.values().stream().mapToInt(w -> w.disk.reads).sum();
         }
         assertThat(diskReads).as("pages resent from disk").isPositive();
         assertThat(draftWaits).as("waits for draft tokens").isPositive();
-        assertThat(kvTransfers).as("KV cache transfers").isPositive();
     }
 
     private void runScenario(int seed) {

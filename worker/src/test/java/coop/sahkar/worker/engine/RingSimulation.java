@@ -263,7 +263,6 @@ public final class RingSimulation {
                                 stage,
                                 sampling,
                                 CachedPrefix.NONE,
-                                null,
                                 secrets,
                                 GenerationProfile.NONE),
                         1);

@@ -79,22 +79,4 @@ class StageCoreTest {
         middle.core.update(batch, result);
         assertThatIllegalStateException().isThrownBy(() -> middle.core.update(batch, result));
     }
-
-    @Test
-    void aMigratingSessionIsFreedInsteadOfCached() {
-        middle.core.accept(new Close(SESSION, 1, 1_000, true), 1);
-        assertThat(middle.core.sessions().getFirst().isMigrating()).isTrue();
-
-        middle.core.accept(new Close(SESSION, 1, 60_000), 1);
-        assertThat(middle.core.sessions()).isEmpty();
-        assertThat(middle.core.cachedSessions()).isEmpty();
-    }
-
-    @Test
-    void aCachedSessionStaysCachedWhenItsStageIsReplaced() {
-        middle.core.accept(new Close(SESSION, 1, 60_000), 1);
-        middle.core.accept(new Close(SESSION, 1, 1_000, true), 1);
-
-        assertThat(middle.core.cachedSessions().getFirst().isCached()).isTrue();
-    }
 }

@@ -26,7 +26,6 @@ import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
 import java.net.SocketException;
-import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -229,31 +228,6 @@ final class LinkLifeTest {
                 welcome(accepted);
                 await().until(() -> !links.isCongested(stage));
             }
-        }
-    }
-
-    @Test
-    void closingWaitsForAKvCacheOnALinkThatIsStillConnecting() throws Exception {
-        try (Pool pool = new Pool(1, time);
-                ServerSocket peer = listen()) {
-            Pool.Worker leavingWorker = pool.workers.removeFirst();
-            ByteBuffer cache = ByteBuffer.wrap(new byte[] {1, 2, 3});
-            leavingWorker
-                    .ring
-                    .links()
-                    .send(
-                            quietStage(peer),
-                            new StageMessage.KvChunk(
-                                    new SessionId(1, 1), 2, "w0", 1, 3, 0, new int[] {5}, cache));
-            Thread closing = Thread.ofPlatform().daemon().start(leavingWorker::close);
-            await().until(() -> closing.getState() == Thread.State.TIMED_WAITING);
-
-            try (Socket accepted = peer.accept()) {
-                welcome(accepted);
-                DataInputStream in = new DataInputStream(accepted.getInputStream());
-                assertThat(RingMessage.parseFrom(in.readNBytes(in.readInt())).hasKvPart()).isTrue();
-            }
-            assertThat(closing.join(TestDefaults.HANG)).isTrue();
         }
     }
 

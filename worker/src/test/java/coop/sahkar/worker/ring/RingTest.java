@@ -17,14 +17,12 @@ import coop.sahkar.worker.stage.CachedPrefix;
 import coop.sahkar.worker.stage.Links;
 import coop.sahkar.worker.stage.SharedPrefix;
 import coop.sahkar.worker.stage.StageMessage;
-import coop.sahkar.worker.stage.StageShape;
 import coop.sahkar.worker.traffic.Traffic;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.List;
-import java.util.Objects;
 import org.junit.jupiter.api.Test;
 
 /** Two or three workers in one process, over real sockets. */
@@ -79,50 +77,19 @@ final class RingTest {
         }
     }
 
-    /** Worker 0 leaves a route, and worker 1 replaces it. */
     @Test
-    void kvIsTransferredFromAWorkerThatLeftTheRoute() throws Exception {
+    void anOpenCarriesTheCachedPrefix() throws Exception {
         try (Pool pool = new Pool(3)) {
-            SealedTicket ticket = pool.ticket(1, 2);
-            SessionId id = ticket.ticket().session();
-            Pool.Worker leavingWorker = pool.worker(0);
-            Pool.Worker successor = pool.worker(1);
+            Pool.Worker next = pool.worker(1);
             CachedPrefix cachedPrefix =
                     new CachedPrefix(2, 3, 1, 4, new SharedPrefix(new SessionId(8, 9), 7, 5));
-            var open =
-                    new StageMessage.Open(ticket, 1, Pool.GREEDY, cachedPrefix, pool.ticket(1, 1));
-            leavingWorker.send(successor, open);
-            await().until(() -> successor.inbox.messages.size() == 1);
-            StageMessage.Open opened = successor.inbox.of(StageMessage.Open.class).getFirst();
-            assertThat(Objects.requireNonNull(opened.previousTicket()).ticket().epoch())
-                    .isEqualTo(1);
-            assertThat(opened.cachedPrefix()).isEqualTo(cachedPrefix);
-            var kvRequest = new StageMessage.KvRequest("w0", ticket, 1, 1, 20, "kind", 4096);
-            successor.send(leavingWorker, kvRequest);
-            await().until(() -> successor.inbox.messages.size() == 2);
-            StageMessage.KvChunk none = successor.inbox.of(StageMessage.KvChunk.class).getFirst();
-            assertThat(none.positions()).as("worker 0 does not hold these layers").isZero();
-            StageShape shape = new StageShape(successor.stage.span(), 6, Pool.WIDTH, 0, 64, 2, 8);
-            leavingWorker.ring.directory().register(Pool.MODEL, shape, leavingWorker.inbox);
-            successor.send(leavingWorker, kvRequest);
-            await().until(() -> leavingWorker.inbox.messages.size() == 1);
-            StageMessage.KvRequest received =
-                    leavingWorker.inbox.of(StageMessage.KvRequest.class).getFirst();
-            assertThat(received.ticket().ticket()).isEqualTo(ticket.ticket());
-            assertThat(received.offset()).isEqualTo(4096);
-            assertThat(received.format()).isEqualTo("kind");
-            ByteBuffer piece = ByteBuffer.wrap(new byte[] {1, 2, 3}).asReadOnlyBuffer();
-            leavingWorker.send(
-                    successor,
-                    new StageMessage.KvChunk(id, 2, "w9", 2, 8, 4, new int[] {5, 6}, piece));
-            await().until(() -> successor.inbox.messages.size() == 3);
-            StageMessage.KvChunk part = successor.inbox.of(StageMessage.KvChunk.class).getLast();
-            assertThat(part.workerId())
-                    .as("the actual sender, not the claimed one")
-                    .isEqualTo("w0");
-            assertThat(part.data()).isEqualTo(piece);
-            assertThat(part.tokens()).containsExactly(5, 6);
-            assertThat(part.offset()).isEqualTo(4);
+            pool.worker(0)
+                    .send(
+                            next,
+                            new StageMessage.Open(pool.ticket(1, 2), 1, Pool.GREEDY, cachedPrefix));
+            await().until(() -> next.inbox.messages.size() == 1);
+            assertThat(next.inbox.of(StageMessage.Open.class).getFirst().cachedPrefix())
+                    .isEqualTo(cachedPrefix);
         }
     }
 

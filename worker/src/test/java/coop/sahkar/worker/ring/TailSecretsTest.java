@@ -45,7 +45,6 @@ class TailSecretsTest {
                         ticket,
                         SAMPLING,
                         new CachedPrefix(1, 3, 0, 0),
-                        null,
                         GenerationProfile.NONE,
                         new int[] {7, 8, 9, 10});
         pool.worker(0).send(pool.worker(1), open.forNextStage());

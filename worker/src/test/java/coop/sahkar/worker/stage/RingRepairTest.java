@@ -2,13 +2,11 @@ package coop.sahkar.worker.stage;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.boundarylog.LogStorage;
-import coop.sahkar.worker.engine.KvTransferSender;
 import coop.sahkar.worker.engine.RecordingSink;
 import coop.sahkar.worker.engine.RingSimulation;
 import coop.sahkar.worker.engine.SpareRouting;
@@ -81,32 +79,6 @@ class RingRepairTest {
         return rows;
     }
 
-    @ParameterizedTest
-    @CsvSource({"w1, 8", "w2, 8", "w1, 0", "w2, 0", "w1, 30", "w2, 30"})
-    void aLeavingStageIsReplacedAndItsKvCacheIsTransferred(String leavingWorker, int tokensBefore) {
-        start();
-        runUntil(() -> sink.tokens.size() == tokensBefore && !sink.prefilled.isEmpty());
-        ring.worker(leavingWorker).core.leave();
-        runUntil(() -> !sink.routes.isEmpty());
-        runUntil(() -> ring.worker(leavingWorker).core.sessions().isEmpty());
-        assertThat(sink.hasEnded()).as("the generation continues on the replacement").isFalse();
-        ring.settle();
-        assertCompleteOutput();
-        int rows = PROMPT.length + Routes.expected(PROMPT, SEED, MAX_TOKENS).size() - 1;
-        int computed = 0;
-        long moved = 0;
-        for (RingSimulation.Worker worker : ring.workers.values()) {
-            computed += worker.stage.computedRows();
-            moved += worker.stats().rowsTransferred();
-            assertThat(worker.stats().kvTransferFailures()).isZero();
-        }
-        assertThat(computed)
-                .isBetween(3 * rows, 3 * rows + 3 * REFED_ROWS + (tokensBefore == 0 ? 16 : 2));
-        assertThat(moved)
-                .isGreaterThanOrEqualTo(tokensBefore == 0 ? 0 : PROMPT.length + tokensBefore - 2);
-        GenerationRingTest.assertAllFree(ring);
-    }
-
     private void stretchTimeouts() {
         EngineLimits limits = EngineLimits.DEFAULT.withTimeoutFactor(TestDefaults.TIMEOUT_FACTOR);
         ring =
@@ -114,51 +86,6 @@ class RingRepairTest {
                         .with(ROUTE, 300, 4)
                         .with(SpareRouting.spares(ROUTE, 1), 300, 4);
         routing = new SpareRouting(ring, new Random(4));
-    }
-
-    /** Each step of the hand-over takes longer than its unstretched timeout. */
-    @ParameterizedTest
-    @ValueSource(strings = {"w1", "w2"})
-    void withStretchedTimeoutsAVerySlowHandOverRecomputesNothing(String leavingWorker) {
-        stretchTimeouts();
-        start();
-        runUntil(() -> sink.tokens.size() == 8);
-        ring.worker(leavingWorker).core.leave();
-        runUntil(() -> routing.requestCount == 1);
-        ring.tick(6_000); // the head waits for the new route
-        runUntil(() -> !sink.routes.isEmpty());
-        String successor = leavingWorker + "a";
-        ring.freeze(successor);
-        ring.settle();
-        ring.tick(6_000); // the leaving worker waits for the KV request
-        ring.thaw(successor);
-        ring.freeze(leavingWorker);
-        ring.settle();
-        ring.tick(6_000); // its successor waits for the cache
-        ring.thaw(leavingWorker);
-        ring.settle();
-
-        assertCompleteOutput();
-        assertThat(sink.routes).hasSize(1);
-        assertThat(ring.worker(successor).stats().kvTransfers()).isEqualTo(1);
-        assertThat(ring.workers.values())
-                .allMatch(worker -> worker.stats().kvTransferFailures() == 0);
-        int rows = PROMPT.length + sink.tokens.size() - 1;
-        assertThat(computed().values().stream().mapToInt(Integer::intValue).sum())
-                .isBetween(3 * rows, 3 * rows + 3 * REFED_ROWS + 2);
-    }
-
-    @Test
-    void theFactorDoesNotDelayALeaveWhoseCacheIsTooSmallToMove() {
-        stretchTimeouts();
-        ring.routing = routing;
-        ring.start(Routes.start(TICKET, SEED, Routes.prompt(3, 5), MAX_TOKENS, sink));
-        runUntil(() -> !sink.tokens.isEmpty());
-        ring.worker("w1").core.leave();
-        ring.settle();
-        assertThat(sink.routes).hasSize(1);
-        ring.tick(KvTransferSender.RETENTION_MILLIS);
-        assertThat(ring.worker("w1").core.sessions()).isEmpty();
     }
 
     @ParameterizedTest
@@ -170,82 +97,6 @@ class RingRepairTest {
         ring.kill(killed);
         ring.settle();
         assertCompleteOutput();
-    }
-
-    /** If the KV cache cannot be transferred, the replacement recomputes it as after a loss. */
-    @ParameterizedTest
-    @CsvSource({
-        "w1, LARGE",
-        "w2, LARGE",
-        "w1, DEAD",
-        "w2, DEAD",
-        "w1, DEAF",
-        "w2, DEAF",
-        "w2, FULL"
-    })
-    void aKvCacheThatCannotBeTransferredIsRecomputed(String leavingWorker, String fault) {
-        if (fault.equals("LARGE")) {
-            ring =
-                    new RingSimulation(11)
-                            .withOffloadBytes(Limits.MAX_KV_BYTES)
-                            .with(ROUTE, 300, 4)
-                            .with(SpareRouting.spares(ROUTE, 1), 300, 4);
-            routing = new SpareRouting(ring, new Random(4));
-        }
-        start();
-        runUntil(() -> sink.tokens.size() == 8);
-        for (String successor : List.of(leavingWorker + "a", leavingWorker + "b")) {
-            if (fault.equals("DEAF")) {
-                ring.cut(successor, leavingWorker);
-            }
-            if (fault.equals("FULL") && ring.workers.containsKey(successor)) {
-                ring.worker(successor).stage.failsRestore = true;
-            }
-        }
-        ring.worker(leavingWorker).core.leave();
-        runUntil(() -> !sink.routes.isEmpty());
-        if (fault.equals("DEAD")) {
-            ring.kill(leavingWorker);
-        }
-        ring.settle();
-        ring.advance(2_000);
-        assertCompleteOutput();
-        assertThat(sink.routes).hasSize(1);
-        RouteStage successor = sink.routes.getLast().stages().get(leavingWorker.charAt(1) - '0');
-        assertThat(ring.worker(successor.workerId()).stats().rowsTransferred()).isZero();
-        assertThat(ring.worker(successor.workerId()).stats().kvTransferFailures()).isEqualTo(1);
-        if (fault.equals("DEAD")) {
-            ring.workers.remove(leavingWorker);
-        }
-        ring.advance(KvTransferSender.RETENTION_MILLIS);
-        GenerationRingTest.assertAllFree(ring);
-    }
-
-    /** The successor discards KV data that does not match its request. */
-    @Test
-    void anInconsistentKvTransferIsRejected() {
-        start();
-        runUntil(() -> sink.tokens.size() == 8);
-        ring.tamper =
-                message ->
-                        message instanceof StageMessage.KvChunk part && part.positions() > 0
-                                ? new StageMessage.KvChunk(
-                                        part.session(),
-                                        part.epoch(),
-                                        part.workerId(),
-                                        part.positions() - 1,
-                                        part.bytes(),
-                                        part.offset(),
-                                        part.tokens(),
-                                        part.data())
-                                : message;
-        ring.worker("w1").core.leave();
-        ring.settle();
-        assertCompleteOutput();
-        assertThat(sink.routes).hasSize(1);
-        String successor = sink.routes.getLast().stages().get(1).workerId();
-        assertThat(ring.worker(successor).stats().kvTransferFailures()).isEqualTo(1);
-        GenerationRingTest.assertAllFree(ring);
     }
 
     @Test

@@ -5,12 +5,6 @@ public sealed interface SessionState {
     /** Accepts and computes frames. */
     record Running() implements SessionState {}
 
-    /** Receives its KV cache from the worker that this one replaces. */
-    record AwaitingKv(IncomingKvTransfer transfer) implements SessionState {}
-
-    /** Has moved to another worker, and only retains its KV cache for that worker to fetch. */
-    record Migrating(OutgoingKvTransfer transfer) implements SessionState {}
-
     /** Has finished, and stays in the prefix cache until it expires or is evicted. */
     record Cached(long expiresAtNanos) implements SessionState {}
 
@@ -21,13 +15,12 @@ public sealed interface SessionState {
     default boolean canTransitionTo(SessionState next) {
         return switch (next) {
             case Running _, Closed _ -> !(this instanceof Closed);
-            case AwaitingKv _ -> this instanceof Running;
-            case Migrating _, Cached _ -> isActive();
+            case Cached _ -> isActive();
         };
     }
 
     /** True if the session is part of a live route, and so receives that route's messages. */
     default boolean isActive() {
-        return this instanceof Running || this instanceof AwaitingKv;
+        return this instanceof Running;
     }
 }

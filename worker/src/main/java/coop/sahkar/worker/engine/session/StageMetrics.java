@@ -42,9 +42,9 @@ public final class StageMetrics {
     final AtomicLong rowsReused = new AtomicLong();
     public final AtomicLong drafts = new AtomicLong();
     public final AtomicLong draftsAccepted = new AtomicLong();
-    public final AtomicLong kvTransfers = new AtomicLong();
-    public final AtomicLong kvTransferFailures = new AtomicLong();
-    public final AtomicLong rowsTransferred = new AtomicLong();
+    public final AtomicLong handovers = new AtomicLong();
+    public final AtomicLong handoverFailures = new AtomicLong();
+    public final AtomicLong rowsHandedOver = new AtomicLong();
     public final AtomicInteger sessions = new AtomicInteger();
     final AtomicInteger kvReserved = new AtomicInteger();
     final AtomicInteger cachedSessions = new AtomicInteger();
@@ -232,9 +232,9 @@ public final class StageMetrics {
                 cachedCells.get(),
                 cachedBytes.get(),
                 rowsReused.get(),
-                kvTransfers.get(),
-                rowsTransferred.get(),
-                kvTransferFailures.get(),
+                handovers.get(),
+                rowsHandedOver.get(),
+                handoverFailures.get(),
                 drafts.get(),
                 draftsAccepted.get(),
                 preemptions.get());

@@ -6,10 +6,8 @@ import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.worker.boundarylog.BoundaryLog;
 import coop.sahkar.worker.draft.MtpPolicy;
-import coop.sahkar.worker.engine.session.SessionState.AwaitingKv;
 import coop.sahkar.worker.engine.session.SessionState.Cached;
 import coop.sahkar.worker.engine.session.SessionState.Closed;
-import coop.sahkar.worker.engine.session.SessionState.Migrating;
 import coop.sahkar.worker.engine.session.SessionState.Running;
 import coop.sahkar.worker.head.HeadGeneration;
 import coop.sahkar.worker.head.PastTurn;
@@ -44,15 +42,10 @@ import org.jspecify.annotations.Nullable;
  * transitions; any other transition throws {@link IllegalStateException}.
  *
  * <pre>
- * Running    → Running     a newer route is opened
- *            → AwaitingKv  this stage replaces a leaving worker and requests its KV cache
- *            → Migrating   a newer route replaces this stage, whose worker is leaving
- *            → Cached      the generation has finished, or was cancelled or preempted
- * AwaitingKv → Running     the transfer completes or fails, or a newer route is opened
- *            → Migrating, Cached   as from Running; the transfer is dropped
- * Migrating  → Running     a newer route returns here before the KV cache is offloaded
- * Cached     → Running     the chat's next turn is opened, or the generation resumes
- * all four   → Closed      the session ends, fails, expires or is evicted; this state is final
+ * Running → Running  a newer route is opened
+ *         → Cached   the generation has ended, or was preempted
+ * Cached  → Running  the chat's next turn is opened, or the generation resumes
+ * both    → Closed   the session is freed, expires or is evicted; this state is final
  * </pre>
  */
 public final class StageSession {
@@ -238,10 +231,6 @@ public final class StageSession {
         return state instanceof Cached;
     }
 
-    public boolean isMigrating() {
-        return state instanceof Migrating;
-    }
-
     /** True if that epoch is older than this session's, or the same one after it has finished. */
     public boolean isStaleEpoch(int otherEpoch) {
         return isCached() ? otherEpoch <= epoch() : otherEpoch < epoch();
@@ -288,27 +277,9 @@ public final class StageSession {
         truncate(Math.min(kept, Math.min(held, newer.ticket().maxPositions())));
     }
 
-    /** Starts receiving the KV cache from the worker that this one replaces. */
-    public void awaitKv(IncomingKvTransfer transfer) {
-        transitionTo(new AwaitingKv(transfer));
-    }
-
-    /** Ends the incoming KV cache transfer, whether it has completed or failed. */
-    public void stopAwaitingKv() {
-        if (!(state instanceof AwaitingKv)) {
-            throw illegalInState("end a KV cache transfer");
-        }
-        transitionTo(new Running());
-    }
-
-    /** Returns the transfer from the predecessor; null unless the session is awaiting it. */
-    public @Nullable IncomingKvTransfer incomingTransfer() {
-        return state instanceof AwaitingKv(IncomingKvTransfer transfer) ? transfer : null;
-    }
-
     /**
-     * Adopts KV data from another worker or session. Keeps only the positions that the downstream
-     * stage also holds, because the boundary log starts here and cannot replay earlier ones.
+     * Adopts KV data from another session. Keeps only the positions that the downstream stage also
+     * holds, because the boundary log starts here and cannot replay earlier ones.
      *
      * @param history the token at each position; tail only
      */
@@ -327,13 +298,6 @@ public final class StageSession {
         if (log != null) {
             log.beginAt(held);
         }
-    }
-
-    /** Stops computing and reserves the KV data for the worker that replaces this one. */
-    public void startMigration(OutgoingKvTransfer transfer) {
-        transitionTo(new Migrating(transfer));
-        dropDrafts();
-        tokens.closeSampler();
     }
 
     /** Returns the first {@code positions} tokens on a tail, otherwise an empty array. */

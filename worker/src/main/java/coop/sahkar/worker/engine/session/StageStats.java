@@ -29,9 +29,9 @@ package coop.sahkar.worker.engine.session;
  * @param cachedCells positions they hold, evicted on demand
  * @param cachedBytes memory they use outside the KV cache
  * @param rowsReused positions served from the prefix cache instead of being recomputed
- * @param kvTransfers sessions whose KV cache was received from a leaving worker
- * @param rowsTransferred positions received that way instead of being recomputed
- * @param kvTransferFailures sessions whose KV cache transfer failed and that were recomputed
+ * @param handovers sessions taken over from a leaving worker after a replay in advance
+ * @param rowsHandedOver the positions that those sessions held by then
+ * @param handoverFailures sessions that this head moved without a replay in advance
  * @param drafts draft tokens sent by this head
  * @param draftsAccepted draft tokens accepted; each saved one round trip
  * @param preemptions sessions that were paused because the KV cache was full
@@ -61,9 +61,9 @@ public record StageStats(
         int cachedCells,
         long cachedBytes,
         long rowsReused,
-        long kvTransfers,
-        long rowsTransferred,
-        long kvTransferFailures,
+        long handovers,
+        long rowsHandedOver,
+        long handoverFailures,
         long drafts,
         long draftsAccepted,
         long preemptions) {}

@@ -158,15 +158,9 @@ class StageSessionTest {
     }
 
     @ParameterizedTest
-    @CsvSource({
-        "Running, Running AwaitingKv Migrating Cached Closed",
-        "AwaitingKv, Running Migrating Cached Closed",
-        "Migrating, Running Closed",
-        "Cached, Running Closed",
-        "Closed, ''"
-    })
+    @CsvSource({"Running, Running Cached Closed", "Cached, Running Closed", "Closed, ''"})
     void onlyTheDocumentedTransitionsAreLegal(String from, String legalTargets) {
-        for (String to : List.of("Running", "AwaitingKv", "Migrating", "Cached", "Closed")) {
+        for (String to : List.of("Running", "Cached", "Closed")) {
             StageSession subject = new StageSession(stage, new SequencePool(1), null, open(1), 0);
             enter(subject, from);
             if (legalTargets.contains(to)) {
@@ -182,7 +176,7 @@ class StageSessionTest {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"Migrating", "Cached", "Closed"})
+    @ValueSource(strings = {"Cached", "Closed"})
     void aSessionThatHasLeftItsRouteAcceptsNoFrames(String state) {
         enter(session, state);
         assertThatIllegalStateException()
@@ -197,9 +191,6 @@ class StageSessionTest {
     private static void enter(StageSession subject, String state) {
         switch (state) {
             case "Running" -> subject.reroute(open(subject.epoch() + 1));
-            case "AwaitingKv" ->
-                    subject.awaitKv(new IncomingKvTransfer(ROUTE.get(1), 20, false, 0));
-            case "Migrating" -> subject.startMigration(new OutgoingKvTransfer(1));
             case "Cached" -> subject.markCached(1);
             case "Closed" -> subject.close();
             default -> throw new AssertionError("no state " + state);

@@ -79,9 +79,9 @@ final class SimulationStats {
     void addStageStats(StageStats stats) {
         rowsReused += stats.rowsReused();
         preemptions += stats.preemptions();
-        migrated += stats.kvTransfers();
-        rowsMigrated += stats.rowsTransferred();
-        failedMigrations += stats.kvTransferFailures();
+        migrated += stats.handovers();
+        rowsMigrated += stats.rowsHandedOver();
+        failedMigrations += stats.handoverFailures();
     }
 
     /** Adds a disk's counters when its worker dies or the run ends. */

@@ -114,7 +114,6 @@ final class VirtualOwners {
                     tokens.forEach(token -> checkReceiver(workerId, token.session()));
             case StageMessage.Open open ->
                     checkReceiver(workerId, open.ticket().ticket().session());
-            case StageMessage.KvChunk chunk -> checkReceiver(workerId, chunk.session());
             default -> {} // carries neither tokens nor hidden states
         }
     }

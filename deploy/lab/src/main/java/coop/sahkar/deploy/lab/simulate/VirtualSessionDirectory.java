@@ -107,7 +107,6 @@ final class VirtualSessionDirectory {
                 case Deliver delivery -> deliveries.add(delivery);
                 case SessionRouter.Evict(StageInbox inbox, Close close) -> inbox.offer(close);
                 case SessionRouter.Refuse(RouteStage head, Failed failure) -> send(head, failure);
-                case SessionRouter.Reply(RouteStage to, StageMessage message) -> send(to, message);
                 case SessionRouter.Reject(Problem problem) ->
                         throw new InvariantViolation(
                                 worker.id + " rejects a correct peer: " + problem.message());
