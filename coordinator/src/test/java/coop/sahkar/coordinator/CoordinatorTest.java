@@ -78,6 +78,7 @@ class CoordinatorTest {
                     60_000,
                     0,
                     0,
+                    true,
                     LedgerPolicy.DEFAULT);
 
     @TempDir Path directory;

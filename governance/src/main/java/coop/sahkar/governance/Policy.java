@@ -3,8 +3,8 @@ package coop.sahkar.governance;
 import coop.sahkar.governance.ledger.LedgerPolicy;
 
 /**
- * The pool-wide limits that members can change without a new release. All values are integers, and
- * the constructor rejects an unworkable policy.
+ * The pool-wide limits that members can change without a new release. The constructor rejects an
+ * unworkable policy.
  *
  * @param maxSessionPositions the maximum length of a session, prompt and completion together
  * @param maxConcurrentGenerations the generations that one coordinator runs concurrently
@@ -26,6 +26,7 @@ import coop.sahkar.governance.ledger.LedgerPolicy;
  * @param withdrawalNoticeSeconds the minimum notice that users get before a model is withdrawn
  * @param auditIntervalMillis the approximate interval at which a worker's output is compared with
  *     that of others; 0 disables audits
+ * @param cacheOnDisk whether workers may move cached chats from memory to their disks, encrypted
  * @param ledger token prices and scheduling weights
  */
 public record Policy(
@@ -44,6 +45,7 @@ public record Policy(
         int prefixCacheMillis,
         int withdrawalNoticeSeconds,
         int auditIntervalMillis,
+        boolean cacheOnDisk,
         LedgerPolicy ledger) {
 
     /**
@@ -67,11 +69,14 @@ public record Policy(
                     300_000,
                     7 * 24 * 60 * 60,
                     60_000,
-                    LedgerPolicy.DEFAULT);
+                    false,
+                    LedgerPolicy.INITIAL);
 
     /** The policy of a new pool. Coding agents start with prompts of some ten thousand tokens. */
     public static final Policy DEFAULT =
-            INITIAL.withSessionPositions(65_536).withPrefixCacheMillis(2 * 60 * 60 * 1000);
+            INITIAL.forNewPool().withPrefixCacheMillis(2 * 60 * 60 * 1000);
+
+    private static final int NEW_POOL_SESSION_POSITIONS = 65_536;
 
     private static final int MAX_POSITIONS = 1 << 20;
     private static final int MAX_GENERATIONS = 1 << 16;
@@ -103,9 +108,9 @@ public record Policy(
         checkRange("audit_interval_millis", auditIntervalMillis, 0, MAX_MILLIS);
     }
 
-    private Policy withSessionPositions(int positions) {
+    private Policy forNewPool() {
         return new Policy(
-                positions,
+                NEW_POOL_SESSION_POSITIONS,
                 maxConcurrentGenerations,
                 defaultMaxTokens,
                 ticketLifetimeMillis,
@@ -120,7 +125,8 @@ public record Policy(
                 prefixCacheMillis,
                 withdrawalNoticeSeconds,
                 auditIntervalMillis,
-                ledger);
+                true,
+                LedgerPolicy.DEFAULT);
     }
 
     /** Returns a copy with another KV cache size, lowering the minimum to match if necessary. */
@@ -141,6 +147,7 @@ public record Policy(
                 prefixCacheMillis,
                 withdrawalNoticeSeconds,
                 auditIntervalMillis,
+                cacheOnDisk,
                 ledger);
     }
 
@@ -162,6 +169,7 @@ public record Policy(
                 millis,
                 withdrawalNoticeSeconds,
                 auditIntervalMillis,
+                cacheOnDisk,
                 ledger);
     }
 

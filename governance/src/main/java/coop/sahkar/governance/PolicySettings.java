@@ -25,6 +25,7 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
     private static final String TIERS = "tiers.";
     private static final String VOTES = "votes.";
     private static final String MEMBERS_DECIDE = VOTES + "members_decide";
+    private static final String CACHE_ON_DISK = POOL + "cache_on_disk";
     private static final String ANONYMOUS = "anonymous";
     private static final String MEMBERS_INVITE = "members_invite";
     private static final String SIGNUP_OPEN = "signup.open";
@@ -38,7 +39,7 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
     private static final int MAX_GUEST_MACHINES = 32;
     private static final String NONE = "none";
     private static final Set<String> BOOLEAN_SETTINGS =
-            Set.of(ANONYMOUS, MEMBERS_INVITE, SIGNUP_OPEN, MEMBERS_DECIDE);
+            Set.of(ANONYMOUS, MEMBERS_INVITE, SIGNUP_OPEN, MEMBERS_DECIDE, CACHE_ON_DISK);
 
     /** All current settings, in display order. */
     public Map<String, String> all() {
@@ -63,6 +64,7 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
                                                 TIERS + tier.name() + "." + name,
                                                 Long.toString(value))));
         toMap(policy).forEach((name, value) -> all.put(POOL + name, Integer.toString(value)));
+        all.put(CACHE_ON_DISK, policy.cacheOnDisk() ? "on" : "off");
         toMap(policy.ledger())
                 .forEach((name, value) -> all.put(LEDGER + name, Long.toString(value)));
         all.put(MEMBERS_DECIDE, votes.membersDecide() ? "on" : "off");
@@ -124,7 +126,8 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
         }
         if (name.startsWith(LEDGER)) {
             LedgerPolicy ledger = withLedgerValue(name, value);
-            return new PolicySettings(policy(toMap(policy), ledger), access, votes);
+            return new PolicySettings(
+                    policy(toMap(policy), policy.cacheOnDisk(), ledger), access, votes);
         }
         if (name.startsWith(TIERS)) {
             return new PolicySettings(policy, withTier(name, value), votes);
@@ -169,12 +172,15 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
 
     private Policy withPoolValue(String name, String value) {
         Map<String, Integer> numbers = toMap(policy);
+        if (name.equals(CACHE_ON_DISK)) {
+            return policy(numbers, parseBoolean(name, value), policy.ledger());
+        }
         String key = name.substring(POOL.length());
         if (!numbers.containsKey(key)) {
             throw unknownSetting(name);
         }
         numbers.put(key, Math.toIntExact(parseNumber(name, value, Integer.MAX_VALUE)));
-        return policy(numbers, policy.ledger());
+        return policy(numbers, policy.cacheOnDisk(), policy.ledger());
     }
 
     private LedgerPolicy withLedgerValue(String name, String value) {
@@ -321,7 +327,8 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
         return numbers;
     }
 
-    private static Policy policy(Map<String, Integer> numbers, LedgerPolicy ledger) {
+    private static Policy policy(
+            Map<String, Integer> numbers, boolean cacheOnDisk, LedgerPolicy ledger) {
         return new Policy(
                 get(numbers, "max_session_positions"),
                 get(numbers, "max_concurrent_generations"),
@@ -338,12 +345,14 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
                 get(numbers, "resting_session_millis"),
                 get(numbers, "withdrawal_notice_seconds"),
                 get(numbers, "audit_interval_millis"),
+                cacheOnDisk,
                 ledger);
     }
 
     private static Map<String, Long> toMap(LedgerPolicy p) {
         Map<String, Long> numbers = new LinkedHashMap<>();
         numbers.put("prompt_price_micros", (long) p.promptPriceMicros());
+        numbers.put("cached_prompt_percent", (long) p.cachedPromptPercent());
         numbers.put("answer_price_micros", (long) p.completionPriceMicros());
         numbers.put("usage_interval_millis", (long) p.usageIntervalMillis());
         numbers.put("half_life_millis", p.halfLifeMillis());
@@ -356,6 +365,7 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
     private static LedgerPolicy ledger(Map<String, Long> numbers) {
         return new LedgerPolicy(
                 clampedInt(numbers, "prompt_price_micros"),
+                clampedInt(numbers, "cached_prompt_percent"),
                 clampedInt(numbers, "answer_price_micros"),
                 clampedInt(numbers, "usage_interval_millis"),
                 get(numbers, "half_life_millis"),

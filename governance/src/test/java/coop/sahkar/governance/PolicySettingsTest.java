@@ -20,6 +20,8 @@ class PolicySettingsTest {
     private static final PolicySettings CUSTOMIZED =
             NEW_POOL.with("pool.max_wait_millis", "1234")
                     .with("ledger.prompt_price_micros", "3")
+                    .with("ledger.cached_prompt_percent", "25")
+                    .with("pool.cache_on_disk", "off")
                     .with("ledger.answer_price_micros", "30")
                     .with("ledger.usage_interval_millis", "5000")
                     .with("ledger.half_life_millis", "86400000")
@@ -63,7 +65,7 @@ class PolicySettingsTest {
     @Test
     void theLedgerPolicyIsSetByName() {
         assertThat(CUSTOMIZED.policy().ledger())
-                .isEqualTo(new LedgerPolicy(3, 30, 5000, 86_400_000, 4, 64, 5_000_000_000L));
+                .isEqualTo(new LedgerPolicy(3, 25, 30, 5000, 86_400_000, 4, 64, 5_000_000_000L));
     }
 
     @Test

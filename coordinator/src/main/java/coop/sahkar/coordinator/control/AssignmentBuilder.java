@@ -73,6 +73,7 @@ final class AssignmentBuilder {
         Assignment.Builder assignment =
                 Assignment.newBuilder()
                         .setGeneration(state.placement().generation())
+                        .setCacheOnDisk(state.policy().cacheOnDisk())
                         .addAllTicketKeys(ticketKeys(state));
         shards(workerId).forEach(assignment::addShards);
         lastCopies(workerId).forEach(assignment::addLastCopies);

@@ -268,6 +268,7 @@ final class EntryAdapter {
                 .setRestingSessionMillis(p.prefixCacheMillis())
                 .setWithdrawalNoticeSeconds(p.withdrawalNoticeSeconds())
                 .setAuditIntervalMillis(p.auditIntervalMillis())
+                .setCacheOnDisk(p.cacheOnDisk())
                 .setLedger(LedgerAdapter.write(p.ledger()))
                 .build();
     }
@@ -295,6 +296,7 @@ final class EntryAdapter {
                 p.hasAuditIntervalMillis()
                         ? p.getAuditIntervalMillis()
                         : Policy.DEFAULT.auditIntervalMillis(),
-                p.hasLedger() ? LedgerAdapter.read(p.getLedger()) : LedgerPolicy.DEFAULT);
+                p.getCacheOnDisk(),
+                p.hasLedger() ? LedgerAdapter.read(p.getLedger()) : LedgerPolicy.INITIAL);
     }
 }

@@ -27,6 +27,7 @@ final class LedgerAdapter {
     static LedgerPolicyEntry write(LedgerPolicy p) {
         return LedgerPolicyEntry.newBuilder()
                 .setPromptPriceMicros(p.promptPriceMicros())
+                .setCachedDiscountPercent(100 - p.cachedPromptPercent())
                 .setAnswerPriceMicros(p.completionPriceMicros())
                 .setUsageIntervalMillis(p.usageIntervalMillis())
                 .setHalfLifeMillis(p.halfLifeMillis())
@@ -39,6 +40,7 @@ final class LedgerAdapter {
     static LedgerPolicy read(LedgerPolicyEntry p) {
         return new LedgerPolicy(
                 p.getPromptPriceMicros(),
+                100 - p.getCachedDiscountPercent(),
                 p.getAnswerPriceMicros(),
                 p.getUsageIntervalMillis(),
                 p.getHalfLifeMillis(),

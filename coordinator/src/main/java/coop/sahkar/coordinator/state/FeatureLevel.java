@@ -77,8 +77,11 @@ public final class FeatureLevel {
      */
     public static final int MEMBER_RIGHTS = 18;
 
+    /** Adds the settings for the prefix cache on disk and for the price of cached tokens. */
+    public static final int CACHE_SETTINGS = 19;
+
     /** The highest level that this release supports. */
-    public static final int SUPPORTED = MEMBER_RIGHTS;
+    public static final int SUPPORTED = CACHE_SETTINGS;
 
     /** The longest prefix cache lifetime that releases before {@link #SHARING} can read. */
     private static final int SHORT_PREFIX_CACHE_MILLIS = 10 * 60 * 1000;
@@ -100,6 +103,9 @@ public final class FeatureLevel {
         }
         if (name.startsWith("signup.") || name.startsWith("about.")) {
             return SIGNUP;
+        }
+        if (name.equals("pool.cache_on_disk") || name.equals("ledger.cached_prompt_percent")) {
+            return CACHE_SETTINGS;
         }
         if (name.equals("members_invite")) {
             return INVITATIONS;

@@ -1477,6 +1477,10 @@ export const TEXTS = {
     "Prefix cache lifetime",
     "पूरी हुई बातचीत मशीनों के कैश में कितनी देर रहे",
   ],
+  rule_pool_cache_on_disk: [
+    "Let machines keep cached chats on disk, encrypted",
+    "मशीनें कैश की बातचीत एन्क्रिप्ट करके डिस्क पर रख सकती हैं",
+  ],
   rule_pool_withdrawal_notice_seconds: [
     "Notice before a model is withdrawn",
     "मॉडल हटाने से कितना पहले सूचना",
@@ -1488,6 +1492,10 @@ export const TEXTS = {
   rule_ledger_prompt_price_micros: [
     "Price of a prompt token per layer, in millionths of a credit",
     "पढ़े गए टोकन का दाम, हर लेयर पर, क्रेडिट के दस लाखवें हिस्सों में",
+  ],
+  rule_ledger_cached_prompt_percent: [
+    "Price of a cached prompt token, in percent of the full price",
+    "कैश से मिले टोकन का दाम, पूरे दाम के प्रतिशत में",
   ],
   rule_ledger_answer_price_micros: [
     "Price of an output token per layer, in millionths of a credit",

@@ -156,7 +156,7 @@ class LedgerTest {
 
     @Test
     void overflowingBatchesAreRejectedAtomically() {
-        LedgerPolicy expensive = new LedgerPolicy(1 << 20, 1 << 20, 1000, 60_000, 1, 2, 1);
+        LedgerPolicy expensive = new LedgerPolicy(1 << 20, 100, 1 << 20, 1000, 60_000, 1, 2, 1);
         Work maxWork = new Work(Work.MAX_TOKEN_BLOCKS, Work.MAX_TOKEN_BLOCKS);
         Ledger ledger = Ledger.EMPTY;
         int posted = 0;

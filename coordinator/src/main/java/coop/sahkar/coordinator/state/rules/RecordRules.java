@@ -66,10 +66,7 @@ public final class RecordRules {
         SortedMap<String, Member> members = new TreeMap<>();
         VoteRules.members(state).forEach(id -> members.put(id, Member.NONE.withVoting(true)));
         AccountRegistry accounts = state.accounts();
-        // Every release must write the same entry, so later settings are left out.
-        Map<String, String> settings = state.settings().all();
-        settings.keySet()
-                .removeIf(name -> FeatureLevel.requiredForSetting(name) > FeatureLevel.RECORD);
+        Map<String, String> settings = startSettings(state);
         state =
                 RecordEntry.of(EntryType.START, atMillis)
                         .put(
@@ -90,6 +87,23 @@ public final class RecordRules {
             state = addCoordinatorKey(state, key, atMillis);
         }
         return post(VoteRules.fileEarlierProposals(state), atMillis);
+    }
+
+    /**
+     * Every release must write the same start entry, so later settings are left out. The exception
+     * is a setting that a new pool is founded with: no older release can have changed it.
+     */
+    private static Map<String, String> startSettings(PoolState state) {
+        Map<String, String> initial = PoolState.EMPTY.settings().all();
+        Map<String, String> settings = state.settings().all();
+        settings.entrySet()
+                .removeIf(setting -> {
+                    int level = FeatureLevel.requiredForSetting(setting.getKey());
+                    return level >= FeatureLevel.CACHE_SETTINGS
+                            ? setting.getValue().equals(initial.get(setting.getKey()))
+                            : level > FeatureLevel.RECORD;
+                });
+        return settings;
     }
 
     /** Publishes a key that may sign checkpoints. */

@@ -531,6 +531,7 @@ public class TransitionPropertyTest {
                 random.nextInt(9),
                 random.nextInt(3),
                 random.nextInt(3),
+                p.cacheOnDisk(),
                 LedgerPolicy.DEFAULT);
     }
 

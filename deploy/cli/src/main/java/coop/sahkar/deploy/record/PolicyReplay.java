@@ -15,17 +15,25 @@ final class PolicyReplay {
     private static final String TIERS = "tiers.";
     private static final String ALIASES = "aliases.";
 
+    /**
+     * The start entry omits the settings that later releases added, and so does the state that an
+     * earlier verifier saved. They have their initial values.
+     */
+    private static final Map<String, String> INITIAL = initialSettings();
+
     /** A removed setting is empty. */
     private SortedMap<String, String> settings = new TreeMap<>();
 
     private int lastChangeEntry;
 
-    /** The start entry omits the settings that later releases added; they have their defaults. */
+    private static Map<String, String> initialSettings() {
+        Map<String, String> initial =
+                new PolicySettings(Policy.INITIAL, AccessPolicy.DEFAULT, VotingRules.DEFAULT).all();
+        initial.keySet().removeIf(name -> name.startsWith(TIERS));
+        return initial;
+    }
+
     void start(LogEntry start) {
-        settings.putAll(
-                new PolicySettings(Policy.DEFAULT, AccessPolicy.DEFAULT, VotingRules.DEFAULT)
-                        .all());
-        settings.keySet().removeIf(name -> name.startsWith(TIERS));
         settings.putAll(start.values("settings"));
     }
 
@@ -35,7 +43,7 @@ final class PolicyReplay {
     }
 
     String get(String name) {
-        return settings.getOrDefault(name, "");
+        return settings.getOrDefault(name, INITIAL.getOrDefault(name, ""));
     }
 
     boolean membersDecide() {
@@ -49,6 +57,7 @@ final class PolicyReplay {
     /** Reports each differing setting, except those that only a newer release knows. */
     void compare(Map<String, String> live, Findings findings) {
         SortedSet<String> names = new TreeSet<>(settings.keySet());
+        names.addAll(INITIAL.keySet());
         for (String name : live.keySet()) {
             boolean newTier = name.startsWith(TIERS) && limitsOf(tierOf(name)).isEmpty();
             if (newTier || name.startsWith(ALIASES)) {
