@@ -15,13 +15,6 @@ import coop.sahkar.worker.stage.StageMessage;
 final class DraftAdapter {
     private DraftAdapter() {}
 
-    /** True for the messages that only a worker with pipelining understands. */
-    static boolean needsPipelining(StageMessage message) {
-        return message instanceof StageMessage.DraftFrames
-                || message instanceof StageMessage.CostSurvey
-                || message instanceof StageMessage.DraftsLost;
-    }
-
     static DraftFrames toWire(StageMessage.DraftFrames frames) {
         DraftFrames.Builder wire = DraftFrames.newBuilder();
         for (StageMessage.DraftFrame frame : frames.frames()) {

@@ -201,7 +201,8 @@ final class InboundLink implements SocketLink.Owner {
                                         .setProtocol(ProtocolVersions.ours())
                                         .setWorkerId(service.workerId())
                                         .setCodec(Wire.toWire(chosen))
-                                        .setPipelining(true))
+                                        .setPipelining(true)
+                                        .setLevel(LinkLevel.OURS))
                         .build());
         socket.request();
     }

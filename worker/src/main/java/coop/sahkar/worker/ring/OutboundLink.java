@@ -54,7 +54,7 @@ final class OutboundLink {
     private State state = State.CONNECTING;
     private HiddenCodec codec = HiddenCodec.F32;
     private List<HiddenCodec> codecs = List.of(HiddenCodec.F32);
-    private boolean pipelining;
+    private LinkLevel level = LinkLevel.BASIC;
     private LinkKind kind;
     private LinkEstimate estimate = new LinkEstimate();
 
@@ -95,7 +95,16 @@ final class OutboundLink {
         boolean wantsQ8 =
                 codecs.getFirst() == HiddenCodec.Q8
                         || (codecs.contains(HiddenCodec.Q8) && estimate.isSlow());
-        return pipelining && wantsQ8 && codec == HiddenCodec.F16 ? HiddenCodec.Q8 : codec;
+        return pipelining() && wantsQ8 && codec == HiddenCodec.F16 ? HiddenCodec.Q8 : codec;
+    }
+
+    private boolean pipelining() {
+        return level.includes(LinkLevel.PIPELINING);
+    }
+
+    /** True unless the peer's welcome has shown an older release. */
+    synchronized boolean supportsCredit() {
+        return !welcomed || level.includes(LinkLevel.FLOW_CONTROL);
     }
 
     synchronized double nanosPerByte() {
@@ -110,7 +119,7 @@ final class OutboundLink {
     /** Measures the round trip, if the link is open and idle and the peer supports that. */
     synchronized void ping() {
         if (state == State.OPEN
-                && pipelining
+                && pipelining()
                 && socket != null
                 && estimate.onSend(0, true, time.nanoTime())) {
             socket.send(signal(LinkSignal.LINK_SIGNAL_PING).setWantAck(true).build());
@@ -176,7 +185,7 @@ final class OutboundLink {
         state = State.OPEN;
         welcomed = true;
         codec = Wire.fromWire(welcome.getCodec()).orElseThrow();
-        pipelining = welcome.getPipelining();
+        level = LinkLevel.of(welcome);
         ping();
     }
 
@@ -279,14 +288,13 @@ final class OutboundLink {
     }
 
     private void write(AddressedMessage message) {
-        // An older peer gets no cost survey, so no route through it is pipelined.
-        if (socket == null || (!pipelining && DraftAdapter.needsPipelining(message.message()))) {
+        if (socket == null || !level.understands(message.message())) {
             return;
         }
         RingMessage wire = RingMessageEncoder.toWire(message, codec());
         boolean probe = wire.hasOpen() || wire.hasCostSurvey();
         boolean wantsAck =
-                pipelining && estimate.onSend(wire.getSerializedSize(), probe, time.nanoTime());
+                pipelining() && estimate.onSend(wire.getSerializedSize(), probe, time.nanoTime());
         socket.send(wantsAck ? wire.toBuilder().setWantAck(true).build() : wire);
         counters.sent.increment();
 

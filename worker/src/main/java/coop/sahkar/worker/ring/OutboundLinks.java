@@ -169,6 +169,12 @@ final class OutboundLinks implements Links {
         return link != null && link.hasBacklog();
     }
 
+    @Override
+    public boolean supportsCredit(RouteStage to) {
+        OutboundLink link = existingLink(PeerAddress.of(to));
+        return link == null || link.supportsCredit();
+    }
+
     @Nullable OutboundLink existingLink(PeerAddress address) {
         synchronized (peers) {
             Peer peer = peers.get(address.key());

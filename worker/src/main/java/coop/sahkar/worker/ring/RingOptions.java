@@ -3,6 +3,7 @@ package coop.sahkar.worker.ring;
 import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.worker.stage.EngineLimits;
+import coop.sahkar.worker.stage.HeapBudget;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 
@@ -125,7 +126,7 @@ public record RingOptions(
         private int keepAliveMillis = 10_000;
         private int keepAliveTimeoutMillis = 5_000;
         private int maxQueuedMessages = 4_096;
-        private long maxQueuedBytes = 128L * 1024 * 1024;
+        private long maxQueuedBytes = HeapBudget.ofThisJvm().outboundBytes();
         private int maxLinks = 1_024;
         private int maxSessions = 4_096;
         private long sessionIdleMillis = 30 * 60_000L;
