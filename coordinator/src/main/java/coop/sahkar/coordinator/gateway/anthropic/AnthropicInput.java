@@ -15,12 +15,6 @@ import tools.jackson.databind.node.ObjectNode;
  * results and {@code mid_conv_system} blocks become messages of their own.
  */
 final class AnthropicInput {
-    /**
-     * Claude Code sends its version in a text with this prefix. It varies and is useless to the
-     * model.
-     */
-    private static final String BILLING_PREFIX = "x-anthropic-billing-header:";
-
     private static final String UNSUPPORTED_BLOCK =
             "must be text, image, tool_use or tool_result; other blocks are not supported.";
 
@@ -204,7 +198,7 @@ final class AnthropicInput {
     }
 
     private static void addText(String text, MessageContent parts) {
-        if (!text.isEmpty() && !text.startsWith(BILLING_PREFIX)) {
+        if (!text.isEmpty()) {
             parts.add(text);
         }
     }

@@ -49,8 +49,9 @@ public final class ChatReader {
                         String toolName =
                                 message.path("tool_name")
                                         .asString(message.path("name").asString(""));
-                        entries.add(
-                                new ToolCallHistory.Entry(readMessage(message, path), toolName));
+                        BillingHeader.removeFrom(readMessage(message, path))
+                                .ifPresent(read ->
+                                        entries.add(new ToolCallHistory.Entry(read, toolName)));
                     } else {
                         repairs.refuseIfLatest(path, "must be an object with role and content.");
                     }

@@ -99,6 +99,41 @@ class HistoryRepairsTest {
     }
 
     @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "'x-anthropic-billing-header: cch=1;\\nA\\nB'",
+                "' \\tX-Anthropic-Billing-Header:cch=2\\r\\nA\\nB'",
+                "'A\\nx-anthropic-billing-header: cch=3;\\nB'",
+                "[{'type':'text','text':'x-anthropic-billing-header: cch=4;'},{'type':'text','text':'A\\nB'}]",
+                "[{'type':'text','text':'x-anthropic-billing-header: cch=5;\\nA'},{'type':'text','text':'B'}]"
+            })
+    void onlyTheBillingLineOfASystemPromptIsDropped(String system) {
+        for (String api : List.of("chat", "responses", "ollama", "anthropic")) {
+            for (String role : List.of("system", "developer")) {
+                head.requests.clear();
+                post(api, "{'role':'%s','content':%s},%s".formatted(role, system, QUESTION));
+                assertThat(transcript()).as(api).isEqualTo("system:A+B user:Q");
+            }
+        }
+        head.requests.clear();
+        fixture.caller.post(path("anthropic"), body("anthropic", QUESTION, ",'system':" + system));
+        assertThat(transcript()).isEqualTo("system:A+B user:Q");
+    }
+
+    @Test
+    void aBillingLineLeavesNoEmptySystemMessageAndStaysInOtherMessages() {
+        String line = "x-anthropic-billing-header: cch=1;";
+        String question = "{'role':'user','content':[{'type':'text','text':'%s'}]}".formatted(line);
+        for (String api : List.of("anthropic", "responses")) {
+            String field = api.equals("anthropic") ? "system" : "instructions";
+            head.requests.clear();
+            fixture.caller.post(
+                    path(api), body(api, question, ",'%s':'%s'".formatted(field, line)));
+            assertThat(transcript()).isEqualTo("user:" + line);
+        }
+    }
+
+    @ParameterizedTest
     @CsvSource(
             delimiter = '|',
             quoteCharacter = '`',
