@@ -59,11 +59,10 @@ public final class RoutesService extends RoutesGrpc.RoutesImplBase {
 
     private RepairReply nextRoute(RepairRequest request, Ticket current) {
         if (request.getLostWorkersCount() > Limits.MAX_STAGES) {
-            return refused(
-                    Problem.inField(
-                            "lost_workers",
-                            "The request lists %d lost workers; at most %d are allowed."
-                                    .formatted(request.getLostWorkersCount(), Limits.MAX_STAGES)));
+            return tooMany("lost", request.getLostWorkersCount());
+        }
+        if (request.getPreferredWorkersCount() > Limits.MAX_STAGES) {
+            return tooMany("preferred", request.getPreferredWorkersCount());
         }
         if (repairLog.isSuperseded(current.session(), current.epoch() + 1)) {
             // This head was replaced but does not know it; the workers it reports as lost may be
@@ -77,8 +76,9 @@ public final class RoutesService extends RoutesGrpc.RoutesImplBase {
         int epoch = current.epoch() + 1;
         repairLog.onStarted(
                 current.session(), current.modelId(), epoch, List.copyOf(lost), cause.message());
+        Set<String> preferred = Set.copyOf(request.getPreferredWorkersList());
         return switch (repairs.repair(
-                new RepairQuery(current, lost, epoch, RepairQuery.HeadPolicy.KEEP))) {
+                new RepairQuery(current, lost, epoch, RepairQuery.HeadPolicy.KEEP, preferred))) {
             case RouteResult.Found(var route) ->
                     RepairReply.newBuilder().setNext(Tickets.toWire(route.ticket())).build();
             case RouteResult.NoRoute(Problem problem, RouteOutlook prospect) -> {
@@ -89,6 +89,14 @@ public final class RoutesService extends RoutesGrpc.RoutesImplBase {
                         .build();
             }
         };
+    }
+
+    private static RepairReply tooMany(String kind, int count) {
+        return refused(
+                Problem.inField(
+                        kind + "_workers",
+                        "The request lists %d %s workers; at most %d are allowed."
+                                .formatted(count, kind, Limits.MAX_STAGES)));
     }
 
     private static RepairReply refused(Problem problem) {

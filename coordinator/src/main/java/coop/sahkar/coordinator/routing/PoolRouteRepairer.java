@@ -184,14 +184,25 @@ public final class PoolRouteRepairer implements RouteRepairer {
             boolean keepHead) {
         Ticket current = request.current();
         long seed = current.session().low() + request.epoch();
+        List<PreferredStage> prefer =
+                request.preferred().stream().sorted().map(PreferredStage::required).toList();
         RouteCriteria terms =
-                RouteCriteria.of(current.maxPositions(), List.of(), 0, seed)
+                RouteCriteria.of(
+                                current.maxPositions(),
+                                prefer,
+                                RouteQuery.REQUIRED_BONUS_MICROS,
+                                seed)
                         .withMultiStage(multiStageWorkers(current, surviving));
         long now = liveness.clockMillis();
         LinkCosts linkCosts = losses.withPenalties(new MeasuredLinkCosts(latencies, now), now);
+        // A preferred worker's report already counts this session's reservation.
+        List<StageOffer> credited =
+                offers.stream()
+                        .map(o -> terms.isPreferred(o) ? o.plusReserved(current.maxPositions()) : o)
+                        .toList();
         return growth(current)
                 .route(
-                        offers,
+                        credited,
                         usable ->
                                 RepairRouter.route(
                                         current.blockCount(),

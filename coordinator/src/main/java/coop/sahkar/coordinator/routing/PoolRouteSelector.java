@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.routing;
 import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.ShardKey;
+import coop.sahkar.coordinator.liveness.ShardStatus.Phase;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.state.ModelRecord;
@@ -23,6 +24,7 @@ import java.util.SortedMap;
 import java.util.SortedSet;
 import java.util.function.Function;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 
 /** Selects routes from the replicated state and worker reports, and signs tickets for them. */
 public final class PoolRouteSelector implements RouteSelector {
@@ -89,7 +91,7 @@ public final class PoolRouteSelector implements RouteSelector {
 
     private RouteResult select(PoolState state, ModelRecord model, RouteQuery request, int limit) {
         SortedMap<String, WorkerPresence> holders = liveness.holders(model.id());
-        List<StageOffer> all = offers(state, model, holders, request);
+        List<StageOffer> all = offers(state, model, holders, request, Phase.SERVING);
         OutdatedWorkers outdated =
                 OutdatedWorkers.of(liveness, model.id(), !request.extendedSampling().isEmpty());
         List<StageOffer> forText = outdated.removeFrom(all);
@@ -108,15 +110,13 @@ public final class PoolRouteSelector implements RouteSelector {
                                 request.affinityBonusMicros(),
                                 id.low())
                         .withMultiStage(multiStage);
-        long now = liveness.clockMillis();
-        LinkCosts linkCosts = losses.withPenalties(new MeasuredLinkCosts(latencies, now), now);
-        int blocks = model.manifest().blockCount();
         GrowingOffers growth = new GrowingOffers(holders, request.kv(), positions);
-        Function<List<StageOffer>, Optional<Router.Route>> search =
-                usable -> Router.route(blocks, usable, terms, linkCosts);
+        List<StageOffer> draining =
+                images.filter(
+                        outdated.removeFrom(
+                                offers(state, model, holders, request, Phase.DRAINING)));
         Optional<Router.Route> route =
-                growth.route(StageOffers.withoutLeaving(offers, holders), search)
-                        .or(() -> growth.route(offers, search));
+                search(model, offers, draining, request.session() != null, terms, growth);
         if (route.isEmpty()) {
             if (request.images()
                     && !hasRoute(model, offers, multiStage, 0)
@@ -134,14 +134,45 @@ public final class PoolRouteSelector implements RouteSelector {
         return new RouteResult.Found(sign(state, model, stages, id, request, growth));
     }
 
+    /**
+     * Finds the cheapest route, through leaving workers only if it must.
+     *
+     * @param resumed whether the session has run before, so that departing stages may have it
+     *     cached
+     */
+    private Optional<Router.Route> search(
+            ModelRecord model,
+            List<StageOffer> offers,
+            List<StageOffer> draining,
+            boolean resumed,
+            RouteCriteria terms,
+            GrowingOffers growth) {
+        CacheAffinity affinity =
+                CacheAffinity.of(Stream.concat(offers.stream(), draining.stream()).toList(), terms);
+        long now = liveness.clockMillis();
+        LinkCosts measured = new MeasuredLinkCosts(latencies, now);
+        LinkCosts linkCosts = affinity.linkCosts(measured, losses.withPenalties(measured, now));
+        int blocks = model.manifest().blockCount();
+        Function<List<StageOffer>, Optional<Router.Route>> search =
+                candidates ->
+                        growth.route(
+                                candidates,
+                                usable -> Router.route(blocks, usable, terms, linkCosts));
+        List<StageOffer> staying = StageOffers.withoutLeaving(offers, growth.holders());
+        Optional<Router.Route> cached =
+                resumed ? affinity.routeWithDeparting(staying, search) : Optional.empty();
+        return cached.or(() -> search.apply(staying)).or(() -> search.apply(offers));
+    }
+
     private List<StageOffer> offers(
             PoolState state,
             ModelRecord model,
             SortedMap<String, WorkerPresence> holders,
-            RouteQuery request) {
+            RouteQuery request,
+            Phase phase) {
         SessionId session = request.session();
         return new AllowedWorkers(state, request.servedBy())
-                .filter(StageOffers.of(state, model, holders)).stream()
+                .filter(StageOffers.of(state, model, holders, phase)).stream()
                         .filter(o -> !request.avoid().contains(o.workerId()))
                         .map(o ->
                                 session == null

@@ -10,8 +10,10 @@ import java.util.Set;
  * @param lost the ids of workers to avoid
  * @param epoch the epoch of the new route, greater than that of {@code current}
  * @param headPolicy whether a surviving head may be replaced
+ * @param preferred the ids of workers to which the head has already replayed the session
  */
-public record RepairQuery(Ticket current, Set<String> lost, int epoch, HeadPolicy headPolicy) {
+public record RepairQuery(
+        Ticket current, Set<String> lost, int epoch, HeadPolicy headPolicy, Set<String> preferred) {
     /** Whether a surviving head may be replaced. */
     public enum HeadPolicy {
         /** The head stays: it made the request and drives the session. */
@@ -24,5 +26,11 @@ public record RepairQuery(Ticket current, Set<String> lost, int epoch, HeadPolic
 
     public RepairQuery {
         lost = Set.copyOf(lost);
+        preferred = Set.copyOf(preferred);
+    }
+
+    /** Creates a request that prefers no replacement. */
+    public RepairQuery(Ticket current, Set<String> lost, int epoch, HeadPolicy headPolicy) {
+        this(current, lost, epoch, headPolicy, Set.of());
     }
 }

@@ -36,6 +36,20 @@ public record RouteCriteria(
         return new RouteCriteria(positions, prefer, bonusMicros, seed, new TreeSet<>());
     }
 
+    boolean isPreferred(StageOffer offer) {
+        return prefer.stream().anyMatch(holder -> holder.matches(offer));
+    }
+
+    /** The tokens that a stage without the cache would have to recompute. */
+    int cachedTokens() {
+        return prefer.stream().mapToInt(PreferredStage::cachedTokens).max().orElse(0);
+    }
+
+    /** True if a route that starts here leaves the head's cache, so that every stage recomputes. */
+    boolean losesCache(StageOffer head) {
+        return !isPreferred(head) && prefer.stream().anyMatch(PreferredStage::isHead);
+    }
+
     /** Returns a copy in which these workers can serve several stages. */
     RouteCriteria withMultiStage(SortedSet<String> workerIds) {
         return new RouteCriteria(positions, prefer, affinityBonusMicros, seed, workerIds);

@@ -39,16 +39,16 @@ public record RouteQuery(
         boolean images) {
 
     /**
-     * The bonus for keeping a stage that holds the session, in microseconds per token: 200 ms of
-     * recomputation spread over the next few tokens.
+     * The bonus for keeping a stage that holds the session, in microseconds per token, so that
+     * jitter and passing load move no chat. {@link StageCost} adds the rows to recompute.
      */
     static final long AFFINITY_BONUS_MICROS = 50_000;
 
-    /** Encoding an image again and computing its rows takes seconds. */
+    /** Encoding an image again takes seconds. */
     private static final long IMAGE_AFFINITY_BONUS_MICROS = 1_000_000;
 
     /** More than any route takes for a token. */
-    private static final long REQUIRED_BONUS_MICROS = 3_600_000_000L;
+    static final long REQUIRED_BONUS_MICROS = 3_600_000_000L;
 
     public RouteQuery {
         avoid = Set.copyOf(avoid);

@@ -11,8 +11,8 @@ import java.util.TreeMap;
 /**
  * Finds the chain of shards that covers a model exactly once with the shortest round trip per
  * token: the stage costs, the links between stages, and the link from the tail back to the head. A
- * worker serves several stages only if there is no other chain and all workers of the route support
- * that. Pure.
+ * worker serves several stages only if all workers of the route support that, and there is no other
+ * chain or this one has the session cached. Pure.
  *
  * <p>This is a shortest path over (worker, layer). Only the cheapest few replicas of each span are
  * considered, so that the work does not grow quadratically with the number of replicas.
@@ -55,31 +55,48 @@ public final class Router {
      */
     public static Optional<Route> route(
             int blockCount, List<StageOffer> offers, RouteCriteria terms, LinkCosts linkCosts) {
-        return best(blockCount, offers, terms, linkCosts, false)
-                .or(() -> {
-                    List<StageOffer> multiStage =
-                            offers.stream()
-                                    .filter(offer ->
-                                            terms.multiStageWorkers().contains(offer.workerId()))
-                                    .toList();
-                    return best(blockCount, multiStage, terms, linkCosts, true);
-                });
+        List<StageOffer> multiStage =
+                offers.stream()
+                        .filter(offer -> terms.multiStageWorkers().contains(offer.workerId()))
+                        .toList();
+        Optional<Route> singleStage = best(blockCount, offers, terms, linkCosts, false);
+        if (singleStage.isEmpty()) {
+            return best(blockCount, multiStage, terms, linkCosts, true);
+        }
+        if (terms.cachedTokens() == 0) {
+            return singleStage;
+        }
+        List<StageOffer> cached = multiStage.stream().filter(terms::isPreferred).toList();
+        return best(blockCount, cached, terms, linkCosts, true)
+                .filter(route -> route.micros() < singleStage.get().micros())
+                .or(() -> singleStage);
     }
 
+    /** The other stages' costs depend on the head, so each kind of head has its own graph. */
     private static Optional<Route> best(
             int blockCount,
             List<StageOffer> offers,
             RouteCriteria terms,
             LinkCosts linkCosts,
             boolean multiStage) {
-        List<StageNode> nodes = nodes(blockCount, offers, terms);
-        RouteGraph graph = new RouteGraph(blockCount, nodes, linkCosts, multiStage);
-        return nodes.stream()
-                .filter(node -> node.offer().span().first() == 0)
-                .sorted(StageNode.CHEAPEST)
-                .limit(MAX_HEADS)
-                .map(graph::bestFrom)
-                .flatMap(Optional::stream)
+        List<RouteGraph.PartialRoute> routes = new ArrayList<>();
+        for (boolean losesCache : List.of(false, true)) {
+            List<StageOffer> usable =
+                    offers.stream()
+                            .filter(o -> !o.span().isHead() || terms.losesCache(o) == losesCache)
+                            .toList();
+            if (usable.stream().noneMatch(offer -> offer.span().isHead())) {
+                continue;
+            }
+            List<StageNode> nodes = nodes(blockCount, usable, terms, losesCache);
+            RouteGraph graph = new RouteGraph(blockCount, nodes, linkCosts, multiStage);
+            nodes.stream()
+                    .filter(node -> node.offer().span().isHead())
+                    .sorted(StageNode.CHEAPEST)
+                    .limit(MAX_HEADS)
+                    .forEach(head -> graph.bestFrom(head).ifPresent(routes::add));
+        }
+        return routes.stream()
                 .min(
                         Comparator.comparingLong(RouteGraph.PartialRoute::micros)
                                 .thenComparing(RouteGraph.PartialRoute::workerIds))
@@ -88,13 +105,13 @@ public final class Router {
 
     /** Returns the cheapest eligible offers of each span, sorted by first layer. */
     private static List<StageNode> nodes(
-            int blockCount, List<StageOffer> offers, RouteCriteria terms) {
+            int blockCount, List<StageOffer> offers, RouteCriteria terms, boolean losesCache) {
         SortedMap<Span, List<StageNode>> bySpan =
                 new TreeMap<>(Comparator.comparingInt(Span::first).thenComparingInt(Span::end));
         for (StageOffer offer : offers) {
             if (offer.hasCapacity(terms.positions()) && offer.span().end() <= blockCount) {
                 bySpan.computeIfAbsent(offer.span(), _ -> new ArrayList<>())
-                        .add(new StageNode(offer, StageCost.micros(offer, terms)));
+                        .add(new StageNode(offer, StageCost.micros(offer, terms, losesCache)));
             }
         }
         return bySpan.values().stream()

@@ -7,6 +7,10 @@ package coop.sahkar.coordinator.routing;
  * pressure, plus a fixed cost per hop. Up to {@link #NOISE_PERCENT} percent of seeded jitter is
  * added, so that requests that see the same pool state, at one coordinator or several, do not all
  * pick the same replica.
+ *
+ * <p>Costs that a request pays once, such as recomputing its cached tokens, are spread over the
+ * tokens of a typical response. The cheapest route thus has the shortest expected time to the end
+ * of the response.
  */
 final class StageCost {
     /** The cost of a hop apart from network latency: serialization and waiting for a batch. */
@@ -23,19 +27,44 @@ final class StageCost {
 
     private static final int NOISE_PERCENT = 10;
 
+    private static final int TYPICAL_RESPONSE_TOKENS = 256;
+
+    /** A prompt's rows are this much cheaper than generated tokens on a CPU; a GPU gains more. */
+    private static final int PREFILL_SPEEDUP = 4;
+
+    /** A home's uplink takes about this long for a row, however fast the stage is. */
+    private static final long MIN_ROW_MICROS = 1_000;
+
     private StageCost() {}
 
-    static long micros(StageOffer offer, RouteCriteria terms) {
+    /** Estimates how long a stage takes for this many rows of a prompt. */
+    static long prefillMicros(StageOffer offer, int rows) {
+        return rows * Math.max(MIN_ROW_MICROS, offer.computeMicros() / PREFILL_SPEEDUP);
+    }
+
+    /**
+     * Returns the cost per token.
+     *
+     * @param losesCache whether the route's head lacks the cache, so that no stage can use its own
+     */
+    static long micros(StageOffer offer, RouteCriteria terms, boolean losesCache) {
         long compute = offer.computeMicros();
+        boolean preferred = terms.isPreferred(offer);
+        boolean reusesCache = preferred && !losesCache;
         long contended = compute * (SESSIONS_TO_DOUBLE + offer.sessions()) / SESSIONS_TO_DOUBLE;
-        long queue = compute * offer.queuedRows() / ROWS_PER_BATCH;
+        // New sessions keep away from a queue, but a cached one only weighs the wait for it.
+        long queue =
+                reusesCache
+                        ? prefillMicros(offer, offer.queuedRows()) / TYPICAL_RESPONSE_TOKENS
+                        : compute * offer.queuedRows() / ROWS_PER_BATCH;
         long load = contended + queue + kvPressure(offer, compute);
         long noise = load * NOISE_PERCENT * noise(offer.workerId(), terms.seed()) / (100L * 1024);
-        boolean preferred = terms.prefer().stream().anyMatch(holder -> holder.matches(offer));
-        // The bonus grows with compute time, because a slow worker takes longer to recompute the
-        // cache.
+        long recompute =
+                reusesCache
+                        ? 0
+                        : prefillMicros(offer, terms.cachedTokens()) / TYPICAL_RESPONSE_TOKENS;
         long affinityBonus = preferred ? terms.affinityBonusMicros() + compute : 0;
-        return HOP_MICROS + load + noise - affinityBonus;
+        return HOP_MICROS + load + noise + recompute - affinityBonus;
     }
 
     private static long kvPressure(StageOffer offer, long compute) {

@@ -10,6 +10,7 @@ import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.SortedMap;
 import java.util.SortedSet;
 import java.util.TreeSet;
@@ -29,6 +30,17 @@ final class StageOffers {
 
     static List<StageOffer> of(
             PoolState state, ModelRecord model, SortedMap<String, WorkerPresence> presence) {
+        return of(state, model, presence, ShardStatus.Phase.SERVING);
+    }
+
+    /**
+     * Returns the shards in one phase. Draining ones accept only sessions that they have cached.
+     */
+    static List<StageOffer> of(
+            PoolState state,
+            ModelRecord model,
+            SortedMap<String, WorkerPresence> presence,
+            ShardStatus.Phase phase) {
         List<StageOffer> offers = new ArrayList<>();
         for (WorkerPresence status : presence.values()) {
             if (status.reach() == Reach.TESTING || status.reach() == Reach.UNREACHABLE) {
@@ -37,7 +49,7 @@ final class StageOffers {
             WorkerRecord worker = state.workers().get(status.workerId());
             for (ShardStatus shard : status.shards()) {
                 boolean usable =
-                        shard.serving()
+                        shard.phase() == phase
                                 && shard.modelId().equals(model.id())
                                 && shard.span().end() <= model.manifest().blockCount();
                 if (worker != null && usable) {
@@ -67,7 +79,7 @@ final class StageOffers {
 
     /** Returns the offers of workers that are not leaving, which are preferred for sessions. */
     static List<StageOffer> withoutLeaving(
-            List<StageOffer> offers, SortedMap<String, WorkerPresence> presence) {
+            List<StageOffer> offers, Map<String, WorkerPresence> presence) {
         return offers.stream()
                 .filter(offer -> {
                     WorkerPresence worker = presence.get(offer.workerId());

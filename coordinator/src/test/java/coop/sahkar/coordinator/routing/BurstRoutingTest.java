@@ -64,18 +64,18 @@ class BurstRoutingTest {
     void aChatContinuesOnTheShardsThatCacheIt() {
         List<PreferredStage> one =
                 List.of(
-                        new PreferredStage("a", FRONT),
-                        new PreferredStage("b", MIDDLE),
-                        new PreferredStage("c", BACK));
+                        new PreferredStage("a", FRONT, 0),
+                        new PreferredStage("b", MIDDLE, 0),
+                        new PreferredStage("c", BACK, 0));
         List<PreferredStage> other =
                 List.of(
-                        new PreferredStage("c", FRONT),
-                        new PreferredStage("a", MIDDLE),
-                        new PreferredStage("b", BACK));
+                        new PreferredStage("c", FRONT, 0),
+                        new PreferredStage("a", MIDDLE, 0),
+                        new PreferredStage("b", BACK, 0));
         for (int seed = 0; seed < SESSIONS; seed++) {
             for (List<PreferredStage> cached : List.of(one, other)) {
                 assertThat(route(seed, cached))
-                        .extracting(stage -> new PreferredStage(stage.workerId(), stage.span()))
+                        .extracting(stage -> new PreferredStage(stage.workerId(), stage.span(), 0))
                         .isEqualTo(cached);
             }
         }

@@ -90,7 +90,9 @@ class RouterSearchTest {
         }
         List<PreferredStage> prefer =
                 random.nextBoolean()
-                        ? List.of(new PreferredStage("w1", null), new PreferredStage("w3", null))
+                        ? List.of(
+                                new PreferredStage("w1", null, 0),
+                                new PreferredStage("w3", null, 0))
                         : List.of();
         return new Pool(
                 offers, RouteCriteria.of(300, prefer, 15_000, random.nextLong()), linkCosts);
@@ -126,7 +128,7 @@ class RouterSearchTest {
     private static long cost(Pool pool, List<StageOffer> chain) {
         long cost = 0;
         for (int i = 0; i < chain.size(); i++) {
-            cost += StageCost.micros(chain.get(i), pool.criteria());
+            cost += StageCost.micros(chain.get(i), pool.criteria(), false);
             if (chain.size() > 1) {
                 cost += pool.linkCosts().micros(chain.get(i), chain.get((i + 1) % chain.size()));
             }

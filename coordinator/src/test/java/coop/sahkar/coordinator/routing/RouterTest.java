@@ -128,7 +128,7 @@ class RouterTest {
     private static String preferring(List<StageOffer> offers, long affinityBonusMicros) {
         RouteCriteria criteria =
                 RouteCriteria.of(
-                        1, List.of(new PreferredStage("held", null)), affinityBonusMicros, 7);
+                        1, List.of(new PreferredStage("held", null, 0)), affinityBonusMicros, 7);
         return names(Router.route(4, offers, criteria, LinkCosts.NONE).map(Router.Route::stages));
     }
 
@@ -235,16 +235,18 @@ class RouterTest {
     }
 
     @Test
-    void aChatWithImagesStaysWithItsCacheBehindAQueueThatMovesText() {
+    void aChatWithImagesStaysWithItsCacheUnderALoadThatMovesText() {
         Span span = new Span(0, 1);
-        StageOffer cached = new StageOffer("cached", "a:1", span, 20_000, 64, 64, 1, 512);
+        StageOffer cached = new StageOffer("cached", "a:1", span, 20_000, 64, 64, 40, 0);
         StageOffer idle = new StageOffer("idle", "b:1", span, 20_000, 64, 64, 0, 0);
 
         for (boolean images : List.of(false, true)) {
             long bonus = RouteQuery.newSession("m", 1).withImages(images).affinityBonusMicros();
             RouteCriteria terms =
-                    RouteCriteria.of(1, List.of(new PreferredStage("cached", span)), bonus, 1);
-            assertThat(StageCost.micros(cached, terms) < StageCost.micros(idle, terms))
+                    RouteCriteria.of(1, List.of(new PreferredStage("cached", span, 0)), bonus, 1);
+            assertThat(
+                            StageCost.micros(cached, terms, false)
+                                    < StageCost.micros(idle, terms, false))
                     .isEqualTo(images);
         }
     }

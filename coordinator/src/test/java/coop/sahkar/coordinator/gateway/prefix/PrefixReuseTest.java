@@ -30,7 +30,7 @@ class PrefixReuseTest {
     private static final int TTL_MILLIS = 1000;
 
     private static final List<PreferredStage> HOLDERS =
-            List.of(new PreferredStage("w", new Span(0, 6)));
+            List.of(new PreferredStage("w", new Span(0, 6), 0));
 
     private final PrefixCacheIndex index = new PrefixCacheIndex(2);
 
