@@ -1,6 +1,8 @@
 package coop.sahkar.worker.ring;
 
+import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
+import com.google.protobuf.UnsafeByteOperations;
 import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;
@@ -37,6 +39,7 @@ final class InboundLink implements SocketLink.Owner {
     private final InboundLinks service;
     private final SocketLink socket;
     private final Queue<Delivery> undelivered = new ArrayDeque<>(); // guarded by this
+    private final FragmentAssembler fragments = new FragmentAssembler();
     private @Nullable HiddenCodec codec;
     private volatile @Nullable String sender;
     private boolean ended; // guarded by this
@@ -78,7 +81,7 @@ final class InboundLink implements SocketLink.Owner {
     @Override
     public void onMessage(byte[] bytes) {
         try {
-            RingMessage message = parse(bytes);
+            RingMessage message = parse(UnsafeByteOperations.unsafeWrap(bytes));
             HiddenCodec linkCodec = codec;
             String senderId = sender;
             if (linkCodec == null || senderId == null) {
@@ -90,11 +93,20 @@ final class InboundLink implements SocketLink.Owner {
                     throw new LinkViolation(
                             "Worker %s does not read its acknowledgements.".formatted(senderId));
                 }
-                socket.send(LinkReply.newBuilder().setAck(LinkAck.getDefaultInstance()).build());
+                LinkAck ack = LinkAck.newBuilder().setReceivedNanos(service.nanoTime()).build();
+                socket.send(LinkReply.newBuilder().setAck(ack).build());
             }
             if (standby || message.getSignal() == LinkSignal.LINK_SIGNAL_MOVED) {
                 onMove(message.getSignal(), senderId);
                 return;
+            }
+            if (message.hasFragment()) {
+                ByteString complete = fragments.add(message.getFragment());
+                if (complete == null) {
+                    socket.request();
+                    return;
+                }
+                message = parse(complete);
             }
             List<Delivery> deliveries = service.adapter().read(message, senderId, linkCodec);
             service.counters().received.add(message.hasSignal() ? 0 : 1);
@@ -155,7 +167,7 @@ final class InboundLink implements SocketLink.Owner {
     /**
      * Malformed bytes parse as an empty message, so the sender is rejected as for any violation.
      */
-    private static RingMessage parse(byte[] bytes) {
+    private static RingMessage parse(ByteString bytes) {
         try {
             return RingMessage.parseFrom(bytes);
         } catch (InvalidProtocolBufferException e) {

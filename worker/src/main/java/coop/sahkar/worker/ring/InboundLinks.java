@@ -66,6 +66,10 @@ final class InboundLinks {
         return time.stretch(options.connectTimeoutMillis());
     }
 
+    long nanoTime() {
+        return time.nanoTime();
+    }
+
     String workerId() {
         return options.workerId();
     }

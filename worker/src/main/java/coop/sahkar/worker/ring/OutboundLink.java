@@ -1,5 +1,6 @@
 package coop.sahkar.worker.ring;
 
+import com.google.protobuf.ByteString;
 import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.NetworkErrors;
 import coop.sahkar.proto.RelayEndpoint;
@@ -7,6 +8,8 @@ import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.NodeTls;
 import coop.sahkar.proto.tls.Revocations;
+import coop.sahkar.proto.v1.Fragment;
+import coop.sahkar.proto.v1.LinkAck;
 import coop.sahkar.proto.v1.LinkKind;
 import coop.sahkar.proto.v1.LinkReply;
 import coop.sahkar.proto.v1.LinkSignal;
@@ -21,17 +24,13 @@ import java.util.Optional;
 import java.util.Queue;
 import java.util.function.BiConsumer;
 import org.jspecify.annotations.Nullable;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
- * An outbound link, from connect until it breaks; it is never reused. Messages wait in a bounded
- * queue until the peer has welcomed the link, and while the socket is not writable. A relayed link
- * can {@linkplain #moveTo move} to a direct connection.
+ * An outbound link, from connect until it breaks; it is never reused. Messages wait in a {@link
+ * LinkScheduler} until the peer has welcomed the link, and while the socket is not writable. A
+ * relayed link can {@linkplain #moveTo move} to a direct connection.
  */
 final class OutboundLink {
-    private static final Logger log = LoggerFactory.getLogger(OutboundLink.class);
-
     /** The life cycle of a link. */
     private enum State {
         /** The peer has not replied to the hello yet; messages are queued. */
@@ -42,6 +41,26 @@ final class OutboundLink {
         BROKEN
     }
 
+    /** A message that is serialized only if it is sent in fragments. */
+    private static final class Encoded {
+        final RingMessage wire;
+        private @Nullable ByteString bytes;
+
+        Encoded(RingMessage wire) {
+            this.wire = wire;
+        }
+
+        ByteString slice(int offset, int length) {
+            if (bytes == null) {
+                bytes = wire.toByteString();
+            }
+            return bytes.substring(offset, offset + length);
+        }
+    }
+
+    /** Who has asked for an acknowledgement that has not arrived yet. */
+    private record ExpectedAck(boolean byEstimate, boolean byScheduler) {}
+
     private final Time time;
     private final PeerAddress peer;
     private final RingOptions options;
@@ -49,8 +68,9 @@ final class OutboundLink {
     private final BiConsumer<OutboundLink, String> onBroken;
 
     // All fields below are guarded by this.
-    private final Queue<AddressedMessage> queue = new ArrayDeque<>();
-    private long queuedBytes;
+    private final LinkScheduler<Encoded> scheduler;
+    private final Queue<ExpectedAck> expectedAcks = new ArrayDeque<>();
+
     private State state = State.CONNECTING;
     private HiddenCodec codec = HiddenCodec.F32;
     private List<HiddenCodec> codecs = List.of(HiddenCodec.F32);
@@ -72,6 +92,7 @@ final class OutboundLink {
     OutboundLink(
             PeerAddress peer,
             RingOptions options,
+            Uplink uplink,
             RingCounters counters,
             BiConsumer<OutboundLink, String> onBroken,
             Time time) {
@@ -84,6 +105,11 @@ final class OutboundLink {
         this.options = options;
         this.counters = counters;
         this.onBroken = onBroken;
+        this.scheduler =
+                new LinkScheduler<>(
+                        uplink,
+                        message -> new Encoded(RingMessageEncoder.toWire(message, codec())),
+                        encoded -> encoded.wire.getSerializedSize());
     }
 
     PeerAddress peer() {
@@ -122,6 +148,7 @@ final class OutboundLink {
                 && pipelining()
                 && socket != null
                 && estimate.onSend(0, true, time.nanoTime())) {
+            expectedAcks.add(new ExpectedAck(true, false));
             socket.send(signal(LinkSignal.LINK_SIGNAL_PING).setWantAck(true).build());
         }
     }
@@ -168,6 +195,7 @@ final class OutboundLink {
         kind = direct.kind();
         codecs = direct.offer().codecs();
         estimate = new LinkEstimate();
+        expectedAcks.clear();
         direct.socket().setOwner(new Connection(direct.socket()));
         direct.socket().send(signal(signal).build());
         markOpen(direct.welcome());
@@ -186,12 +214,25 @@ final class OutboundLink {
         welcomed = true;
         codec = Wire.fromWire(welcome.getCodec()).orElseThrow();
         level = LinkLevel.of(welcome);
+        scheduler.onConnected(level);
         ping();
     }
 
-    /** True if messages are queued. */
-    synchronized boolean hasBacklog() {
-        return !queue.isEmpty();
+    synchronized boolean isCongested() {
+        return state == State.OPEN
+                ? scheduler.isCongested(options)
+                : scheduler.queuedMessages() > 0;
+    }
+
+    synchronized boolean isDelivering() {
+        return scheduler.isDelivering(time.nanoTime());
+    }
+
+    /**
+     * The memory that breaking this link would free; 0 for a single message, which may be larger.
+     */
+    synchronized long backlogBytes() {
+        return scheduler.queuedMessages() > 1 ? scheduler.queuedBytes() : 0;
     }
 
     /** Whether the peer ever welcomed the link. */
@@ -254,61 +295,68 @@ final class OutboundLink {
      * Sends or queues a message; does nothing on a broken link, whose failure was already reported.
      */
     void send(AddressedMessage message) {
-        String overflow;
         synchronized (this) {
-            switch (state) {
-                case BROKEN -> {
-                    return;
-                }
-                case OPEN -> {
-                    if (queue.isEmpty() && socket != null && socket.isWritable()) {
-                        write(message);
-                        return;
-                    }
-                }
-                case CONNECTING -> {}
+            if (state == State.BROKEN) {
+                return;
             }
-            overflow = enqueue(message);
+            if (scheduler.queuedMessages() < options.maxQueuedMessages()) {
+                scheduler.add(message, time.nanoTime());
+                drain();
+                return;
+            }
         }
-        if (overflow != null) {
-            fail(overflow);
-        }
+        failAsFull();
     }
 
-    private @Nullable String enqueue(AddressedMessage message) {
-        long bytes = RingMessageEncoder.queuedBytes(message.message());
-        if (queue.size() >= options.maxQueuedMessages()
-                || queuedBytes + bytes > options.maxQueuedBytes()) {
-            return "its send queue is full: %d messages (%d bytes)"
-                    .formatted(queue.size(), queuedBytes);
+    void failAsFull() {
+        String reason;
+        synchronized (this) {
+            reason =
+                    "its send queue is full: %d messages (%d bytes)"
+                            .formatted(scheduler.queuedMessages(), scheduler.queuedBytes());
         }
-        queue.add(message);
-        queuedBytes += bytes;
-        return null;
-    }
-
-    private void write(AddressedMessage message) {
-        if (socket == null || !level.understands(message.message())) {
-            return;
-        }
-        RingMessage wire = RingMessageEncoder.toWire(message, codec());
-        boolean probe = wire.hasOpen() || wire.hasCostSurvey();
-        boolean wantsAck =
-                pipelining() && estimate.onSend(wire.getSerializedSize(), probe, time.nanoTime());
-        socket.send(wantsAck ? wire.toBuilder().setWantAck(true).build() : wire);
-        counters.sent.increment();
-
-        if (estimate.isDistant() && kind != LinkKind.LINK_KIND_RELAYED) {
-            socket.sendTrailingPackets();
-        }
+        fail(reason);
     }
 
     private synchronized void drain() {
-        while (state == State.OPEN && !queue.isEmpty() && socket != null && socket.isWritable()) {
-            AddressedMessage message = queue.remove();
-            queuedBytes -= RingMessageEncoder.queuedBytes(message.message());
-            write(message);
+        if (state != State.OPEN || socket == null) {
+            return;
         }
+        while (socket.isWritable()) {
+            LinkScheduler.Piece<Encoded> piece = scheduler.poll(time.nanoTime());
+            if (piece == null) {
+                break;
+            }
+            write(piece, socket);
+        }
+        scheduler.setSocketBytes(socket.pendingBytes());
+    }
+
+    private void write(LinkScheduler.Piece<Encoded> piece, SocketLink target) {
+        RingMessage wire = piece.isWhole() ? piece.message().wire : fragment(piece);
+        boolean probe = wire.hasOpen() || wire.hasCostSurvey();
+        boolean measured = pipelining() && estimate.onSend(piece.length(), probe, time.nanoTime());
+        if (measured || piece.wantsAck()) {
+            expectedAcks.add(new ExpectedAck(measured, piece.wantsAck()));
+            wire = wire.toBuilder().setWantAck(true).build();
+        }
+        target.send(wire);
+        if (piece.isLast()) {
+            counters.sent.increment();
+        }
+        if (estimate.isDistant() && kind != LinkKind.LINK_KIND_RELAYED) {
+            target.sendTrailingPackets();
+        }
+    }
+
+    private static RingMessage fragment(LinkScheduler.Piece<Encoded> piece) {
+        return RingMessage.newBuilder()
+                .setFragment(
+                        Fragment.newBuilder()
+                                .setStream(piece.stream())
+                                .setTotalBytes(piece.total())
+                                .setData(piece.message().slice(piece.offset(), piece.length())))
+                .build();
     }
 
     long connectTimeoutMillis() {
@@ -346,6 +394,10 @@ final class OutboundLink {
      * listener.
      */
     @Nullable ChannelFuture close() {
+        synchronized (this) {
+            scheduler.stopPacing();
+            drain();
+        }
         if (!markBroken()) {
             return null;
         }
@@ -361,8 +413,8 @@ final class OutboundLink {
         if (standby != null) {
             standby.socket().abort();
         }
-        queue.clear();
-        queuedBytes = 0;
+        scheduler.clear();
+        expectedAcks.clear();
         return true;
     }
 
@@ -413,7 +465,7 @@ final class OutboundLink {
             if (isCurrent()) {
                 switch (reply.getMessageCase()) {
                     case WELCOME -> onWelcome(reply.getWelcome());
-                    case ACK -> onAck();
+                    case ACK -> onAck(source, reply.getAck());
                     case REFUSED -> fail("it refused the link: " + reply.getRefused().getMessage());
                     case MESSAGE_NOT_SET -> fail("it sent an unrecognized reply");
                 }
@@ -440,8 +492,19 @@ final class OutboundLink {
         }
     }
 
-    private synchronized void onAck() {
-        estimate.onAck(time.nanoTime());
+    private synchronized void onAck(SocketLink source, LinkAck ack) {
+        ExpectedAck expected = source == socket ? expectedAcks.poll() : null;
+        if (expected == null) {
+            return;
+        }
+        long now = time.nanoTime();
+        if (expected.byEstimate) {
+            estimate.onAck(now);
+        }
+        if (expected.byScheduler) {
+            scheduler.onAck(ack.getReceivedNanos(), now);
+            drain();
+        }
     }
 
     private synchronized @Nullable SocketLink socket() {

@@ -17,9 +17,11 @@ import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.UnknownHostException;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
@@ -47,6 +49,7 @@ final class OutboundLinks implements Links {
     private final RingEventLoop loop;
     private final RelayConnector relay;
     private final Transport transport;
+    private final Uplink uplink = new Uplink();
     private final Map<PeerAddress, Peer> peers = new HashMap<>(); // guarded by itself
     private volatile @Nullable InetSocketAddress localAddress;
     private volatile Consumer<PeerAddress> onRelayed = _ -> {};
@@ -149,6 +152,19 @@ final class OutboundLinks implements Links {
         if (needsConnect) {
             connectAsync(link);
         }
+        if (uplink.heldBytes() > options.maxQueuedBytes()) {
+            // The fullest link, so that a peer that stops reading harms only its own sessions.
+            allLinks().stream()
+                    .max(Comparator.comparingLong(OutboundLink::backlogBytes))
+                    .filter(fullest -> fullest.backlogBytes() > 0)
+                    .ifPresent(OutboundLink::failAsFull);
+        }
+    }
+
+    private List<OutboundLink> allLinks() {
+        synchronized (peers) {
+            return peers.values().stream().map(peer -> peer.link).filter(Objects::nonNull).toList();
+        }
     }
 
     @Override
@@ -166,7 +182,13 @@ final class OutboundLinks implements Links {
     @Override
     public boolean isCongested(RouteStage to) {
         OutboundLink link = existingLink(PeerAddress.of(to));
-        return link != null && link.hasBacklog();
+        return link != null && link.isCongested();
+    }
+
+    @Override
+    public boolean isDelivering(RouteStage to) {
+        OutboundLink link = existingLink(PeerAddress.of(to));
+        return link != null && link.isDelivering();
     }
 
     @Override
@@ -246,7 +268,8 @@ final class OutboundLinks implements Links {
 
     /** Creates a link and queues the close messages that the peer may have missed. */
     private OutboundLink createLink(PeerAddress address, Peer peer) {
-        OutboundLink link = new OutboundLink(address, options, counters, this::onBroken, time);
+        OutboundLink link =
+                new OutboundLink(address, options, uplink, counters, this::onBroken, time);
         peer.link = link;
         peer.pendingCloses.toResend(time.nanoTime()).forEach(link::send);
         return link;
@@ -321,13 +344,7 @@ final class OutboundLinks implements Links {
 
     /** Closes the links to workers whose certificate has been revoked. */
     private void closeRevoked(Revocations revocations) {
-        List<OutboundLink> open = new ArrayList<>();
-        synchronized (peers) {
-            peers.values().stream()
-                    .map(peer -> peer.link)
-                    .forEach(link -> addIfNotNull(open, link));
-        }
-        open.stream()
+        allLinks().stream()
                 .filter(link -> link.isRevoked(revocations))
                 .forEach(link -> link.fail("its certificate is revoked"));
     }
@@ -402,12 +419,10 @@ final class OutboundLinks implements Links {
 
     /** Closes all links gracefully. Later sends are ignored. */
     void close() {
-        List<OutboundLink> open = new ArrayList<>();
+        List<OutboundLink> open;
         synchronized (peers) {
             closed = true;
-            peers.values().stream()
-                    .map(peer -> peer.link)
-                    .forEach(link -> addIfNotNull(open, link));
+            open = allLinks();
             peers.clear();
         }
         List<ChannelFuture> closing = new ArrayList<>();
@@ -418,12 +433,6 @@ final class OutboundLinks implements Links {
             }
         }
         closing.forEach(OutboundLinks::awaitClosed);
-    }
-
-    private static void addIfNotNull(List<OutboundLink> links, @Nullable OutboundLink link) {
-        if (link != null) {
-            links.add(link);
-        }
     }
 
     private static void awaitClosed(ChannelFuture closed) {

@@ -18,7 +18,8 @@ import java.util.concurrent.TimeUnit;
  * @param keepAliveMillis each end sends at least two keepalives in this interval
  * @param keepAliveTimeoutMillis additional silence after which the peer counts as lost
  * @param maxQueuedMessages maximum messages queued for one peer; exceeding it breaks the link
- * @param maxQueuedBytes maximum total size of those messages
+ * @param maxQueuedBytes maximum size of the messages queued for all peers together; exceeding it
+ *     breaks the fullest link
  * @param maxLinks maximum links to other workers, in each direction
  * @param maxSessions maximum sessions open on this worker
  * @param sessionIdleMillis a session without any message for this long is closed
@@ -144,6 +145,11 @@ public record RingOptions(
 
         public Builder connectTimeoutMillis(int value) {
             connectTimeoutMillis = value;
+            return this;
+        }
+
+        public Builder maxQueuedBytes(long value) {
+            maxQueuedBytes = value;
             return this;
         }
 

@@ -209,8 +209,13 @@ final class SocketLink extends ChannelDuplexHandler {
 
     /** Returns false if too many bytes are pending; {@link Owner#onReady} is then called later. */
     boolean isWritable() {
+        return pendingBytes() < MAX_PENDING_BYTES;
+    }
+
+    /** The bytes that wait for the kernel to take them, mostly in direct buffers. */
+    long pendingBytes() {
         synchronized (writeLock) {
-            return pendingBytes < MAX_PENDING_BYTES;
+            return pendingBytes;
         }
     }
 

@@ -6,8 +6,9 @@ import coop.sahkar.proto.RouteStage;
 /**
  * The outbound side of a stage. Called on the engine thread; implementations must not block.
  *
- * <p>Messages to one peer arrive in order or not at all: when a link breaks, all later messages are
- * lost and the engine is notified through {@link StageInbox#onPeerLost}.
+ * <p>What travels downstream for one session arrives in order. Other messages keep their order too,
+ * but may overtake prefill and replayed rows, and what waits behind those. When a link breaks, all
+ * queued messages are lost and the engine is notified through {@link StageInbox#onPeerLost}.
  *
  * <p>Frames are passed in F32 or in the codec returned by {@link #codec}. The link re-encodes
  * frames that are not in the negotiated codec.
@@ -29,7 +30,9 @@ public interface Links {
         return 0;
     }
 
-    /** Returns true if messages to a peer are queued because of network backpressure. */
+    /**
+     * Returns true if prefill and replay for a peer should wait, because its send queue is long.
+     */
     default boolean isCongested(RouteStage to) {
         return false;
     }

@@ -26,6 +26,8 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Semaphore;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** What a peer can make a worker dial, and the move of a link that is in use. */
 class DirectLinksTest {
@@ -50,9 +52,13 @@ class DirectLinksTest {
         assertThat(DirectLinks.candidates(peer.setPort(70_000).build())).isEmpty();
     }
 
-    /** The relay holds its bytes back until the direct connection has carried the later frames. */
-    @Test
-    void aLinkMovesWithoutLosingOrReorderingAMessage() throws Exception {
+    /**
+     * The relay holds its bytes back until the link has moved, in the middle of a frame of 150
+     * rows.
+     */
+    @ParameterizedTest
+    @ValueSource(ints = {1, 150})
+    void aLinkMovesWithoutLosingOrReorderingAMessage(int rows) throws Exception {
         try (Pool pool = new Pool(0);
                 ServerSocket relay = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
             pool.relay = (_, _) -> (InetSocketAddress) relay.getLocalSocketAddress();
@@ -82,7 +88,8 @@ class DirectLinksTest {
                     forwarding.acquire();
                     IntStream.range(0, 50)
                             .forEach(i ->
-                                    sender.send(receiver, Pool.frames(Pool.frame(ticket, i, 1))));
+                                    sender.send(
+                                            receiver, Pool.frames(Pool.frame(ticket, i, rows))));
                     allowed.complete(null);
                     await().until(() ->
                             sender.ring
@@ -92,7 +99,8 @@ class DirectLinksTest {
                                     == LinkKind.LINK_KIND_PUBLIC);
                     IntStream.range(50, 100)
                             .forEach(i ->
-                                    sender.send(receiver, Pool.frames(Pool.frame(ticket, i, 1))));
+                                    sender.send(
+                                            receiver, Pool.frames(Pool.frame(ticket, i, rows))));
                     forwarding.release();
 
                     await().until(() -> direct.inbox.messages.size() == 101);

@@ -10,6 +10,7 @@ import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.ProtocolVersions;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Tickets;
+import coop.sahkar.proto.v1.Fragment;
 import coop.sahkar.proto.v1.Frame;
 import coop.sahkar.proto.v1.Frames;
 import coop.sahkar.proto.v1.HiddenCodecMessage;
@@ -32,6 +33,8 @@ import java.util.function.UnaryOperator;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /**
  * A peer that violates the protocol is rejected with an error message, and other sessions are
@@ -133,6 +136,34 @@ final class HostilePeerTest {
     @Test
     void aSecondHelloIsRefused() throws IOException {
         assertThat(refusalOf(hello("x"), hello("x"))).contains("second hello");
+    }
+
+    private static RingMessage fragment(int stream, int totalBytes, ByteString data) {
+        return RingMessage.newBuilder()
+                .setFragment(
+                        Fragment.newBuilder()
+                                .setStream(stream)
+                                .setTotalBytes(totalBytes)
+                                .setData(data))
+                .build();
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "8, 10, 1, At most 8 messages",
+        "-1, 10, 1, At most 8 messages",
+        "1, -1, 1, At most 8 messages",
+        "1, " + Limits.MAX_MESSAGE_BYTES + ", 1, At most 8 messages",
+        "0, 11, 1, does not fit",
+        "0, 10, 6, does not fit",
+        "0, 10, 0, does not fit",
+        "0, 10, 5, unrecognized message"
+    })
+    void aBadFragmentIsRefused(int stream, int totalBytes, int bytes, String error)
+            throws IOException {
+        RingMessage half = fragment(0, 10, ByteString.copyFrom(new byte[5]));
+        RingMessage bad = fragment(stream, totalBytes, ByteString.copyFrom(new byte[bytes]));
+        assertThat(refusalOf(hello("x"), half, bad)).contains(error);
     }
 
     @Test

@@ -231,6 +231,70 @@ final class LinkLifeTest {
         }
     }
 
+    @Test
+    void creditIsAssumedUntilThePeerTurnsOutToBeOlder() throws Exception {
+        try (Pool pool = new Pool(2, time);
+                ServerSocket older = listen()) {
+            Links links = pool.worker(0).ring.links();
+            open(pool, pool.ticket(1, 1));
+            await().until(() -> !pool.worker(1).inbox.messages.isEmpty());
+            assertThat(links.supportsCredit(pool.worker(1).stage)).isTrue();
+
+            links.send(quietStage(older), new StageMessage.Close(new SessionId(1, 1), 1));
+            assertThat(links.supportsCredit(quietStage(older))).isTrue();
+            try (Socket accepted = older.accept()) {
+                welcome(accepted);
+                await().until(() -> !links.supportsCredit(quietStage(older)));
+            }
+        }
+    }
+
+    @Test
+    void whenAllQueuesExceedTheBudgetOnlyTheFullestLinkBreaks() throws Exception {
+        try (Pool pool =
+                        new Pool(
+                                1,
+                                id -> RingOptions.builder(id).maxQueuedBytes(150_000).build(),
+                                time);
+                ServerSocket first = listen();
+                ServerSocket second = listen()) {
+            Pool.Worker worker = pool.worker(0);
+            RouteStage other =
+                    new RouteStage("other", "127.0.0.1:" + second.getLocalPort(), new Span(2, 4));
+            StageMessage chunk = Pool.frames(Pool.frame(pool.ticket(1, 1), 0, 200)); // 13,664 bytes
+            for (int i = 0; i < 10; i++) {
+                worker.ring.links().send(i < 7 ? quietStage(first) : other, chunk);
+            }
+            assertThat(worker.inbox.lost).isEmpty();
+
+            for (int i = 0; i < 7; i++) {
+                worker.ring.links().send(other, chunk);
+            }
+
+            assertThat(worker.inbox.lost)
+                    .singleElement()
+                    .asString()
+                    .startsWith("quiet: its send queue is full");
+        }
+    }
+
+    @Test
+    void framesInFragmentsArriveUnchanged() throws Exception {
+        try (Pool pool = new Pool(2, time)) {
+            SealedTicket ticket = pool.ticket(1, 1);
+            StageMessage.Frame frame = Pool.frame(ticket, 0, 250);
+            open(pool, ticket);
+            pool.worker(0).send(pool.worker(1), Pool.frames(frame));
+
+            RecordingInbox inbox = pool.worker(1).inbox;
+            await().until(() -> inbox.messages.size() == 2);
+            StageMessage.Frame received =
+                    inbox.of(StageMessage.Frames.class).getFirst().frames().getFirst();
+            assertThat(received.tokens()).isEqualTo(frame.tokens());
+            assertThat(received.hidden()).isEqualTo(frame.encodedFor(received.codec()).hidden());
+        }
+    }
+
     private static void welcome(Socket socket) throws IOException {
         socket.setSoTimeout((int) TestDefaults.HANG.toMillis());
         DataInputStream in = new DataInputStream(socket.getInputStream());
