@@ -1329,6 +1329,11 @@ export const TEXTS = {
     "",
     "उस समय के रद्दीकरण दोहराएँ: sahkar keys revoke, sahkar identity revoke, sahkar workers exclude, sahkar invite revoke, sahkar vote propose --recall, sahkar member remove-device; फिर sahkar doctor --acknowledge-restore चलाएँ",
   ],
+  finding_copy_unpublished: [
+    "",
+    "समन्वयक के पास {model} की कॉपी ({copy_bytes}) है, पर यह मॉडल प्रकाशित नहीं है।",
+  ],
+  remedy_copy_unpublished: ["", "उसकी मशीन पर: sahkar publish {model}, या sahkar models discard {model}"],
   finding_backup_missing: ["", "कोई बैकअप नहीं है।"],
   remedy_backup_missing: ["", "sahkar coordinator backup FILE; हर दिन एक के लिए --backup देखें"],
 

@@ -3,11 +3,13 @@ package coop.sahkar.deploy.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import coop.sahkar.deploy.cli.InProcessCli;
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.testing.SystemStage;
 import java.net.http.HttpResponse;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.FileTime;
 import java.util.Map;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
@@ -101,6 +103,52 @@ class StayingUpIT {
             try (Stream<Path> files = Files.walk(scratch.resolve(Pool.COORDINATOR))) {
                 assertThat(files).noneMatch(path -> path.toString().contains(MODEL + "@"));
             }
+        }
+    }
+
+    @Test
+    void aRestoreKeepsTheCopiesOfLaterModels(@TempDir Path scratch) throws Exception {
+        try (TestPool pool = TestPool.start(scratch)) {
+            pool.awaitFeatures();
+            String backup = scratch.resolve("pool.backup").toString();
+            pool.run("coordinator", "backup", backup);
+            Node first = pool.startWorker("first");
+            String file = Distribution.bundledModel().toString();
+            String id = pool.run("publish", file).strip();
+            String spareId = pool.run("publish", file, "--name", "spare").strip();
+            first.kill();
+            pool.coordinator().kill();
+            Path data = scratch.resolve(Pool.COORDINATOR);
+            Folders.delete(data.resolve("coordinator"));
+            InProcessCli.Run restore =
+                    pool.asDonor(Pool.COORDINATOR, "coordinator", "restore", backup);
+            assertThat(restore.err()).contains("published after the backup are kept");
+            pool.startCoordinator().awaitOutput("sahkar publish spare@");
+            Path weights = data.resolve("model-copies/%s/%s/weights.bin".formatted(id, id));
+            FileTime copiedAt = Files.getLastModifiedTime(weights);
+
+            assertThat(pool.run("models"))
+                    .contains("sahkar publish " + MODEL + "@", "sahkar models discard spare@");
+            assertThat(
+                            pool.asDonor(
+                                            Pool.COORDINATOR,
+                                            "doctor",
+                                            "--coordinator",
+                                            pool.address())
+                                    .out())
+                    .contains("has a copy of spare@");
+            assertThat(pool.fails("publish", MODEL, "--name", "other")).contains("as it was");
+            pool.startWorker("newcomer");
+            assertThat(pool.run("publish", MODEL).strip()).isEqualTo(id);
+            await().ignoreExceptions()
+                    .until(() -> !pool.client().complete(Questions.steady(id)).text().isEmpty());
+            assertThat(Files.getLastModifiedTime(weights)).isEqualTo(copiedAt);
+            assertThat(pool.fails("models", "discard", MODEL)).contains("models withdraw");
+
+            pool.withdraw(id);
+            await().until(() -> !Files.exists(data.resolve("model-copies/" + id)));
+            assertThat(pool.run("models", "discard", "spare")).contains("Deleted the copy");
+            assertThat(data.resolve("model-copies/" + spareId)).doesNotExist();
         }
     }
 

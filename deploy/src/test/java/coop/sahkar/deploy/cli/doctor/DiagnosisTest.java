@@ -293,7 +293,8 @@ class DiagnosisTest {
                         true,
                         connectionError,
                         connectionError.isEmpty() ? Optional.of(pool.build()) : Optional.empty(),
-                        others));
+                        others,
+                        Map.of()));
     }
 
     private HealthSnapshot.Certificate certificate() {

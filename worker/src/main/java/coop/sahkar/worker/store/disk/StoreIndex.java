@@ -40,7 +40,7 @@ final class StoreIndex {
      * The result of reserving space.
      *
      * @param evicted the files that the caller must delete first; already removed from the index
-     * @param fits false if there is not enough space even after eviction
+     * @param fits false if eviction cannot free enough space, in which case nothing is evicted
      * @param pinnedBytes the size of the files that cannot currently be evicted
      */
     record Reservation(List<StoredKey> evicted, boolean fits, long pinnedBytes) {
@@ -116,18 +116,18 @@ final class StoreIndex {
                 break;
             }
             otherBytes -= entry.bytes;
-            entries.remove(entry.key);
             evicted.add(entry.key);
         }
         boolean fits = otherBytes + bytes <= maxBytes;
         if (fits) {
+            evicted.forEach(entries::remove);
             target.bytes = bytes;
             target.pinCount++;
             target.lastUse = ++useCounter;
         } else if (target.bytes == 0 && target.pinCount == 0) {
             entries.remove(key);
         }
-        return new Reservation(evicted, fits, otherBytes);
+        return new Reservation(fits ? evicted : List.of(), fits, otherBytes);
     }
 
     private List<Entry> evictionCandidates(Entry excluded) {

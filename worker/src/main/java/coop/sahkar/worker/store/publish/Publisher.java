@@ -195,7 +195,7 @@ public final class Publisher {
         return sources;
     }
 
-    private static PublishReply register(
+    static PublishReply register(
             ModelManifest manifest, List<String> sources, PublishOptions options)
             throws IOException, StoreException, InterruptedException {
         Manifest wire = ManifestCodec.encode(manifest);

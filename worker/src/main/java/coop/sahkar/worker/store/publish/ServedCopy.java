@@ -4,7 +4,6 @@ import coop.sahkar.worker.gguf.ModelManifest;
 import coop.sahkar.worker.gguf.Projector;
 import coop.sahkar.worker.store.ShardStore;
 import coop.sahkar.worker.store.disk.ShardLayout;
-import coop.sahkar.worker.store.disk.StoredFile;
 import coop.sahkar.worker.store.disk.StoredKey;
 import coop.sahkar.worker.store.disk.TensorStore;
 import coop.sahkar.worker.store.fetch.LocalSource;
@@ -26,6 +25,7 @@ import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
 import java.util.Optional;
+import java.util.stream.Stream;
 
 /**
  * A complete, verified copy of a published model, which workers can download until it is closed.
@@ -34,13 +34,13 @@ public final class ServedCopy implements AutoCloseable {
 
     private final PublishedFile file;
     private final PublisherServer server;
-    private final String modelId;
+    private final ModelManifest manifest;
 
-    private ServedCopy(PublishedFile file, String modelId, PublishOptions options)
+    private ServedCopy(PublishedFile file, ModelManifest manifest, PublishOptions options)
             throws IOException, InterruptedException {
         this.file = file;
-        this.modelId = modelId;
-        this.server = PublisherServer.start(modelId, file, options);
+        this.manifest = manifest;
+        this.server = PublisherServer.start(manifest.id(), file, options);
         try {
             server.offer(options);
         } catch (InterruptedException e) {
@@ -75,7 +75,7 @@ public final class ServedCopy implements AutoCloseable {
         TensorStore store = TensorStore.open(folder, Long.MAX_VALUE, options.time());
         List<Source> opened = new ArrayList<>();
         others.stream()
-                .filter(other -> ShardKey.haveSameName(other.modelId, manifest.id()))
+                .filter(other -> ShardKey.haveSameName(other.manifest.id(), manifest.id()))
                 .forEach(other -> opened.add(new LocalSource(other.file)));
         opened.addAll(
                 Sources.open(
@@ -85,35 +85,57 @@ public final class ServedCopy implements AutoCloseable {
                         options.transport(),
                         options.time()));
         long total = manifest.totalBytes();
-        List<Path> files = new ArrayList<>();
         try (PieceFetcher fetcher =
-                        new PieceFetcher(
-                                manifest.id(), opened, FetchPolicy.DEFAULT, options.time());
-                StoredFile stored =
-                        store.obtain(
-                                new StoredKey(manifest.id(), "weights.bin"),
-                                layout,
-                                fetcher,
-                                (done, _) -> progress.onProgress(done, total),
-                                cancellation)) {
-            files.add(stored.path());
+                new PieceFetcher(manifest.id(), opened, FetchPolicy.DEFAULT, options.time())) {
+            store.obtain(
+                            weights(manifest),
+                            layout,
+                            fetcher,
+                            (done, _) -> progress.onProgress(done, total),
+                            cancellation)
+                    .close();
         }
         if (manifest.projector().isPresent()) {
-            try (StoredFile stored =
-                    new ShardStore(store, FetchPolicy.DEFAULT, options.transport(), options.time())
-                            .obtainProjector(
-                                    manifest,
-                                    sources,
-                                    (done, _) ->
-                                            progress.onProgress(manifest.fileBytes() + done, total),
-                                    cancellation)) {
-                files.add(stored.path());
-            }
+            new ShardStore(store, FetchPolicy.DEFAULT, options.transport(), options.time())
+                    .obtainProjector(
+                            manifest,
+                            sources,
+                            (done, _) -> progress.onProgress(manifest.fileBytes() + done, total),
+                            cancellation)
+                    .close();
         }
+        return open(manifest, folder, options);
+    }
+
+    /** Serves a folder that {@link #download} has completed, and leaves verifying to receivers. */
+    public static ServedCopy open(ModelManifest manifest, Path folder, PublishOptions options)
+            throws IOException, InterruptedException {
         return serve(
-                PublishedFile.open(files, manifest.id(), ShardStore.piecesWithProjector(manifest)),
+                PublishedFile.open(
+                        files(manifest, folder),
+                        manifest.id(),
+                        ShardStore.piecesWithProjector(manifest)),
                 manifest,
                 options);
+    }
+
+    /** Returns the files that a folder has once {@link #download} has completed it. */
+    public static List<Path> files(ModelManifest manifest, Path folder) {
+        return Stream.concat(
+                        Stream.of(weights(manifest)),
+                        manifest.projector().map(_ -> StoredKey.projector(manifest.id())).stream())
+                .map(key -> folder.resolve(key.modelId()).resolve(key.fileName()))
+                .toList();
+    }
+
+    private static StoredKey weights(ModelManifest manifest) {
+        return new StoredKey(manifest.id(), "weights.bin");
+    }
+
+    /** Publishes the model with this copy as its source. */
+    public void publish(PublishOptions options)
+            throws IOException, StoreException, InterruptedException {
+        Publisher.register(manifest, List.of(server.source()), options);
     }
 
     /**
@@ -159,7 +181,7 @@ public final class ServedCopy implements AutoCloseable {
             PublishedFile file, ModelManifest manifest, PublishOptions options)
             throws IOException, InterruptedException {
         try {
-            return new ServedCopy(file, manifest.id(), options);
+            return new ServedCopy(file, manifest, options);
         } catch (IOException | InterruptedException e) {
             file.close();
             throw e;
@@ -168,7 +190,7 @@ public final class ServedCopy implements AutoCloseable {
 
     /** False once the file has been changed, moved or deleted. */
     public boolean isIntact() {
-        return file.find(modelId, Piece.KEY_VALUES).isPresent();
+        return file.find(manifest.id(), Piece.KEY_VALUES).isPresent();
     }
 
     @Override

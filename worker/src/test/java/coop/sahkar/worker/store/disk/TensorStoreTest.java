@@ -269,6 +269,20 @@ class TensorStoreTest {
     }
 
     @Test
+    void evictsNothingForAFileThatCannotFit() throws Exception {
+        long one = file.layout().fileBytes();
+        TensorStore store = TensorStore.open(directory, one + 10, TestDefaults.TIME);
+        StoredFile idle = obtain(store);
+        idle.close();
+        StoredKey second = StoredKey.shard(Pieces.MODEL, new Span(4, 6));
+        ShardLayout tooLarge = new ShardLayout(2 * one, List.of(), file.layout().pieces());
+        assertThatThrownBy(() -> obtain(store, second, tooLarge, source))
+                .hasMessageContaining("--disk");
+        assertThat(idle.path()).exists();
+        assertThat(store.usedBytes()).isEqualTo(one);
+    }
+
+    @Test
     void neverEvictsTheLastCopyOfAShard() throws Exception {
         long one = file.layout().fileBytes();
         TensorStore store = TensorStore.open(directory, one + 10, TestDefaults.TIME);

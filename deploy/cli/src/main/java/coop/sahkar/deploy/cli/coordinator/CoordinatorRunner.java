@@ -24,6 +24,7 @@ import coop.sahkar.coordinator.state.command.RemovedException;
 import coop.sahkar.deploy.cli.connect.ExposeOption;
 import coop.sahkar.deploy.cli.connect.NodeMembership;
 import coop.sahkar.deploy.cli.connect.SavedPublicAddress;
+import coop.sahkar.deploy.cli.model.StoredCopy;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.DataOptions;
 import coop.sahkar.deploy.cli.support.Endpoint;
@@ -509,7 +510,7 @@ public final class CoordinatorRunner {
                 lifetime.add(
                         new ModelCopies(
                                 coordinator,
-                                data.path("model-copies"),
+                                data.path(StoredCopy.PARENT),
                                 modelDiskBytes,
                                 tools::publishableFiles,
                                 bound.listen().forLocalClient().toString()));

@@ -1,9 +1,11 @@
 package coop.sahkar.deploy.cli.coordinator;
 
 import coop.sahkar.coordinator.Coordinator;
-import coop.sahkar.coordinator.common.FileTrees;
 import coop.sahkar.coordinator.state.ModelRecord;
+import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.PublicationPhase;
+import coop.sahkar.deploy.cli.coordinator.CopyRetention.Absence;
+import coop.sahkar.deploy.cli.model.StoredCopy;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.v1.Manifest;
 import coop.sahkar.proto.v1.ModelCopy;
@@ -16,7 +18,9 @@ import coop.sahkar.worker.store.publish.ServedCopy;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -35,6 +39,9 @@ import org.slf4j.LoggerFactory;
  * Keeps a copy of each published file on a coordinator, and offers it to workers like a publisher
  * that never exits. A file in a {@code --publish-from} folder is served in place. Copies are made
  * one at a time on one thread, from a publisher, another coordinator or the workers.
+ *
+ * <p>A copy may be the only one, so it is deleted only if {@link CopyRetention} proves that its
+ * model was removed, or if it was replaced and its space is needed.
  */
 final class ModelCopies implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(ModelCopies.class);
@@ -57,7 +64,14 @@ final class ModelCopies implements AutoCloseable {
 
     private final Map<String, ModelCopy> states = new ConcurrentHashMap<>();
     private final Map<String, Attempt> failures = new HashMap<>();
-    private Set<String> knownIds = Set.of("");
+
+    /** The publication times by model id when the folder was last compared with the state. */
+    private Map<String, Long> reconciled = Map.of("", 0L);
+
+    /** The size of the public record at that time, if a copy's model was absent; otherwise -1. */
+    private int undecidedAtSize = -1;
+
+    private final Set<String> reported = new HashSet<>();
 
     /** A failed attempt is repeated after a while, or when the sources or the models change. */
     private record Attempt(long atMillis, List<String> sources) {}
@@ -103,24 +117,20 @@ final class ModelCopies implements AutoCloseable {
 
     private void tick() {
         try {
-            Map<String, ModelRecord> models = models();
-            if (!models.keySet().equals(knownIds)) {
-                knownIds = Set.copyOf(models.keySet());
-                failures.clear();
-                deleteAllExcept(knownIds);
-            }
-            for (ModelRecord model : models.values()) {
+            PoolState state = coordinator.pool().state();
+            reconcileIfChanged(state);
+            for (ModelRecord model : state.models().values()) {
                 ServedCopy copy = served.get(model.id());
                 if (copy != null && !copy.isIntact()) {
                     stopServing(model.id());
                 }
                 if (needsCopy(model) && !served.containsKey(model.id())) {
-                    copyIfDue(model);
+                    copyIfDue(model, state);
                 }
             }
         } catch (InterruptedException | CancellationException _) {
             LOG.debug("copying has stopped: the coordinator is shutting down");
-        } catch (IOException | RuntimeException e) {
+        } catch (RuntimeException e) {
             LOG.error("keeping copies of the models failed and will be tried again", e);
         }
     }
@@ -130,24 +140,66 @@ final class ModelCopies implements AutoCloseable {
         Optional.ofNullable(served.remove(modelId)).ifPresent(ServedCopy::close);
     }
 
-    private void deleteAllExcept(Set<String> kept) throws IOException {
+    private void reconcileIfChanged(PoolState state) {
+        Map<String, Long> published =
+                state.models().values().stream()
+                        .collect(Collectors.toMap(ModelRecord::id, ModelRecord::publishedAtMillis));
+        int recordSize = state.governance().record().size();
+        if (!published.equals(reconciled)) {
+            failures.clear();
+        } else if (undecidedAtSize < 0 || undecidedAtSize == recordSize) {
+            return;
+        }
+        reconciled = published;
+        undecidedAtSize = -1;
         Stream.concat(served.keySet().stream(), states.keySet().stream())
-                .filter(id -> !kept.contains(id))
+                .filter(id -> !published.containsKey(id))
                 .toList()
                 .forEach(this::stopServing);
-        if (Files.isDirectory(folder)) {
-            try (Stream<Path> entries = Files.list(folder)) {
-                for (Path entry : entries.toList()) {
-                    String id = String.valueOf(entry.getFileName());
-                    if (id.matches(".+@[0-9a-f]{64}") && !kept.contains(id)) {
-                        FileTrees.delete(entry);
-                    }
-                }
+        for (StoredCopy copy : StoredCopy.list(folder)) {
+            try {
+                reconcile(copy, state);
+            } catch (IOException e) {
+                LOG.warn("{} cannot be updated: {}", copy.folder(), e.toString());
             }
         }
     }
 
-    private void copyIfDue(ModelRecord model) throws InterruptedException {
+    private void reconcile(StoredCopy copy, PoolState state) throws IOException {
+        ModelRecord model = state.models().get(copy.modelId());
+        if (model != null) {
+            markPublished(copy, model, state);
+            return;
+        }
+        Absence absence = retention(state).absence(copy);
+        if (absence == Absence.REMOVED) {
+            LOG.info("deleting the copy of {}, which was withdrawn", copy.shortId());
+            copy.delete();
+            return;
+        }
+        copy.markUnpublished();
+        if (absence == Absence.BEHIND) {
+            undecidedAtSize = state.governance().record().size();
+        } else {
+            CopyRetention.keep(copy);
+            if (reported.add(copy.modelId())) {
+                LOG.warn("{}", copy.advice());
+            }
+        }
+    }
+
+    private static void markPublished(StoredCopy copy, ModelRecord model, PoolState state)
+            throws IOException {
+        copy.markPublished(model.manifest().encoded().bytes());
+        retention(state).onPublished(copy);
+    }
+
+    private static CopyRetention retention(PoolState state) {
+        return new CopyRetention(
+                state.governance().record(), state.cluster().restore().restoredAtMillis());
+    }
+
+    private void copyIfDue(ModelRecord model, PoolState pool) throws InterruptedException {
         long now = coordinator.time().monotonicMillis();
         List<String> sources = coordinator.sourcesOf(model.id());
         Attempt last = failures.get(model.id());
@@ -158,7 +210,7 @@ final class ModelCopies implements AutoCloseable {
         }
         ModelCopy.Builder state = ModelCopy.newBuilder().setBytesTotal(bytesOf(model));
         try {
-            ServedCopy copy = copy(model, sources);
+            ServedCopy copy = copy(model, pool, sources);
             served.put(model.id(), copy);
             if (cancellation.isCancelled()) {
                 stopServing(model.id());
@@ -178,7 +230,7 @@ final class ModelCopies implements AutoCloseable {
         states.put(model.id(), state.build());
     }
 
-    private ServedCopy copy(ModelRecord model, List<String> sources)
+    private ServedCopy copy(ModelRecord model, PoolState state, List<String> sources)
             throws StoreException, IOException, InterruptedException {
         ModelManifest manifest =
                 ManifestCodec.decode(Manifest.parseFrom(model.manifest().encoded().bytes()));
@@ -192,6 +244,7 @@ final class ModelCopies implements AutoCloseable {
                 }
             }
             makeRoom(model);
+            markPublished(new StoredCopy(own), model, state);
         }
         return ServedCopy.download(
                 manifest,
@@ -209,22 +262,44 @@ final class ModelCopies implements AutoCloseable {
                 cancellation);
     }
 
-    /** Deletes the copies of replaced models if the budget requires it. */
+    /** Deletes copies of replaced models if that makes the model fit the budget. */
     private void makeRoom(ModelRecord model) throws IOException {
         long bytes = bytesOf(model);
-        if (usedBytes() + bytes > budgetBytes && model.phase() != PublicationPhase.REPLACED) {
-            deleteAllExcept(
-                    models().values().stream()
-                            .filter(other -> other.phase() != PublicationPhase.REPLACED)
-                            .map(ModelRecord::id)
-                            .collect(Collectors.toSet()));
+        Map<String, ModelRecord> models = models();
+        List<ModelRecord> replaced = new ArrayList<>();
+        long left = budgetBytes;
+        long unpublishedBytes = 0;
+        for (StoredCopy copy : StoredCopy.list(folder)) {
+            ModelRecord other = models.get(copy.modelId());
+            if (other == null) {
+                unpublishedBytes += copy.bytes();
+            } else if (other.phase() == PublicationPhase.REPLACED
+                    && model.phase() != PublicationPhase.REPLACED) {
+                replaced.add(other);
+            } else {
+                left -= bytesOf(other);
+            }
         }
-        if (usedBytes() + bytes > budgetBytes) {
+        left -= unpublishedBytes;
+        if (bytes > left) {
             throw new IOException(
-                    "it takes %s, and %s are left of the coordinator's --model-disk"
+                    "it takes %s, and %s are left of the coordinator's --model-disk%s"
                             .formatted(
                                     ByteSizes.formatRoundedUp(bytes),
-                                    ByteSizes.format(Math.max(0, budgetBytes - usedBytes()))));
+                                    ByteSizes.format(Math.max(0, left)),
+                                    unpublishedBytes == 0
+                                            ? ""
+                                            : ", of which unpublished copies take "
+                                                    + ByteSizes.format(unpublishedBytes)));
+        }
+        for (ModelRecord other : replaced) {
+            if (bytes + bytesOf(other) <= left) {
+                left -= bytesOf(other);
+            } else {
+                LOG.info("deleting the copy of {}, which was replaced, to make room", other.id());
+                stopServing(other.id());
+                new StoredCopy(folder.resolve(other.id())).delete();
+            }
         }
         long free = Files.getFileStore(Files.createDirectories(folder)).getUsableSpace();
         if (bytes > free - RESERVED_BYTES) {
@@ -234,13 +309,6 @@ final class ModelCopies implements AutoCloseable {
                                     ByteSizes.formatRoundedUp(bytes),
                                     ByteSizes.format(Math.max(0, free - RESERVED_BYTES))));
         }
-    }
-
-    private long usedBytes() {
-        return models().values().stream()
-                .filter(model -> Files.exists(folder.resolve(model.id())))
-                .mapToLong(ModelCopies::bytesOf)
-                .sum();
     }
 
     private static long bytesOf(ModelRecord model) {

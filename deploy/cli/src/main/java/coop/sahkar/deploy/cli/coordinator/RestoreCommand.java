@@ -6,6 +6,7 @@ import coop.sahkar.coordinator.control.PoolStatusView;
 import coop.sahkar.coordinator.log.LogFormatException;
 import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.deploy.cli.doctor.RestoreWarning;
+import coop.sahkar.deploy.cli.model.StoredCopy;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.DataOptions;
 import coop.sahkar.deploy.cli.support.ExitCode;
@@ -71,6 +72,10 @@ final class RestoreCommand extends Subcommand {
                                 .formatted(folder));
         out().flush();
         note(RestoreWarning.text(PoolStatusView.toWire(restored.restore())));
+        if (!StoredCopy.list(data.path(StoredCopy.PARENT)).isEmpty()) {
+            note(
+                    "The copies of models that were published after the backup are kept. Once the coordinator runs, 'sahkar models' lists them for publishing again.");
+        }
         if (!restored.missing().isEmpty()) {
             note("This backup %s.".formatted(PoolBackup.describeMissing(restored.missing())));
         }

@@ -68,6 +68,7 @@ public final class Diagnosis {
         snapshot.coordinators().forEach(diagnosis::checkRecord);
         diagnosis.checkBackups();
         snapshot.pool().ifPresent(diagnosis::checkRestore);
+        snapshot.unpublishedCopies().forEach(diagnosis::reportUnpublishedCopy);
         return diagnosis.findings.stream().sorted(Comparator.comparing(Finding::urgency)).toList();
     }
 
@@ -319,6 +320,13 @@ public final class Diagnosis {
                     FindingType.MEMORY_PROMISED,
                     Map.of("promised_bytes", offeredBytes, "memory_bytes", physicalBytes));
         }
+    }
+
+    private void reportUnpublishedCopy(String model, long bytes) {
+        add(
+                Urgency.LATER,
+                FindingType.COPY_UNPUBLISHED,
+                Map.of("model", model, "copy_bytes", bytes));
     }
 
     private void checkRestore(PoolStatus pool) {

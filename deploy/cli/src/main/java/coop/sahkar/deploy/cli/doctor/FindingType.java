@@ -88,6 +88,9 @@ public enum FindingType {
     BACKUP_RESTORED(
             "The pool was restored at {restored_at}: every change {period} is lost, and whatever was revoked in that time is valid again",
             RestoreWarning.remedy()),
+    COPY_UNPUBLISHED(
+            "The coordinator has a copy of {model} ({copy_bytes}), which is not published",
+            "on its machine: sahkar publish {model}, or sahkar models discard {model}"),
     PUBLIC_NAME_UNRESOLVED(
             Scope.NETWORK,
             "The public name {name} does not resolve on this machine",

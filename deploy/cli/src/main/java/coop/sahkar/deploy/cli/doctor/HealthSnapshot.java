@@ -3,6 +3,7 @@ package coop.sahkar.deploy.cli.doctor;
 import coop.sahkar.coordinator.BackupStore;
 import coop.sahkar.coordinator.Identity;
 import coop.sahkar.deploy.cli.connect.NodeMembership;
+import coop.sahkar.deploy.cli.model.StoredCopy;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.proto.v1.PoolStatus;
@@ -17,6 +18,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.TreeMap;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
 
@@ -38,6 +40,7 @@ import java.util.stream.Stream;
  * @param pool the status from one coordinator; empty if none responded
  * @param peers the status of the other coordinators by address; empty for those that did not
  *     respond
+ * @param unpublishedCopies the sizes of the local coordinator's copies of unknown models, by id
  */
 public record HealthSnapshot(
         long acknowledgedRestoreMillis,
@@ -52,7 +55,8 @@ public record HealthSnapshot(
         boolean expectsBackup,
         String connectionError,
         Optional<PoolStatus> pool,
-        Map<String, Optional<PoolStatus>> peers) {
+        Map<String, Optional<PoolStatus>> peers,
+        Map<String, Long> unpublishedCopies) {
     private static final List<String> NODE_KINDS = List.of("coordinator", "worker", "client");
 
     /** A coordinator younger than this is not expected to have a backup. */
@@ -115,7 +119,15 @@ public record HealthSnapshot(
                 expectsBackup(data.resolve("coordinator"), now),
                 connectionError,
                 pool,
-                peers);
+                peers,
+                unpublishedCopies(data));
+    }
+
+    private static Map<String, Long> unpublishedCopies(Path data) {
+        Map<String, Long> sizes = new TreeMap<>();
+        StoredCopy.unpublished(data.resolve(StoredCopy.PARENT))
+                .forEach(copy -> sizes.put(copy.shortId(), copy.bytes()));
+        return sizes;
     }
 
     private static List<Disk> disks(Path data) {

@@ -12,10 +12,12 @@ import coop.sahkar.deploy.cli.connect.OperatorOptions;
 import coop.sahkar.deploy.cli.connect.ReasonOption;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.deploy.cli.support.FileErrors;
 import coop.sahkar.deploy.cli.support.Json;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.cli.support.TimeSpan;
+import coop.sahkar.deploy.cli.support.XdgFolders;
 import coop.sahkar.deploy.terminal.HumanFormat;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.proto.ByteSizes;
@@ -30,14 +32,19 @@ import coop.sahkar.proto.v1.SetDraftModelReply;
 import coop.sahkar.proto.v1.SetDraftModelRequest;
 import coop.sahkar.proto.v1.SetPinnedRequest;
 import coop.sahkar.worker.store.publish.ModelOrigin;
+import java.io.IOException;
+import java.nio.file.Path;
 import java.time.Instant;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
 import java.util.function.Function;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -57,6 +64,8 @@ import picocli.CommandLine.Parameters;
             "A draft model, for speculative decoding, is a small published model with the same vocabulary as a large one, usually from the same family. It runs next to the large model's first layers if that worker has spare memory, and proposes draft tokens, so that one round trip through the workers yields several tokens. The large model verifies every draft token, so the output remains its own.",
             "",
             "A model's own context length replaces the policy setting pool.max_session_positions for it. To raise it, workers with enough memory reload the model with larger KV caches.",
+            "",
+            "A coordinator keeps its copy of a model that the pool has forgotten, as after a restore. On its machine, the list shows such copies; 'sahkar publish' adopts one, and discard deletes it.",
             "",
             OperatorOptions.AUTH_HELP,
             "Listing needs no key, and shows why a model is not ready.",
@@ -88,7 +97,8 @@ public final class ModelsCommand extends Subcommand {
         CONTEXT,
         PIN,
         UNPIN,
-        FIT
+        FIT,
+        DISCARD
     }
 
     @Mixin private ReasonOption reason = new ReasonOption();
@@ -99,7 +109,8 @@ public final class ModelsCommand extends Subcommand {
             paramLabel = "ACTION",
             arity = "0..1",
             defaultValue = "list",
-            description = "list (the default), fit, pin, unpin, withdraw, keep, draft or context.")
+            description =
+                    "list (the default), fit, pin, unpin, withdraw, keep, draft, context or discard.")
     private Action action = Action.LIST;
 
     @Parameters(
@@ -150,6 +161,7 @@ public final class ModelsCommand extends Subcommand {
             case PIN -> setPinned(true);
             case UNPIN -> setPinned(false);
             case FIT -> fit();
+            case DISCARD -> discard();
         };
     }
 
@@ -174,6 +186,58 @@ public final class ModelsCommand extends Subcommand {
                                         ? " stays loaded."
                                         : " is loaded on demand, and gives way when it is idle."));
         return ExitCode.OK;
+    }
+
+    private Path copiesFolder() {
+        return Objects.requireNonNullElseGet(
+                        operator.pool().data(), () -> XdgFolders.data(System.getenv()))
+                .resolve(StoredCopy.PARENT);
+    }
+
+    private int discard() {
+        requireModel();
+        Set<String> published = modelIds(operator.status());
+        StoredCopy copy =
+                StoredCopy.findUnpublished(copiesFolder(), model)
+                        .filter(found -> !published.contains(found.modelId()))
+                        .orElseThrow(() ->
+                                new CommandFailure(
+                                        ExitCode.MODEL_NOT_FOUND,
+                                        "%s has no unpublished copy of %s. Run this on the coordinator's machine, with its --data; a published model is removed with 'sahkar models withdraw'."
+                                                .formatted(copiesFolder(), model)));
+        long bytes = copy.bytes();
+        try {
+            copy.delete();
+        } catch (IOException e) {
+            throw new CommandFailure(
+                    ExitCode.FAILED,
+                    "%s cannot be deleted (%s). Run this as the user who owns that folder."
+                            .formatted(copy.folder(), FileErrors.reason(e)),
+                    e);
+        }
+        output.print(
+                out(),
+                () -> Json.object("id", copy.modelId(), "deleted_bytes", bytes),
+                () ->
+                        "Deleted the copy of %s (%s)."
+                                .formatted(copy.shortId(), ByteSizes.format(bytes)));
+        return ExitCode.OK;
+    }
+
+    private static Set<String> modelIds(PoolStatus status) {
+        return status.getModelsList().stream()
+                .map(ModelCoverage::getModelId)
+                .collect(Collectors.toSet());
+    }
+
+    private String unpublishedCopies(PoolStatus status) {
+        Set<String> published = modelIds(status);
+        String lines =
+                StoredCopy.unpublished(copiesFolder()).stream()
+                        .filter(copy -> !published.contains(copy.modelId()))
+                        .map(copy -> copy.advice() + "\n")
+                        .collect(Collectors.joining());
+        return lines.isEmpty() ? "" : "\n" + lines;
     }
 
     private int fit() throws InterruptedException {
@@ -290,6 +354,7 @@ public final class ModelsCommand extends Subcommand {
                         (models.isEmpty()
                                         ? "No models yet; publish one with 'sahkar publish FILE.gguf'.\n"
                                         : table(models, details, status))
+                                + unpublishedCopies(status)
                                 + (status.getWorkersCount() == 0
                                         ? ""
                                         : "\n" + FitTable.of(WellKnownModels.ALL, status)));

@@ -14,6 +14,7 @@ import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.terminal.Progress;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.worker.gguf.ModelManifest;
 import coop.sahkar.worker.store.ModelsClient;
 import coop.sahkar.worker.store.piece.StoreException;
 import coop.sahkar.worker.store.publish.ChatTemplateOverride;
@@ -22,6 +23,8 @@ import coop.sahkar.worker.store.publish.ModelWithProjector;
 import coop.sahkar.worker.store.publish.Publication;
 import coop.sahkar.worker.store.publish.PublishOptions;
 import coop.sahkar.worker.store.publish.Publisher;
+import coop.sahkar.worker.store.publish.ServedCopy;
+import java.io.File;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
@@ -66,7 +69,8 @@ public final class PublishCommand extends Subcommand {
             description = {
                 "A GGUF file, or a folder with one. For a split model (NAME-00001-of-00003.gguf), any part, with the others in the same folder.",
                 "Or a model that Ollama has pulled on this machine, such as qwen3:8b.",
-                "Or hf.co/USER/REPO, followed by :Q4_K_M or /FILE.gguf if it has several files, or the URL of its page."
+                "Or hf.co/USER/REPO, followed by :Q4_K_M or /FILE.gguf if it has several files, or the URL of its page.",
+                "Or, on a coordinator's machine, an unpublished copy that 'sahkar models' lists after a restore."
             })
     private String modelReference = "";
 
@@ -138,6 +142,44 @@ public final class PublishCommand extends Subcommand {
         Transport transport = pool.publisherTransport();
         boolean encrypted = transport.tls().isPresent();
         expose.check(List.of(listen.listen()), encrypted);
+        Optional<StoredCopy> copy =
+                new File(modelReference).isFile()
+                        ? Optional.empty()
+                        : StoredCopy.findUnpublished(data.path(StoredCopy.PARENT), modelReference);
+        if (copy.isPresent()) {
+            adopt(copy.get(), transport);
+        } else {
+            publishOrigin(transport, encrypted);
+        }
+        return ExitCode.OK;
+    }
+
+    /** Publishes a coordinator's copy, and serves it until the coordinator has verified it. */
+    private void adopt(StoredCopy copy, Transport transport) throws InterruptedException {
+        if (!name.isEmpty()
+                || template != null
+                || projector != null
+                || withoutProjector
+                || !urls.isEmpty()) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "A coordinator's copy is published as it was; leave out --name, --chat-template, --mmproj, --no-mmproj and --url.");
+        }
+        ModelManifest manifest = copy.manifest();
+        listen.defaultToAddressFacing(
+                pool.addresses().getFirst(), transport.tls().isPresent(), _ -> {});
+        PublishOptions options = options("", true, transport);
+        try (ResourceScope lifetime = new ResourceScope()) {
+            lifetime.add(ServedCopy.open(manifest, copy.folder(), options)).publish(options);
+            note("Published as %s, from the coordinator's copy".formatted(manifest.id()));
+            awaitDownloads(manifest.id(), true, replace);
+            finish(manifest.id(), lifetime);
+        } catch (IOException | StoreException e) {
+            throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
+        }
+    }
+
+    private void publishOrigin(Transport transport, boolean encrypted) throws InterruptedException {
         String chatTemplate = readTemplate();
         try (ResourceScope lifetime = new ResourceScope()) {
             ModelOrigin origin = open(lifetime);
@@ -171,14 +213,17 @@ public final class PublishCommand extends Subcommand {
                 awaitDownloads(
                         published.modelId(), serve, replace || origin.projector().isPresent());
             }
-            if (stay) {
-                note("Serving %s until Ctrl-C.".formatted(modelReference));
-                lifetime.await();
-            }
-            out().println(published.modelId());
-            out().flush();
+            finish(published.modelId(), lifetime);
         }
-        return ExitCode.OK;
+    }
+
+    private void finish(String modelId, ResourceScope lifetime) throws InterruptedException {
+        if (stay) {
+            note("Serving %s until Ctrl-C.".formatted(modelReference));
+            lifetime.await();
+        }
+        out().println(modelId);
+        out().flush();
     }
 
     private ModelOrigin open(ResourceScope lifetime) throws InterruptedException {
@@ -276,19 +321,21 @@ public final class PublishCommand extends Subcommand {
         }
     }
 
+    private PublishOptions options(String chatTemplate, boolean serve, Transport transport) {
+        return PublishOptions.local(coordinators(), Time.system())
+                .withName(name)
+                .withReplace(replace)
+                .withChatTemplate(chatTemplate)
+                .withMinStages(minStages == null ? PublishOptions.KEEP_MIN_STAGES : minStages)
+                .withSources(urls, serve)
+                .withBind(listen.listen().socketAddress(), listen.advertised())
+                .withTransport(transport);
+    }
+
     private Publication publish(
             ModelOrigin origin, String chatTemplate, boolean serve, Transport transport)
             throws InterruptedException {
-        PublishOptions options =
-                PublishOptions.local(coordinators(), Time.system())
-                        .withName(name)
-                        .withReplace(replace)
-                        .withChatTemplate(chatTemplate)
-                        .withMinStages(
-                                minStages == null ? PublishOptions.KEEP_MIN_STAGES : minStages)
-                        .withSources(urls, serve)
-                        .withBind(listen.listen().socketAddress(), listen.advertised())
-                        .withTransport(transport);
+        PublishOptions options = options(chatTemplate, serve, transport);
         long bytes = origin.model().fileBytes();
         try (Progress bar = Progress.ofBytes("Reading " + origin.fileName(), bytes)) {
             return Publisher.publish(origin, options, bar::update);
