@@ -45,6 +45,11 @@ public final class LedgerUsageService implements UsageService {
     }
 
     @Override
+    public int cachedPromptPercent() {
+        return pool.state().policy().ledger().cachedPromptPercent();
+    }
+
+    @Override
     public @Nullable PublicKey ticketKey(String keyId) {
         return pool.state().ticketKey(keyId);
     }

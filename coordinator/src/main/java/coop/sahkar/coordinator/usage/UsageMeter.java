@@ -1,15 +1,17 @@
 package coop.sahkar.coordinator.usage;
 
+import coop.sahkar.governance.ledger.Work;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.Ticket;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Meters one generation: the prompt once, when the first output arrives, and each completion token
- * for the route that produced it. Recomputation during a repair is neither charged nor credited.
- * Flushes to the sink every second, at each route change and at the end. Has no clock; confined to
- * one thread.
+ * Meters one generation: the prompt once, and each completion token for the route that produced it.
+ * When the first output arrives, the prompt counts as if all of it was cached; the rest follows at
+ * the end, when the cached share is known. Recomputation during a repair is neither charged nor
+ * credited. Flushes to the sink every second, at each route change and at the end. Has no clock;
+ * confined to one thread.
  */
 public final class UsageMeter {
     /** The longest time that counts are buffered here. */
@@ -17,21 +19,34 @@ public final class UsageMeter {
 
     private final String account;
     private final long promptTokens;
+    private final int cachedPercent;
     private final UsageSink sink;
     private @Nullable Ticket route;
     private boolean routeVerified;
     private boolean promptCounted;
+
+    /** The route that computed the prompt; null before that, and after {@link #finish}. */
+    private @Nullable Ticket promptRoute;
+
+    private boolean promptRouteVerified;
     private long pendingPrompt;
     private long pendingCompletion;
     private long pendingSinceMillis;
+
+    /** Creates a meter that counts cached tokens in full. */
+    public UsageMeter(String account, long promptTokens, UsageSink sink) {
+        this(account, promptTokens, 100, sink);
+    }
 
     /**
      * Creates a meter.
      *
      * @param account the payer's ledger account
      * @param promptTokens the prompt's size as the coordinator counts it
+     * @param cachedPercent the price of a cached token, in percent of a computed one's
      */
-    public UsageMeter(String account, long promptTokens, UsageSink sink) {
+    public UsageMeter(String account, long promptTokens, int cachedPercent, UsageSink sink) {
+        this.cachedPercent = cachedPercent;
         this.account = account;
         this.promptTokens = promptTokens;
         this.sink = sink;
@@ -68,7 +83,9 @@ public final class UsageMeter {
         }
         if (!promptCounted) {
             promptCounted = true;
-            pendingPrompt = promptTokens;
+            pendingPrompt = Work.countedTokens(promptTokens, 1, cachedPercent);
+            promptRoute = route;
+            promptRouteVerified = routeVerified;
         }
     }
 
@@ -77,6 +94,25 @@ public final class UsageMeter {
         if (nowMillis - pendingSinceMillis >= MAX_BUFFER_MILLIS) {
             flush();
         }
+    }
+
+    /**
+     * Counts the rest of the prompt, and reports all counts.
+     *
+     * @param cachedShare the share of the prompt that came from the prefix cache, from 0 to 1
+     */
+    public void finish(double cachedShare) {
+        Ticket computedBy = promptRoute;
+        promptRoute = null;
+        if (computedBy != null) {
+            if (!computedBy.equals(route)) {
+                setRoute(computedBy, promptRouteVerified);
+            }
+            pendingPrompt +=
+                    Work.countedTokens(promptTokens, cachedShare, cachedPercent)
+                            - Work.countedTokens(promptTokens, 1, cachedPercent);
+        }
+        flush();
     }
 
     /** Reports all buffered counts to the sink. */

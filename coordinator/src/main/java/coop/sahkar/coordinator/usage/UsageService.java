@@ -15,6 +15,9 @@ public interface UsageService extends UsageSink {
     /** Returns the caller's relative weight in the fair queue of waiting requests; at least 1. */
     int schedulingWeight(String account);
 
+    /** Returns the price of a cached prompt token, in percent of a computed one's. */
+    int cachedPromptPercent();
+
     /** Returns the public key that verifies session tickets with this key id; null if unknown. */
     @Nullable PublicKey ticketKey(String keyId);
 }

@@ -17,6 +17,7 @@ final class RecordingUsageService implements UsageService {
     final List<UsageEvent> events = new CopyOnWriteArrayList<>();
     final Map<String, PublicKey> keys = new ConcurrentHashMap<>();
     final Map<String, Integer> weights = new ConcurrentHashMap<>();
+    volatile int cachedPromptPercent = 100;
 
     @Override
     public void record(UsageEvent event) {
@@ -34,6 +35,11 @@ final class RecordingUsageService implements UsageService {
     }
 
     @Override
+    public int cachedPromptPercent() {
+        return cachedPromptPercent;
+    }
+
+    @Override
     public @Nullable PublicKey ticketKey(String keyId) {
         return keys.get(keyId);
     }
@@ -42,6 +48,7 @@ final class RecordingUsageService implements UsageService {
         events.clear();
         keys.clear();
         weights.clear();
+        cachedPromptPercent = 100;
     }
 
     long completionTokens() {

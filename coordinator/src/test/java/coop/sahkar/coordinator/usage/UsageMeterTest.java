@@ -9,6 +9,8 @@ import coop.sahkar.proto.Ticket;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** The usage events that one generation produces. */
 class UsageMeterTest {
@@ -28,12 +30,30 @@ class UsageMeterTest {
         assertEvent(events.getLast(), 2, "c", 0, 4);
     }
 
+    @ParameterizedTest
+    @CsvSource({"2, 0.98, 3960", "2, 0, 100000", "2, 7, 2000", "0, 1, 0", "100, 0.98, 100000"})
+    void theRouteThatComputedAPromptEarnsItsCountedTokens(int percent, double share, long tokens) {
+        UsageMeter discounting = new UsageMeter("alice", 100_000, percent, events::add);
+        discounting.setRoute(ticket(1, "a", "b"), true);
+        discounting.onTokens(3, 0);
+        discounting.setRoute(ticket(2, "a", "c"), true);
+        discounting.onTokens(4, 10);
+        discounting.finish(share);
+        discounting.finish(share);
+
+        assertThat(events.stream().mapToLong(UsageEvent::promptTokens).sum()).isEqualTo(tokens);
+        assertThat(events)
+                .filteredOn(event -> event.epoch() == 2)
+                .singleElement()
+                .satisfies(event -> assertEvent(event, 2, "c", 0, 4));
+    }
+
     @Test
     void aGenerationThatDeliveredNothingIsFree() {
         meter.setRoute(ticket(1, "a", "b"), true);
         meter.setRoute(ticket(17, "c", "d"), true);
         meter.onTokens(0, 5000);
-        meter.flush();
+        meter.finish(0);
         assertThat(events).isEmpty();
     }
 

@@ -29,6 +29,17 @@ public record Work(long promptTokenBlocks, long completionTokenBlocks) {
                 Math.multiplyExact(completionTokens, blocks));
     }
 
+    /**
+     * Returns the number of computed tokens that a partly cached prompt counts as, rounded up.
+     *
+     * @param cachedShare the share that came from the prefix cache, from 0 to 1
+     * @param cachedPercent the weight of a cached token, in percent of a computed one
+     */
+    public static long countedTokens(long promptTokens, double cachedShare, int cachedPercent) {
+        long cached = Math.round(promptTokens * Math.clamp(cachedShare, 0, 1));
+        return promptTokens - cached + Math.ceilDiv(cached * cachedPercent, 100);
+    }
+
     public Work plus(Work other) {
         return new Work(
                 promptTokenBlocks + other.promptTokenBlocks,

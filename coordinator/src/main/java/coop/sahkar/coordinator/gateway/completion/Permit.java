@@ -2,9 +2,11 @@ package coop.sahkar.coordinator.gateway.completion;
 
 import coop.sahkar.coordinator.accounts.AccessControl;
 import coop.sahkar.coordinator.accounts.Caller;
+import coop.sahkar.coordinator.gateway.generation.CachedShare;
 import coop.sahkar.coordinator.gateway.generation.ForwardingListener;
 import coop.sahkar.coordinator.gateway.generation.GenerationListener;
 import coop.sahkar.coordinator.limits.Settlement;
+import coop.sahkar.governance.ledger.Work;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.GenerationEvent;
@@ -14,10 +16,14 @@ import coop.sahkar.proto.v1.GenerationEvent;
  * reservation when the last one ends, whatever the outcome. Thread-safe.
  */
 public final class Permit {
+    /** The weight of a cached prompt token in every limit, in percent of a computed one. */
+    private static final int CACHED_TOKEN_PERCENT = 2;
+
     private final AccessControl accessControl;
     private final String id;
     private final Caller caller;
     private final boolean multiplePrompts;
+    private final double expectedCachedShare;
     private int openChoices;
     private boolean allServerErrors = true;
     private long promptTokens;
@@ -29,18 +35,26 @@ public final class Permit {
      * @param id the reservation id
      * @param choices the number of choices to wait for
      * @param multiplePrompts whether each choice has its own prompt
+     * @param expectedCachedShare the share of the prompt that is probably cached
      */
     Permit(
             AccessControl accessControl,
             String id,
             Caller caller,
             int choices,
-            boolean multiplePrompts) {
+            boolean multiplePrompts,
+            double expectedCachedShare) {
+        this.expectedCachedShare = expectedCachedShare;
         this.multiplePrompts = multiplePrompts;
         this.accessControl = accessControl;
         this.id = id;
         this.caller = caller;
         this.openChoices = choices;
+    }
+
+    /** Returns how many tokens a prompt counts as in the limits. */
+    static long countedTokens(long promptTokens, double cachedShare) {
+        return Work.countedTokens(promptTokens, cachedShare, CACHED_TOKEN_PERCENT);
     }
 
     String id() {
@@ -61,17 +75,9 @@ public final class Permit {
         accessControl.allowances().settle(settlement);
     }
 
-    /**
-     * Records a choice's prompt length.
-     *
-     * @param previous the length that the same choice reported earlier
-     */
-    private synchronized void addPromptTokens(int tokens, int previous) {
-        promptTokens =
-                multiplePrompts ? promptTokens + tokens - previous : Math.max(promptTokens, tokens);
-    }
-
-    private synchronized void onChoiceEnded(long tokens, boolean serverError) {
+    /** A prompt that the choices share counts once, as for the choice that computed most of it. */
+    private synchronized void onChoiceEnded(long prompt, long tokens, boolean serverError) {
+        promptTokens = multiplePrompts ? promptTokens + prompt : Math.max(promptTokens, prompt);
         completionTokens += tokens;
         allServerErrors &= serverError;
         openChoices--;
@@ -80,12 +86,13 @@ public final class Permit {
         }
         // A request rejected for lack of capacity, or failed by a server error, is not charged.
         boolean billable = !allServerErrors || completionTokens > 0;
-        long prompt = billable ? promptTokens : 0;
-        settle(new Settlement(id, caller.account(), billable, prompt + completionTokens));
+        long total = billable ? promptTokens + completionTokens : 0;
+        settle(new Settlement(id, caller.account(), billable, total));
     }
 
     /** Counts the tokens of one choice. */
     private final class MeteredListener extends ForwardingListener {
+        private final CachedShare cached = new CachedShare();
         private long tokens;
         private int promptTokens;
 
@@ -95,32 +102,33 @@ public final class Permit {
 
         @Override
         public void onEvent(GenerationEvent event) {
+            cached.onEvent(event);
             switch (event.getEventCase()) {
-                case STARTED -> updatePromptTokens(event.getStarted().getPromptTokens());
+                case STARTED -> promptTokens = event.getStarted().getPromptTokens();
                 case DELTA -> tokens += event.getDelta().getTokensCount();
                 case FINISHED -> {
-                    updatePromptTokens(event.getFinished().getPromptTokens());
+                    promptTokens = event.getFinished().getPromptTokens();
                     long total = Math.max(tokens, event.getFinished().getCompletionTokens());
-                    onChoiceEnded(total, false);
+                    end(total, false);
                 }
                 case FAILED -> {
                     Problem.Kind kind = Wire.fromWire(event.getFailed().getProblem()).kind();
                     boolean serverError = kind.retryable() || kind == Problem.Kind.INTERNAL;
-                    onChoiceEnded(tokens, serverError && tokens == 0);
+                    end(tokens, serverError && tokens == 0);
                 }
                 case PREFILLED, REROUTED, LEAVING, EVENT_NOT_SET -> {}
             }
             super.onEvent(event);
         }
 
-        private void updatePromptTokens(int prompt) {
-            addPromptTokens(prompt, promptTokens);
-            promptTokens = prompt;
+        private void end(long completion, boolean serverError) {
+            double share = cached.orExpected(expectedCachedShare);
+            onChoiceEnded(countedTokens(promptTokens, share), completion, serverError);
         }
 
         @Override
         public void onAbandoned() {
-            onChoiceEnded(tokens, false);
+            end(tokens, false);
             super.onAbandoned();
         }
     }

@@ -49,7 +49,7 @@ public final class RateLimiter {
     }
 
     /** Acquires a permit for a completion request. */
-    CompletableFuture<Decision> acquire(Caller caller, OpenAiRequest request) {
+    CompletableFuture<Decision> acquire(Caller caller, OpenAiRequest request, double cachedShare) {
         List<GenerateRequest> otherPrompts = request.prompts().others();
         long otherPromptTokens =
                 otherPrompts.stream().mapToLong(RequestRules::estimatePromptTokens).sum();
@@ -58,7 +58,8 @@ public final class RateLimiter {
                 request.generate(),
                 request.choices(),
                 otherPromptTokens,
-                !otherPrompts.isEmpty());
+                !otherPrompts.isEmpty(),
+                otherPrompts.isEmpty() ? cachedShare : 0);
     }
 
     /**
@@ -66,10 +67,20 @@ public final class RateLimiter {
      *
      * @param request what to generate
      * @param choices the number of completions
+     * @param cachedShare the share of the prompt that is probably in the prefix cache
      */
     public CompletableFuture<Decision> acquire(
+            Caller caller, GenerateRequest request, int choices, double cachedShare) {
+        return acquire(caller, request, choices, 0, false, cachedShare);
+    }
+
+    CompletableFuture<Decision> acquire(Caller caller, OpenAiRequest request) {
+        return acquire(caller, request, 0);
+    }
+
+    public CompletableFuture<Decision> acquire(
             Caller caller, GenerateRequest request, int choices) {
-        return acquire(caller, request, choices, 0, false);
+        return acquire(caller, request, choices, 0);
     }
 
     private CompletableFuture<Decision> acquire(
@@ -77,10 +88,18 @@ public final class RateLimiter {
             GenerateRequest request,
             int choices,
             long otherPromptTokens,
-            boolean multiplePrompts) {
-        long promptTokens = RequestRules.estimatePromptTokens(request) + otherPromptTokens;
+            boolean multiplePrompts,
+            double share) {
+        // A resumed generation's head has the prompt, which another coordinator has reserved.
+        boolean resumed =
+                request.hasResume()
+                        && pool.verifyTicket(request.getResume().getPoint().getTicket()) != null;
+        long promptTokens =
+                Permit.countedTokens(
+                                RequestRules.estimatePromptTokens(request), resumed ? 1 : share)
+                        + otherPromptTokens;
         long tokens = promptTokens + estimateCompletionTokens(caller.tier(), request) * choices;
-        return acquire(caller, Workload.BATCH, choices, tokens, multiplePrompts);
+        return acquire(caller, Workload.BATCH, choices, tokens, multiplePrompts, share);
     }
 
     /**
@@ -99,12 +118,12 @@ public final class RateLimiter {
     /** Acquires a permit for inputs that are processed a few at a time and generate no tokens. */
     CompletableFuture<Decision> acquireForInputs(Caller caller, List<GenerateRequest> texts) {
         long tokens = texts.stream().mapToLong(RequestRules::estimatePromptTokens).sum();
-        return acquire(caller, Workload.EMBEDDING, texts.size(), tokens, false);
+        return acquire(caller, Workload.EMBEDDING, texts.size(), tokens, false, 0);
     }
 
     /** Counts a request that needs no session, such as tokenization, and settles it immediately. */
     public CompletableFuture<Decision> acquireWithoutSession(Caller caller) {
-        return acquire(caller, Workload.BATCH, 0, 0, false)
+        return acquire(caller, Workload.BATCH, 0, 0, false, 0)
                 .thenApply(decision -> {
                     if (decision instanceof Decision.Granted(Permit permit, var _)) {
                         permit.settle(new Settlement(permit.id(), caller.account(), true, 0));
@@ -114,7 +133,12 @@ public final class RateLimiter {
     }
 
     private CompletableFuture<Decision> acquire(
-            Caller caller, Workload workload, int choices, long tokens, boolean multiplePrompts) {
+            Caller caller,
+            Workload workload,
+            int choices,
+            long tokens,
+            boolean multiplePrompts,
+            double share) {
         // A tier with a concurrency limit counts its sessions by their slots.
         int sessions =
                 caller.tier().concurrentSessions() == 0
@@ -123,20 +147,17 @@ public final class RateLimiter {
         byte[] bytes = new byte[ID_BYTES];
         random.nextBytes(bytes);
         String id = HexFormat.of().formatHex(bytes);
+        Permit permit = new Permit(accessControl, id, caller, choices, multiplePrompts, share);
         return accessControl
                 .allowances()
                 .acquire(new QuotaRequest(id, caller.account(), sessions, tokens, workload, false))
-                .thenApply(verdict -> toDecision(id, caller, choices, multiplePrompts, verdict));
+                .thenApply(verdict -> toDecision(permit, caller, verdict));
     }
 
-    private Decision toDecision(
-            String id, Caller caller, int choices, boolean multiplePrompts, LimitDecision verdict) {
+    private static Decision toDecision(Permit permit, Caller caller, LimitDecision verdict) {
         RateLimitHeaders headers = new RateLimitHeaders(verdict);
         return switch (verdict) {
-            case LimitDecision.Granted _ ->
-                    new Decision.Granted(
-                            new Permit(accessControl, id, caller, choices, multiplePrompts),
-                            headers);
+            case LimitDecision.Granted _ -> new Decision.Granted(permit, headers);
             case LimitDecision.Refused refused ->
                     new Decision.Rejected(Problems.rateLimited(caller.tier(), refused), headers);
         };

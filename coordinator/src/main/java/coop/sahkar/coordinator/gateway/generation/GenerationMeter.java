@@ -16,6 +16,7 @@ import org.jspecify.annotations.Nullable;
 final class GenerationMeter {
     private final UsageService usage;
     private final UsageMeter meter;
+    private final CachedShare cached = new CachedShare();
     private int alreadyBilledTokens;
     private @Nullable Ticket route;
 
@@ -28,7 +29,9 @@ final class GenerationMeter {
         this.alreadyBilledTokens = request.getResume().getHeardTokens();
         boolean resumed = alreadyBilledTokens + request.getResume().getCommittedCount() > 0;
         int promptTokens = resumed ? 0 : RequestRules.estimatePromptTokens(request);
-        this.meter = new UsageMeter(usage.payer(account), promptTokens, usage);
+        this.meter =
+                new UsageMeter(
+                        usage.payer(account), promptTokens, usage.cachedPromptPercent(), usage);
     }
 
     /** Attributes the following tokens to a route that this coordinator selected. */
@@ -39,6 +42,7 @@ final class GenerationMeter {
 
     /** Meters an event that has been validated against the head's earlier events. */
     void onEvent(GenerationEvent event, @Nullable Ticket current, long nowMillis) {
+        cached.onEvent(event);
         if (event.hasDelta()) {
             int tokens = event.getDelta().getTokensCount();
             int replayed = Math.min(tokens, alreadyBilledTokens);
@@ -78,8 +82,12 @@ final class GenerationMeter {
         meter.flushIfDue(nowMillis);
     }
 
-    /** Settles the remaining usage at the end of the generation. */
-    void settle() {
-        meter.flush();
+    /**
+     * Settles the remaining usage at the end of the generation.
+     *
+     * @param expectedCachedShare see {@link CachedShare#orExpected}
+     */
+    void settle(double expectedCachedShare) {
+        meter.finish(cached.orExpected(expectedCachedShare));
     }
 }

@@ -457,7 +457,7 @@ public final class GenerationRun implements AdmissionController.Applicant {
                 if (session != null) {
                     pool.repairLog().onSessionEnded(session, !failed);
                 }
-                meter.settle();
+                meter.settle(0);
                 if (prefixReuse != null) {
                     prefixReuse.onEnded(machine.ticket(), ResumePlan.UNSEEN_REPAIRS, now());
                 }
