@@ -24,19 +24,30 @@ import java.util.stream.Collectors;
  * Ranks the models that are not pinned. Soft state: a starting coordinator gives each model the
  * shortest turn.
  *
- * <p>A model in use keeps its memory until it has been idle for as long as its last load took, so
- * that a pause between two requests causes no swap. While another model waits, it keeps it for at
- * most one turn, which lasts {@link #LOADS_PER_TURN} loads. So swaps take a small share of the
- * time, and waiting models get their turns in the order of their first request.
+ * <p>A model in use keeps its memory until it has been idle for as long as a reload would take, so
+ * that a pause between two requests causes no swap. A reload includes recomputing the chats that an
+ * unload would lose. While another model waits, it keeps its memory for at most one turn, which
+ * lasts {@link #LOADS_PER_TURN} reloads. So swaps take a small share of the time, and waiting
+ * models get their turns in the order of their first request.
  */
 final class LoadOrderBuilder {
     /** A little more than the interval of the reports that show other coordinators' sessions. */
     static final long MIN_GRACE_MILLIS = 1_200;
 
-    private static final long MAX_GRACE_MILLIS = 30_000;
+    static final long MAX_GRACE_MILLIS = 5 * 60_000;
+
+    /** An unload that a client or a donor has asked for waits no longer than this. */
+    private static final long MAX_EXPIRY_GRACE_MILLIS = 30_000;
+
     static final long MIN_TURN_MILLIS = 20_000;
-    private static final long MAX_TURN_MILLIS = 5 * 60_000;
+
+    /** Half of the time that a request waits for its model. */
+    static final long MAX_TURN_MILLIS = 15 * 60_000;
+
     private static final int LOADS_PER_TURN = 5;
+
+    /** A low estimate for a model that is large enough to need swaps. */
+    private static final long RECOMPUTE_MILLIS_PER_POSITION = 5;
 
     /** The ranks, highest first. */
     private enum Rank {
@@ -54,6 +65,9 @@ final class LoadOrderBuilder {
         boolean busy;
         int unloadIdleSeconds;
 
+        /** The positions of chats that an unload would lose. */
+        long losablePositions;
+
         boolean ready;
         long loadStartMillis;
         long loadMillis;
@@ -65,6 +79,10 @@ final class LoadOrderBuilder {
 
         /** The request after which a donor's limit unloaded it; it stays so until the next one. */
         long releasedAfterMillis = -1;
+
+        long reloadMillis() {
+            return loadMillis + losablePositions * RECOMPUTE_MILLIS_PER_POSITION;
+        }
     }
 
     private final Map<String, History> histories = new TreeMap<>();
@@ -90,7 +108,7 @@ final class LoadOrderBuilder {
         }
 
         readPlacement(state.placement());
-        readReports(models, workers);
+        readReports(models, workers, state.policy().cacheOnDisk());
         models.forEach(model -> advance(model, draining.contains(model.id()), now));
         OptionalLong oldestWait =
                 models.stream()
@@ -136,12 +154,14 @@ final class LoadOrderBuilder {
         }
     }
 
-    private void readReports(List<ModelRecord> models, List<WorkerPresence> workers) {
+    private void readReports(
+            List<ModelRecord> models, List<WorkerPresence> workers, boolean cacheOnDisk) {
         for (ModelRecord model : models) {
             History history = history(model);
             history.servedSpans.clear();
             history.fetching = false;
             history.busy = false;
+            history.losablePositions = 0;
             history.unloadIdleSeconds = Integer.MAX_VALUE;
         }
         for (WorkerPresence worker : workers) {
@@ -154,6 +174,10 @@ final class LoadOrderBuilder {
                 if (shard.serving()) {
                     history.servedSpans.add(shard.span());
                     history.busy |= worker.sessions(shard) > 0;
+                    long positions = (long) shard.kvReserved() + shard.prefixCache().cells();
+                    if (!cacheOnDisk && positions >= BusyShards.LONG_CHAT_POSITIONS) {
+                        history.losablePositions = Math.max(history.losablePositions, positions);
+                    }
                 }
                 history.fetching |= shard.phase() == ShardStatus.Phase.FETCHING;
                 if (limit > 0) {
@@ -204,10 +228,11 @@ final class LoadOrderBuilder {
         History history = history(model);
         boolean isPlaced = placed.contains(model.id());
         long turnMillis =
-                Math.clamp(LOADS_PER_TURN * history.loadMillis, MIN_TURN_MILLIS, MAX_TURN_MILLIS);
+                Math.clamp(
+                        LOADS_PER_TURN * history.reloadMillis(), MIN_TURN_MILLIS, MAX_TURN_MILLIS);
         boolean hasTurn = now - Math.max(history.readySinceMillis, oldestWaitMillis) < turnMillis;
         if (history.ready
-                ? isRecentlyBusy(history, now) && hasTurn
+                ? isRecentlyBusy(history, now, MAX_GRACE_MILLIS) && hasTurn
                 : isPlaced && isWaiting(model, now)) {
             return Rank.IN_USE;
         }
@@ -220,9 +245,9 @@ final class LoadOrderBuilder {
         return isPlaced ? Rank.LOADED : Rank.UNLOADED;
     }
 
-    private static boolean isRecentlyBusy(History history, long now) {
+    private static boolean isRecentlyBusy(History history, long now, long maxMillis) {
         return Math.abs(now - history.busyAtMillis)
-                < Math.clamp(history.loadMillis, MIN_GRACE_MILLIS, MAX_GRACE_MILLIS);
+                < Math.clamp(history.reloadMillis(), MIN_GRACE_MILLIS, maxMillis);
     }
 
     private boolean isExpired(PoolState state, ModelRecord model, long now) {
@@ -236,6 +261,6 @@ final class LoadOrderBuilder {
                 && !model.pinned()
                 && !model.phase().isIncomplete()
                 && !isWaiting(model, now)
-                && !isRecentlyBusy(history, now);
+                && !isRecentlyBusy(history, now, MAX_EXPIRY_GRACE_MILLIS);
     }
 }

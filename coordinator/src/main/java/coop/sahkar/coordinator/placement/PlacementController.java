@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.placement;
 
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
+import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.command.Command;
@@ -50,6 +51,7 @@ public final class PlacementController {
     private final ReportHistory history = new ReportHistory();
     private final PlanInputBuilder viewBuilder = new PlanInputBuilder();
     private final LoadOrderBuilder orderBuilder = new LoadOrderBuilder();
+    private final BusyShards busyShards = new BusyShards();
     private LoadOrder lastOrder = LoadOrder.EMPTY;
     private Set<String> draining = Set.of();
     private @Nullable PlanInput lastSeen;
@@ -78,7 +80,7 @@ public final class PlacementController {
         if (isSettled(view, snapshot.nowMillis())) {
             Plan target = planFor(view, order, snapshot);
             if (snapshot.isLeader()) {
-                proposeIfChanged(snapshot, target, proposals);
+                proposeIfChanged(snapshot, view, target, proposals);
             }
         }
         if (snapshot.isLeader()) {
@@ -153,16 +155,22 @@ public final class PlacementController {
     }
 
     private void proposeIfChanged(
-            PlacementSnapshot snapshot, Plan target, List<Command> proposals) {
+            PlacementSnapshot snapshot, PlanInput view, Plan target, List<Command> proposals) {
         Placement current = snapshot.state().placement();
         boolean retryPending = proposed && snapshot.nowMillis() - proposedAtMillis < RETRY_MILLIS;
-        if (retryPending || isActive(target, current)) {
+        if (isActive(target, current)) {
+            busyShards.clear();
+            return;
+        }
+        if (retryPending) {
+            return;
+        }
+        SortedMap<String, List<AssignedShard>> next = busyShards.postpone(target, view, snapshot);
+        if (next.equals(current.assignments())) {
             return;
         }
         long parent = current.generation();
-        proposals.add(
-                new AdoptPlacement(
-                        new Placement(parent + 1, parent, new TreeMap<>(target.assignments()))));
+        proposals.add(new AdoptPlacement(new Placement(parent + 1, parent, next)));
         proposed = true;
         proposedAtMillis = snapshot.nowMillis();
     }

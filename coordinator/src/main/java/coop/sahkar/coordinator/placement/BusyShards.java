@@ -1,0 +1,123 @@
+package coop.sahkar.coordinator.placement;
+
+import coop.sahkar.coordinator.liveness.ShardStatus;
+import coop.sahkar.coordinator.liveness.WorkerPresence;
+import coop.sahkar.coordinator.state.AssignedShard;
+import coop.sahkar.coordinator.state.ModelRecord;
+import coop.sahkar.proto.Span;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.stream.Collectors;
+
+/**
+ * Postpones the part of a plan that would unload a shard in use, since its sessions would have to
+ * be recomputed elsewhere. To the planner, that worker is merely slow to follow. Nothing is
+ * postponed while a worker leaves, or while a planned model is not served. Soft state.
+ */
+final class BusyShards {
+    /** A pool that is never idle still gets its better placement after this time. */
+    static final long MAX_DELAY_MILLIS = 60 * 60_000;
+
+    /** A shard with long cached chats stays in use this long, while an agent runs its tools. */
+    static final long IDLE_MILLIS = 5 * 60_000;
+
+    /** Fewer cached positions are quickly recomputed. */
+    static final int LONG_CHAT_POSITIONS = 4096;
+
+    private record Delay(long sinceMillis, long busyAtMillis) {}
+
+    /** By worker id, for the workers from which the last plan would take a serving shard. */
+    private Map<String, Delay> delays = Map.of();
+
+    /** Returns the plan's assignments, with the current ones for the workers that must wait. */
+    SortedMap<String, List<AssignedShard>> postpone(
+            Plan plan, PlanInput input, PlacementSnapshot snapshot) {
+        SortedMap<String, List<AssignedShard>> next = new TreeMap<>(plan.assignments());
+        Map<String, Delay> previous = delays;
+        delays = new TreeMap<>();
+        Set<String> models =
+                next.values().stream()
+                        .flatMap(List::stream)
+                        .map(AssignedShard::modelId)
+                        .collect(Collectors.toSet());
+        if (isUrgent(plan, models, input, snapshot)) {
+            return next;
+        }
+        long now = snapshot.nowMillis();
+        for (PlanWorker worker : input.workers()) {
+            List<AssignedShard> current = input.current().of(worker.id());
+            WorkerPresence presence = snapshot.presence().get(worker.id());
+            if (presence == null
+                    || !worker.reporting()
+                    || !current.stream()
+                            .allMatch(s -> worker.serves(s) && models.contains(s.modelId()))) {
+                continue;
+            }
+            List<ShardStatus> unloaded =
+                    unloaded(presence, current, next.getOrDefault(worker.id(), List.of()));
+            if (unloaded.isEmpty()) {
+                continue;
+            }
+            boolean running = unloaded.stream().anyMatch(shard -> presence.sessions(shard) > 0);
+            Delay delay = previous.getOrDefault(worker.id(), new Delay(now, now));
+            delays.put(worker.id(), running ? new Delay(delay.sinceMillis(), now) : delay);
+            boolean betweenTurns =
+                    now - delay.busyAtMillis() < IDLE_MILLIS
+                            && unloaded.stream()
+                                    .anyMatch(s -> s.prefixCache().cells() >= LONG_CHAT_POSITIONS);
+            if ((running || betweenTurns) && now - delay.sinceMillis() < MAX_DELAY_MILLIS) {
+                next.put(worker.id(), current);
+            }
+        }
+        return next;
+    }
+
+    /** Forgets the delays, because the plan is active. */
+    void clear() {
+        delays = Map.of();
+    }
+
+    /** A reload with a larger KV cache does not count: requests may be failing without it. */
+    private static List<ShardStatus> unloaded(
+            WorkerPresence worker, List<AssignedShard> current, List<AssignedShard> planned) {
+        return current.stream()
+                .filter(shard ->
+                        planned.stream()
+                                .noneMatch(kept ->
+                                        kept.modelId().equals(shard.modelId())
+                                                && kept.span().equals(shard.span())
+                                                && kept.kvCells() >= shard.kvCells()))
+                .flatMap(shard ->
+                        worker.shards().stream()
+                                .filter(status ->
+                                        status.modelId().equals(shard.modelId())
+                                                && status.span().equals(shard.span())))
+                .toList();
+    }
+
+    private static boolean isUrgent(
+            Plan plan, Set<String> models, PlanInput input, PlacementSnapshot snapshot) {
+        if (!input.leaving().isEmpty() || !input.stoppingSoon().isEmpty()) {
+            return true;
+        }
+        Map<String, Set<Span>> served = new TreeMap<>();
+        for (PlanWorker worker : input.workers()) {
+            for (AssignedShard shard : worker.serving()) {
+                served.computeIfAbsent(shard.modelId(), _ -> new TreeSet<>()).add(shard.span());
+            }
+        }
+        for (ModelRecord model : snapshot.state().models().values()) {
+            Set<Span> spans = served.getOrDefault(model.id(), Set.of());
+            if (models.contains(model.id())
+                    && !plan.shortfalls().containsKey(model.id())
+                    && Chains.minStages(model.manifest().blockCount(), spans) == 0) {
+                return true;
+            }
+        }
+        return false;
+    }
+}
