@@ -6,11 +6,14 @@ import coop.sahkar.coordinator.state.ModelNames;
 import coop.sahkar.proto.v1.ModelState;
 import coop.sahkar.proto.v1.PoolNotice;
 import coop.sahkar.proto.v1.PoolStatus;
+import coop.sahkar.proto.v1.ShardReport;
+import coop.sahkar.proto.v1.ShardState;
 import coop.sahkar.proto.v1.WorkerStatus;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.stream.Collectors;
 
 /** Builds what each donor is told about the pool, from one status. */
 final class PoolNotices {
@@ -23,6 +26,9 @@ final class PoolNotices {
 
     /** By model id, the memory that other workers would have to lend. */
     private final Map<String, Long> neededBytes = new HashMap<>();
+
+    /** By the id of a leaving worker, the ids of the models that it still holds. */
+    private final Map<String, Set<String>> leavingModels = new HashMap<>();
 
     PoolNotices(String poolName, PoolStatus status) {
         this.status = status;
@@ -38,6 +44,15 @@ final class PoolNotices {
                 .forEach(worker ->
                         lentBytes.put(
                                 worker.getHello().getWorkerId(), PoolCapacity.lentBytes(worker)));
+        for (WorkerStatus worker : status.getWorkersList()) {
+            if (worker.getLeaving()) {
+                leavingModels.put(
+                        worker.getHello().getWorkerId(),
+                        worker.getShardsList().stream()
+                                .map(ShardReport::getModelId)
+                                .collect(Collectors.toSet()));
+            }
+        }
         status.getModelsList()
                 .forEach(model ->
                         neededBytes.put(
@@ -67,6 +82,28 @@ final class PoolNotices {
                         .map(model -> ModelNames.of(model.getModelId()))
                         .limit(MAX_MODELS)
                         .toList();
-        return common.toBuilder().addAllDependentModels(dependent).build();
+        PoolNotice.Builder notice = common.toBuilder().addAllDependentModels(dependent);
+        Set<String> leftModels = leavingModels.get(workerId);
+        if (leftModels != null) {
+            addReplacements(notice, leftModels);
+        }
+        return notice.build();
+    }
+
+    /** Any shard of those models counts, since a replacement may need other boundaries. */
+    private void addReplacements(PoolNotice.Builder notice, Set<String> modelIds) {
+        for (WorkerStatus worker : status.getWorkersList()) {
+            for (ShardReport shard : worker.getShardsList()) {
+                if (!worker.getPresent() || !modelIds.contains(shard.getModelId())) {
+                    continue;
+                }
+                if (shard.getState() == ShardState.SHARD_STATE_FETCHING) {
+                    long remaining = Math.max(0, shard.getBytesTotal() - shard.getBytesDone());
+                    notice.setReplacementBytes(notice.getReplacementBytes() + remaining);
+                } else if (shard.getState() == ShardState.SHARD_STATE_LOADING) {
+                    notice.setReplacementLoading(true);
+                }
+            }
+        }
     }
 }

@@ -55,6 +55,7 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
         ENDED
     }
 
+    private final StopNotice stopNotice = new StopNotice();
     private final WorkerControlService service;
     private final StreamObserver<CoordinatorMessage> out;
     private Phase phase = Phase.OPENED;
@@ -319,12 +320,11 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
                         workerId,
                         lease,
                         old -> old.withTerms(terms.getOpenHours(), terms.getUnloadIdleSeconds()));
-        int stopsIn = report.getStopsInSeconds();
         leases().setTraits(
                         workerId,
                         lease,
                         traits(
-                                stopsIn > 0 && stopsIn <= WorkerTraits.NOTICE_SECONDS,
+                                stopNotice.isDue(report, service.models()),
                                 terms.getUnloadIdleSeconds()));
         boolean changed =
                 leases().onReport(

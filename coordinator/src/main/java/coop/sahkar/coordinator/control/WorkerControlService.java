@@ -10,6 +10,7 @@ import coop.sahkar.coordinator.relay.RelayTokens;
 import coop.sahkar.coordinator.routing.LatencyProbePlan;
 import coop.sahkar.coordinator.state.Exclusion;
 import coop.sahkar.coordinator.state.FeatureLevel;
+import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal;
 import coop.sahkar.coordinator.state.WorkerRecord;
@@ -347,6 +348,10 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
     /** Returns the scope that a worker's endpoint needs, so that all other workers can use it. */
     AddressScope poolScope() {
         return Objects.requireNonNull(poolScope.get());
+    }
+
+    Map<String, ModelRecord> models() {
+        return log.state().models();
     }
 
     boolean wantsDirectLinks(String workerId) {

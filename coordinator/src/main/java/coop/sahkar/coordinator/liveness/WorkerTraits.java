@@ -5,7 +5,7 @@ package coop.sahkar.coordinator.liveness;
  *
  * @param flashAttention whether it budgets memory for flash attention, and can use an 8-bit KV
  *     cache
- * @param stopsSoon whether the hours that its donor has set end within {@link #NOTICE_SECONDS}
+ * @param stopsSoon whether the hours that its donor has set end soon enough to prepare for it
  * @param growingReservations whether it reserves KV cells by a session's current length
  * @param encoders whether it can serve encoder models
  * @param imageRows whether its stages compute the rows of images
@@ -26,7 +26,7 @@ public record WorkerTraits(
     /** A worker of an older release. */
     public static final WorkerTraits NONE = new WorkerTraits(false, false, false, false);
 
-    /** Long enough for another worker to download 4 GB at 20 Mbit/s. */
+    /** The shortest time before the end of a donor's hours at which the pool prepares for it. */
     public static final int NOTICE_SECONDS = 30 * 60;
 
     /** Creates the traits of a worker that keeps idle models and serves text only. */

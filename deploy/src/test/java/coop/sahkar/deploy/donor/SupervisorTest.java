@@ -43,6 +43,8 @@ class SupervisorTest {
         @Nullable Controls runningWith;
         int starts;
         long stopsInSeconds;
+        long handoverSeconds;
+        int handovers;
         long resumesInSeconds = -1;
         DonorTerms terms = DonorTerms.getDefaultInstance();
         PoolNotice notice = PoolNotice.getDefaultInstance();
@@ -68,6 +70,16 @@ class SupervisorTest {
             assertThat(runningWith).isNotNull();
             runningWith = null;
             onStop.run();
+        }
+
+        @Override
+        public long handoverSeconds() {
+            return handoverSeconds;
+        }
+
+        @Override
+        public void beginHandover() {
+            handovers++;
         }
 
         @Override
@@ -195,7 +207,9 @@ class SupervisorTest {
         time.jump(duration);
         supervisor.tick();
         String activity = supervisor.status().activity();
-        assertThat(worker.runningWith != null).as(activity).isEqualTo(activity.equals("Serving"));
+        assertThat(worker.runningWith != null)
+                .as(activity)
+                .isEqualTo(activity.matches("Serving|Handing over.*"));
         return activity;
     }
 
@@ -228,6 +242,47 @@ class SupervisorTest {
         assertThat(after(Duration.ofHours(9).minusMinutes(10))).isEqualTo("Serving");
         assertThat(worker.stopsInSeconds).isEqualTo(600);
         assertThat(after(Duration.ofMinutes(10))).endsWith("until Tue 2 Jun 22:00");
+    }
+
+    /** Runs until 40 minutes before its hours end, with sessions that take 50 minutes to move. */
+    private String approachTheEndOfItsHours(PoolNotice.Builder notice) throws Exception {
+        worker.notice = notice.build();
+        worker.handoverSeconds = 50 * 60;
+        set(Limit.HOURS, "11am-2pm");
+        assertThat(after(Duration.ofHours(1))).isEqualTo("Serving");
+        return after(Duration.ofMinutes(20));
+    }
+
+    @Test
+    void theHandoverStartsInTimeToBeDoneWhenTheHoursEnd() throws Exception {
+        assertThat(approachTheEndOfItsHours(PoolNotice.newBuilder().setPoolName("pool")))
+                .startsWith("Handing over");
+        assertThat(worker.resumesInSeconds).isBetween(21 * 3600L + 2399, 21 * 3600L + 2400);
+        assertThat(after(Duration.ofMinutes(39))).startsWith("Handing over");
+        assertThat(worker.handovers).isOne();
+        assertThat(worker.starts).isOne();
+        assertThat(after(Duration.ofMinutes(1))).startsWith("Paused outside its hours");
+    }
+
+    @Test
+    void aWorkerThatAModelDependsOnServesUntilItsHoursEnd() throws Exception {
+        var notice = PoolNotice.newBuilder().setPoolName("pool").addDependentModels("large");
+        assertThat(approachTheEndOfItsHours(notice)).isEqualTo("Serving");
+        assertThat(worker.handovers).isZero();
+    }
+
+    @Test
+    void aHandoverDelaysNoPauseAndEndsIfTheHoursAreExtended() throws Exception {
+        approachTheEndOfItsHours(PoolNotice.newBuilder().setPoolName("pool"));
+        set(Limit.HOURS, "11am-6pm");
+        assertThat(after(SAMPLE)).isEqualTo("Serving");
+        assertThat(worker.starts).isEqualTo(2);
+
+        assertThat(after(Duration.ofHours(4))).startsWith("Handing over");
+        machine.lastInput = time.now();
+        set(Limit.WHEN_IDLE, "10m");
+        assertThat(after(SAMPLE)).startsWith("Paused");
+        assertThat(worker.runningWith).isNull();
     }
 
     @Test

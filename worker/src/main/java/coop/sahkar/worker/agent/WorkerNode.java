@@ -65,7 +65,6 @@ import coop.sahkar.worker.store.ShardStore;
 import coop.sahkar.worker.store.TensorService;
 import coop.sahkar.worker.store.disk.TensorStore;
 import coop.sahkar.worker.store.piece.FetchPolicy;
-import coop.sahkar.worker.store.piece.ShardKey;
 import coop.sahkar.worker.traffic.Traffic;
 import io.grpc.BindableService;
 import java.io.IOException;
@@ -225,7 +224,7 @@ public final class WorkerNode implements AutoCloseable {
                         this::onShardsChanged);
         this.host = new ShardHost(hostOptions, ports, newFetcher(hostOptions), time, random);
         resources.add(host);
-        this.drain = new WorkerDrain(host, links::isAttached, time);
+        this.drain = new WorkerDrain(host, links::isAttached, this::notice, time);
         this.metricsUrl = startMetrics(resources);
         opened.addAll(resources);
         listener.onReady(self);
@@ -447,6 +446,7 @@ public final class WorkerNode implements AutoCloseable {
                         .setCardBytes(gpus.lentBytes())
                         .setCardBytesPerSecond(gpuBytesPerSecond)
                         .setTerms(terms)
+                        .setHandoverSeconds(handoverSeconds())
                         .setStopsInSeconds(Math.clamp(stopsInSeconds, 0, Integer.MAX_VALUE));
         host.shards().forEach(shard -> report.addShards(shard.toReport()));
         store.shards().stream()
@@ -558,14 +558,27 @@ public final class WorkerNode implements AutoCloseable {
      * finish here. Waits until the last session has left, the timeout expires or {@link
      * #abortDrain} is called. The caller must still close the worker.
      *
-     * @param onStillServing periodically receives the shards that are served until their
-     *     replacements are ready
+     * @param timeoutMillis how long the drain may last without progress
+     * @param maxMillis how long it may last in all
+     * @param onProgress called periodically
      * @return whether all sessions have left
      */
-    public boolean leave(long timeoutMillis, Consumer<List<ShardKey>> onStillServing)
+    public boolean leave(
+            long timeoutMillis, long maxMillis, Consumer<WorkerDrain.Progress> onProgress)
             throws InterruptedException {
         links.announceLeaving(farewell);
-        return drain.drain(timeoutMillis, onStillServing);
+        return drain.drain(timeoutMillis, maxMillis, onProgress);
+    }
+
+    /** Starts to hand over shards and sessions, and returns at once; {@link #leave} follows. */
+    public void beginLeave() {
+        links.announceLeaving(farewell);
+        host.leave();
+    }
+
+    /** Estimates how long other workers need to take over the running and cached sessions. */
+    public int handoverSeconds() {
+        return WorkerDrain.handoverSeconds(host.shards());
     }
 
     /** Makes {@link #drain} and {@link #close} stop waiting for sessions. */

@@ -37,6 +37,8 @@ public final class Supervisor implements AutoCloseable {
     /** A crash loses at most this much of the counts. */
     private static final long SAVE_MILLIS = 5 * 60_000;
 
+    private static final String HANDING_OVER = "Handing over its sessions before its hours end";
+
     /** The supervised worker, which can be started any number of times. */
     public interface Worker {
         /** Starts it with these limits. */
@@ -44,6 +46,16 @@ public final class Supervisor implements AutoCloseable {
 
         /** Hands its sessions over, and returns when its memory is free. */
         void stop() throws InterruptedException;
+
+        /**
+         * The estimated time that other workers need to take over its sessions; 0 if it has none.
+         */
+        long handoverSeconds();
+
+        /**
+         * Starts to hand its layers and sessions over, and returns at once; {@link #stop} follows.
+         */
+        void beginHandover();
 
         /** True if the machine has changed so that the worker must be restarted. */
         boolean needsRestart();
@@ -105,6 +117,10 @@ public final class Supervisor implements AutoCloseable {
     private long countedTokens;
     private long countedBytes;
     private boolean running;
+
+    /** The end of the hours for which the worker is handing over; null if it is not. */
+    private @Nullable Instant handoverUntil;
+
     private volatile boolean released;
     private String pauseReason = "";
     private long retryAtMillis;
@@ -249,8 +265,9 @@ public final class Supervisor implements AutoCloseable {
                 conditions
                         .pauseReason(now, time.monotonicMillis(), given.trafficBytes())
                         .orElse("");
-        if (running && (restart || !reason.isEmpty())) {
+        if (running && (restart || !reason.isEmpty() || wereHoursExtended(now))) {
             running = false;
+            handoverUntil = null;
             worker.announcePause(conditions.secondsUntilResume(now));
             worker.stop();
             count(now);
@@ -271,7 +288,36 @@ public final class Supervisor implements AutoCloseable {
         if (running) {
             worker.announceStop(conditions.secondsUntilHoursEnd(now));
             worker.announceTerms(conditions.terms(now));
+            beginHandoverIfDue(now);
         }
+    }
+
+    /**
+     * Starts the handover early enough to be done when the hours end. A worker that a model depends
+     * on, or may depend on, serves until the end.
+     */
+    private void beginHandoverIfDue(ZonedDateTime now) {
+        long seconds = conditions.secondsUntilHoursEnd(now);
+        if (handoverUntil != null || seconds == 0 || seconds > worker.handoverSeconds()) {
+            return;
+        }
+        PoolNotice notice = worker.notice();
+        if (!notice.getPoolName().isEmpty() && notice.getDependentModelsCount() == 0) {
+            ZonedDateTime end = now.plusSeconds(seconds + 1); // the seconds are rounded down
+            handoverUntil = end.toInstant();
+            output.accept(HANDING_OVER);
+            worker.announcePause(seconds + conditions.secondsUntilResume(end));
+            worker.beginHandover();
+        }
+    }
+
+    /** A handover cannot be taken back, so the worker then restarts. */
+    private boolean wereHoursExtended(ZonedDateTime now) {
+        if (handoverUntil == null) {
+            return false;
+        }
+        long seconds = conditions.secondsUntilHoursEnd(now);
+        return seconds == 0 || now.plusSeconds(seconds).toInstant().isAfter(handoverUntil);
     }
 
     private void count(ZonedDateTime now) {
@@ -308,7 +354,9 @@ public final class Supervisor implements AutoCloseable {
         String stopped = pauseReason.isEmpty() ? "Stopped by a problem" : pauseReason;
         status =
                 new Status(
-                        running ? worker.activity() : stopped,
+                        !running
+                                ? stopped
+                                : handoverUntil == null ? worker.activity() : HANDING_OVER,
                         given,
                         controls,
                         running ? notice : notice.toBuilder().setOutage(warning).build(),

@@ -10,6 +10,7 @@ import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.cli.support.XdgFolders;
 import coop.sahkar.deploy.donor.Programs;
 import coop.sahkar.deploy.terminal.WindowsProcess;
+import coop.sahkar.worker.agent.WorkerDrain;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -189,7 +190,11 @@ public final class ServiceCommand extends Subcommand {
      */
     private static int drainSeconds(CommandSpec wrapped) {
         OptionSpec option = wrapped.findOption("--drain-timeout");
-        return option == null ? 0 : option.getValue();
+        if (option == null) {
+            return 0;
+        }
+        Integer seconds = option.getValue();
+        return seconds == null ? WorkerDrain.DEFAULT_TIMEOUT_SECONDS : seconds;
     }
 
     private int remove(ServiceManager manager) throws IOException, InterruptedException {

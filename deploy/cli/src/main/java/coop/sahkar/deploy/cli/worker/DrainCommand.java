@@ -15,7 +15,10 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CancellationException;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
@@ -28,7 +31,7 @@ import picocli.CommandLine.Option;
         description = {
             "Drain this machine's worker and stop it.",
             "",
-            "The same as Ctrl-C in the worker's terminal: running generations are handed over and complete normally. Returns when the worker has exited.",
+            "The same as Ctrl-C in the worker's terminal: running generations are handed over and complete normally. Shows the progress until the worker has exited.",
             "Layers that only this worker serves are listed first; it keeps serving them until other workers take over, up to its --drain-timeout. Layers that no worker took over are listed at the end.",
             ""
         },
@@ -41,6 +44,8 @@ import picocli.CommandLine.Option;
             "Next steps: 'sahkar worker' starts it again; its downloaded shards are kept."
         })
 public final class DrainCommand extends Subcommand {
+    private static final long PROGRESS_POLL_MILLIS = 1_000;
+
     @Mixin private DataOptions data = new DataOptions();
     @Mixin private PoolOptions pool = new PoolOptions();
 
@@ -76,13 +81,15 @@ public final class DrainCommand extends Subcommand {
         String id = WorkerIdentity.readId(folder).orElse("");
         Optional<PoolStatus> before = status();
         before.flatMap(status -> unreplicatedWarning(status, id)).ifPresent(this::note);
+        DrainProgressFile progress = new WorkerFolder(folder).drainProgress(worker);
+        progress.write("");
         new WorkerFolder(folder).requestDrain(worker);
         if (noWait) {
             note("The worker (process %d) is leaving".formatted(worker.pid()));
             return ExitCode.OK;
         }
         note("The worker (process %d) is handing over its sessions".formatted(worker.pid()));
-        awaitExit(worker);
+        awaitExit(worker, progress);
         note(resultMessage(before, status(), id));
         return ExitCode.OK;
     }
@@ -125,9 +132,27 @@ public final class DrainCommand extends Subcommand {
         return layers.stream().map(Layers::toString).collect(Collectors.joining("; "));
     }
 
-    private static void awaitExit(ProcessHandle worker) throws InterruptedException {
+    private void awaitExit(ProcessHandle worker, DrainProgressFile progress)
+            throws InterruptedException {
+        CompletableFuture<ProcessHandle> exit = worker.onExit();
+        String shown = "";
+        while (!hasExited(exit)) {
+            String line = progress.read();
+            if (!line.isEmpty() && !line.equals(shown)) {
+                shown = line;
+                note(line);
+            }
+        }
+        progress.delete();
+    }
+
+    private static boolean hasExited(CompletableFuture<ProcessHandle> exit)
+            throws InterruptedException {
         try {
-            worker.onExit().get();
+            exit.get(PROGRESS_POLL_MILLIS, TimeUnit.MILLISECONDS);
+            return true;
+        } catch (TimeoutException _) {
+            return false;
         } catch (ExecutionException | CancellationException e) {
             throw new CommandFailure(
                     ExitCode.FAILED, "Cannot wait for the worker to exit: " + e.getMessage(), e);

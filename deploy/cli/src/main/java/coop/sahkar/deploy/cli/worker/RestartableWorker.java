@@ -114,7 +114,7 @@ final class RestartableWorker implements Supervisor.Worker, AutoCloseable {
         WorkerNode running = Objects.requireNonNull(node);
         long _ = tokens();
         try {
-            var _ = running.leave(HANDOVER_MILLIS, _ -> {});
+            var _ = running.leave(HANDOVER_MILLIS, HANDOVER_MILLIS, _ -> {});
         } finally {
             running.abortDrain();
             running.close();
@@ -123,6 +123,16 @@ final class RestartableWorker implements Supervisor.Worker, AutoCloseable {
             node = null;
             console.onStopped();
         }
+    }
+
+    @Override
+    public long handoverSeconds() {
+        return node().map(WorkerNode::handoverSeconds).orElse(0);
+    }
+
+    @Override
+    public void beginHandover() {
+        node().ifPresent(WorkerNode::beginLeave);
     }
 
     @Override

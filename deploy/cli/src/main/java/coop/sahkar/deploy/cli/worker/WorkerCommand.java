@@ -34,7 +34,6 @@ import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.JoinToken;
 import coop.sahkar.proto.tls.Role;
-import coop.sahkar.worker.agent.WorkerDrain;
 import coop.sahkar.worker.agent.WorkerNode;
 import coop.sahkar.worker.agent.config.GpuOffload;
 import coop.sahkar.worker.agent.config.Machine;
@@ -170,12 +169,11 @@ public final class WorkerCommand extends Subcommand {
             names = "--drain-timeout",
             paramLabel = "SECONDS",
             converter = TimeSpan.Seconds.class,
-            defaultValue = "" + WorkerDrain.DEFAULT_TIMEOUT_SECONDS,
             description = {
                 "Maximum time to drain after Ctrl-C or 'sahkar drain'. Sessions still running then are cut off and rerouted to other workers. 0 exits immediately.",
-                "Default: ${DEFAULT-VALUE}."
+                "Default: as long as the handover makes progress, up to 4 hours; 60 when a service manager stops the worker."
             })
-    private int drainSeconds = WorkerDrain.DEFAULT_TIMEOUT_SECONDS;
+    private @Nullable Integer drainSeconds;
 
     @Option(
             names = "--speed",
@@ -192,7 +190,7 @@ public final class WorkerCommand extends Subcommand {
 
     @Override
     public Integer call() throws InterruptedException {
-        if (drainSeconds < 0) {
+        if (drainSeconds != null && drainSeconds < 0) {
             throw new CommandFailure(ExitCode.USAGE, "--drain-timeout takes seconds, 0 or more");
         }
 
@@ -230,6 +228,7 @@ public final class WorkerCommand extends Subcommand {
         try (WorkerShutdown shutdown =
                 new WorkerShutdown(
                         drainSeconds,
+                        folder.drainProgress(ProcessHandle.current()),
                         time.stretch(WorkerShutdown.TAKE_OVER_MILLIS),
                         console::print,
                         () -> Runtime.getRuntime().halt(ExitCode.OK))) {

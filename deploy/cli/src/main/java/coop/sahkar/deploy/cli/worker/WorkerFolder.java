@@ -87,6 +87,10 @@ public record WorkerFolder(Path path) {
                 && drainRequest(ProcessHandle.current().pid()).toFile().delete();
     }
 
+    DrainProgressFile drainProgress(ProcessHandle worker) {
+        return new DrainProgressFile(path, worker.pid());
+    }
+
     private Path drainRequest(long pid) {
         return path.resolve("drain-" + pid);
     }

@@ -2,6 +2,7 @@ package coop.sahkar.deploy.cli.worker;
 
 import coop.sahkar.deploy.terminal.HumanFormat;
 import coop.sahkar.deploy.terminal.WindowsProcess;
+import coop.sahkar.worker.agent.WorkerDrain;
 import coop.sahkar.worker.agent.WorkerNode;
 import coop.sahkar.worker.store.piece.ShardKey;
 import java.util.List;
@@ -22,6 +23,9 @@ import org.jspecify.annotations.Nullable;
  * Shuts down a worker on signals: the first Ctrl-C or SIGTERM, or a closed terminal, drains its
  * sessions to other workers, and the second stops it immediately.
  *
+ * <p>A drain that the donor asks for, with Ctrl-C or {@code sahkar drain}, continues while it makes
+ * progress. Any other has a fixed timeout, because a service manager kills a process that is late.
+ *
  * <p>A signal may arrive while the worker is starting, restarting or resuming. The drain then
  * follows that step, so that the coordinators are notified and a GPU probe is not mistaken for a
  * crash. The step cannot be interrupted, so the drain timeout or a second signal halts the process
@@ -37,9 +41,13 @@ final class WorkerShutdown implements AutoCloseable {
     /** Coordinators replan within this time. */
     private static final long EXPLAIN_AFTER_NANOS = TimeUnit.SECONDS.toNanos(2);
 
+    private static final long PROGRESS_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(15);
+
     private final CompletableFuture<Supplier<Optional<WorkerNode>>> takeOver =
             new CompletableFuture<>();
     private final long timeoutSeconds;
+    private final long maxSeconds;
+    private final DrainProgressFile progressFile;
     private final long takeOverMillis;
     private final Consumer<String> output;
     private final Runnable halt;
@@ -48,22 +56,32 @@ final class WorkerShutdown implements AutoCloseable {
     private final CountDownLatch takenOver = new CountDownLatch(1);
     private final CountDownLatch finished = new CountDownLatch(1);
     private volatile boolean forced;
+    private volatile boolean interactive;
     private volatile @Nullable WorkerNode draining;
 
     /** Accessed only by the draining thread. */
     private boolean explained;
 
+    private long progressShownNanos;
+
     /**
      * Creates the handler.
      *
-     * @param timeoutSeconds how long sessions may take to migrate or finish
+     * @param timeoutSeconds how long sessions may take to migrate or finish; null for the default
      * @param takeOverMillis how long a signal waits before it regards the worker as still starting
      * @param output prints a line for the donor
      * @param halt ends the process without running shutdown hooks, which would wait for the start
      */
     WorkerShutdown(
-            long timeoutSeconds, long takeOverMillis, Consumer<String> output, Runnable halt) {
-        this.timeoutSeconds = timeoutSeconds;
+            @Nullable Integer timeoutSeconds,
+            DrainProgressFile progressFile,
+            long takeOverMillis,
+            Consumer<String> output,
+            Runnable halt) {
+        this.timeoutSeconds =
+                timeoutSeconds == null ? WorkerDrain.DEFAULT_TIMEOUT_SECONDS : timeoutSeconds;
+        this.maxSeconds = timeoutSeconds == null ? WorkerDrain.MAX_DRAIN_SECONDS : timeoutSeconds;
+        this.progressFile = progressFile;
         this.takeOverMillis = takeOverMillis;
         this.output = output;
         this.halt = halt;
@@ -75,8 +93,9 @@ final class WorkerShutdown implements AutoCloseable {
      * @param parentHandlesInterrupt whether a parent process handles Ctrl-C
      */
     void installSignalHandlers(boolean parentHandlesInterrupt) {
-        for (String name : parentHandlesInterrupt ? List.of("TERM") : List.of("TERM", "INT")) {
-            previousHandlers.put(name, Signals.register(name, this::onSignal));
+        previousHandlers.put("TERM", Signals.register("TERM", this::onSignal));
+        if (!parentHandlesInterrupt) {
+            previousHandlers.put("INT", Signals.register("INT", this::onInterrupt));
         }
         if (WindowsProcess.IS_WINDOWS) {
             WindowsProcess.onClose(this::onWindowClosed);
@@ -102,6 +121,7 @@ final class WorkerShutdown implements AutoCloseable {
     @Override
     public void close() {
         previousHandlers.forEach(Signals::unregister);
+        progressFile.delete();
         takenOver.countDown();
     }
 
@@ -124,6 +144,17 @@ final class WorkerShutdown implements AutoCloseable {
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
+    }
+
+    /** Handles Ctrl-C. */
+    void onInterrupt() {
+        interactive = true;
+        onSignal();
+    }
+
+    /** The longest time that the requested drain may take. */
+    long limitSeconds() {
+        return interactive || progressFile.exists() ? maxSeconds : timeoutSeconds;
     }
 
     /** Handles a signal. May block, because each signal has its own thread. */
@@ -176,15 +207,19 @@ final class WorkerShutdown implements AutoCloseable {
                 forceStop();
             } else if (sessions > 0) {
                 output.accept(
-                        "Leaving: handing over %s, for at most %d s. Press Ctrl-C again to leave immediately"
-                                .formatted(formatSessions(sessions), timeoutSeconds));
+                        "Leaving: handing over %s, for at most %s. Press Ctrl-C again to leave immediately"
+                                .formatted(formatSessions(sessions), formatLimit()));
             }
             long startNanos = System.nanoTime();
             boolean drained =
                     node.leave(
                             TimeUnit.SECONDS.toMillis(timeoutSeconds),
-                            unreplicated ->
-                                    explainWait(unreplicated, System.nanoTime() - startNanos));
+                            TimeUnit.SECONDS.toMillis(limitSeconds()),
+                            progress -> {
+                                explainWait(
+                                        progress.stillServing(), System.nanoTime() - startNanos);
+                                showProgress(progress, System.nanoTime() - startNanos);
+                            });
             if (drained || forced) {
                 output.accept(
                         drained && sessions > 0
@@ -216,8 +251,42 @@ final class WorkerShutdown implements AutoCloseable {
                         .map(WorkerShutdown::formatShard)
                         .collect(Collectors.joining(", "));
         output.accept(
-                "Waiting up to %d s for other workers to take over what only this worker serves: %s. Press Ctrl-C again to leave immediately"
-                        .formatted(timeoutSeconds, shards));
+                "Waiting up to %s for other workers to take over what only this worker serves: %s. Press Ctrl-C again to leave immediately"
+                        .formatted(formatLimit(), shards));
+    }
+
+    private String formatLimit() {
+        long limit = limitSeconds();
+        return limit == timeoutSeconds ? limit + " s" : TimeUnit.SECONDS.toHours(limit) + " hours";
+    }
+
+    private void showProgress(WorkerDrain.Progress progress, long elapsedNanos) {
+        if (elapsedNanos - progressShownNanos < PROGRESS_INTERVAL_NANOS) {
+            return;
+        }
+        progressShownNanos = elapsedNanos;
+        String line =
+                "Leaving for %s: %s"
+                        .formatted(
+                                HumanFormat.duration(TimeUnit.NANOSECONDS.toMillis(elapsedNanos)),
+                                describe(progress));
+        output.accept(line);
+        if (progressFile.exists()) {
+            progressFile.write(line);
+        }
+    }
+
+    private static String describe(WorkerDrain.Progress progress) {
+        if (progress.movingSessions() > 0) {
+            return "handing over " + formatSessions(progress.movingSessions());
+        }
+        if (progress.remainingBytes() > 0) {
+            return "other workers have %d MB left to download"
+                    .formatted(Math.ceilDiv(progress.remainingBytes(), 1_000_000));
+        }
+        return progress.loading()
+                ? "another worker is loading its layers"
+                : "waiting for other workers to take over";
     }
 
     static String formatShard(ShardKey shard) {
