@@ -53,7 +53,7 @@ final class PoolResponse implements Answer {
     private boolean resuming;
 
     PoolResponse(Call call, CoordinatorRing ring, Time time) {
-        this.request = PoolMessages.toMessage(call);
+        this.request = PoolMessages.toMessage(call).toBuilder().setHeartbeats(true).build();
         this.deadline =
                 call.timeLeft()
                         .map(left -> Deadline.after(left.toMillis(), TimeUnit.MILLISECONDS))
@@ -88,6 +88,9 @@ final class PoolResponse implements Answer {
     private AnswerEvent take(GenerationEvent event) {
         if (event.getEventCase() == GenerationEvent.EventCase.FAILED) {
             return onProblem(coop.sahkar.proto.Wire.fromWire(event.getFailed().getProblem()));
+        }
+        if (event.getPrefilled().hasHeartbeat()) {
+            return new AnswerEvent.Alive(); // may precede the start, and commits to no coordinator
         }
         boolean first = !receivedEvent;
         if (first || resuming) {

@@ -104,7 +104,9 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
             completed = sanitized.build();
         }
         StreamListener listener =
-                new StreamListener((ServerCallStreamObserver<GenerationEvent>) observer);
+                new StreamListener(
+                        (ServerCallStreamObserver<GenerationEvent>) observer,
+                        request.getHeartbeats() ? runner.timeouts().pingMillis() : Long.MAX_VALUE);
         ServiceRequestContext context = ServiceRequestContext.current();
         switch (restrictCaller(request)) {
             case ApiKeyAuthenticator.Result.Refused(Problem problem) -> listener.refuse(problem);
@@ -301,9 +303,14 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
     private static final class StreamListener implements GenerationListener {
         private final ServerCallStreamObserver<GenerationEvent> call;
         private final AtomicBoolean nextPending = new AtomicBoolean();
+        private final long heartbeatMillis;
         private volatile @Nullable GenerationRun run;
 
-        StreamListener(ServerCallStreamObserver<GenerationEvent> call) {
+        /** How long the current wait had lasted at its last heartbeat. */
+        private long lastHeartbeatMillis;
+
+        StreamListener(ServerCallStreamObserver<GenerationEvent> call, long heartbeatMillis) {
+            this.heartbeatMillis = heartbeatMillis;
             this.call = call;
             call.setOnReadyHandler(this::onReady);
             call.setOnCancelHandler(this::onCancelled);
@@ -331,6 +338,7 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
                 return;
             }
             call.onNext(event);
+            lastHeartbeatMillis = 0;
             if (event.hasFinished() || event.hasFailed()) {
                 call.onCompleted();
                 return;
@@ -342,7 +350,16 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
         }
 
         @Override
-        public void onWaiting(long millis, String reason) {}
+        public void onWaiting(long millis, String reason) {
+            if (millis - lastHeartbeatMillis >= heartbeatMillis
+                    && !call.isCancelled()
+                    && call.isReady()) {
+                lastHeartbeatMillis = millis;
+                GenerationEvent.Builder event = GenerationEvent.newBuilder();
+                event.getPrefilledBuilder().getHeartbeatBuilder().setReason(reason);
+                call.onNext(event.build());
+            }
+        }
 
         private void onReady() {
             GenerationRun current = run;

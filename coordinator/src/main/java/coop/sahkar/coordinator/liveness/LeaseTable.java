@@ -8,6 +8,7 @@ import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.Ticket;
 import java.util.ArrayDeque;
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
 import java.util.Deque;
@@ -52,6 +53,10 @@ public final class LeaseTable {
         long endedAtMillis;
         long generation;
         List<ShardStatus> shards = List.of();
+
+        /** The models that its last report served; unlike the shards, kept without a stream. */
+        List<String> servedModels = List.of();
+
         List<HeldShard> onDisk = List.of();
         long diskBytes;
         GpuMemory gpus = GpuMemory.NONE;
@@ -193,6 +198,7 @@ public final class LeaseTable {
         }
         boolean changed = !lease.onDisk.equals(onDisk);
         lease.onDisk = changed ? List.copyOf(onDisk) : lease.onDisk;
+        lease.servedModels = servedShards(shards).stream().map(ServedShard::modelId).toList();
         if (!lease.shards.equals(shards)) {
             changed |= !servedShards(lease.shards).equals(servedShards(shards));
             setShards(workerId, lease, List.copyOf(shards));
@@ -376,6 +382,30 @@ public final class LeaseTable {
             }
         }
         return all;
+    }
+
+    /**
+     * A worker that is out of contact without having announced that it leaves.
+     *
+     * @param lastHeardMillis the time of its last message
+     * @param silent whether it fell silent, as a suspended or offline machine does; otherwise its
+     *     connection was closed, as by a crash
+     */
+    public record Absence(String workerId, long lastHeardMillis, boolean silent) {}
+
+    /** Returns the absent workers that served a shard of the model when they last reported. */
+    public synchronized List<Absence> absences(String modelId, long leaseMillis, long nowMillis) {
+        List<Absence> absences = new ArrayList<>();
+        leases.forEach((id, lease) -> {
+            long silenceMillis =
+                    (lease.open ? nowMillis : lease.endedAtMillis) - lease.lastHeardMillis;
+            boolean absent = !lease.open || silenceMillis >= leaseMillis * timeoutFactor;
+            if (absent && !lease.leaving && lease.servedModels.contains(modelId)) {
+                absences.add(
+                        new Absence(id, lease.lastHeardMillis, silenceMillis > leaseMillis / 2));
+            }
+        });
+        return absences;
     }
 
     /** Returns the status of one worker. */

@@ -9,7 +9,10 @@ import coop.sahkar.proto.v1.ModelState;
 import java.util.List;
 import java.util.function.LongSupplier;
 
-/** Tells the callers of a selector and a repairer when waiting for a model to load will help. */
+/**
+ * Tells the callers of a selector and a repairer when it will help to wait for a model to load, or
+ * for a worker to return.
+ */
 public final class OnDemandRoutes implements RouteSelector, RouteRepairer {
     private static final int RETRY_MILLIS = 1000;
 
@@ -19,6 +22,7 @@ public final class OnDemandRoutes implements RouteSelector, RouteRepairer {
     private final RouteSelector selector;
     private final RouteRepairer repairer;
     private final LongSupplier unixMillis;
+    private final AbsentWorkers absent;
 
     public OnDemandRoutes(
             PoolView pool,
@@ -33,6 +37,7 @@ public final class OnDemandRoutes implements RouteSelector, RouteRepairer {
         this.selector = selector;
         this.repairer = repairer;
         this.unixMillis = unixMillis;
+        this.absent = new AbsentWorkers(liveness);
     }
 
     /** A first download may take hours, so no request waits for it. */
@@ -50,6 +55,10 @@ public final class OnDemandRoutes implements RouteSelector, RouteRepairer {
         if (result instanceof RouteResult.NoRoute(Problem problem, var _)
                 && problem.kind() == Problem.Kind.MODEL_INCOMPLETE
                 && !model.phase().isIncomplete()) {
+            if (absent.shouldWait(
+                    pool.state(), model.id(), request.servedBy(), request.kv().expectedTokens())) {
+                return new RouteResult.NoRoute(problem, RouteOutlook.LOADING);
+            }
             Availability availability = availability(model);
             return switch (availability.state()) {
                 case MODEL_STATE_LOADING, MODEL_STATE_ON_DEMAND -> loading(availability);
@@ -60,7 +69,7 @@ public final class OnDemandRoutes implements RouteSelector, RouteRepairer {
         return result;
     }
 
-    /** A response whose model was unloaded, or has lost layers, waits for them to load. */
+    /** A response whose model was unloaded, or has lost layers, waits for them to be served. */
     @Override
     public RouteResult repair(RepairQuery query) {
         RouteResult result = repairer.repair(query);
@@ -69,6 +78,11 @@ public final class OnDemandRoutes implements RouteSelector, RouteRepairer {
                 || model == null
                 || model.phase().isIncomplete()) {
             return result;
+        }
+        Ticket current = query.current();
+        if (absent.shouldWait(
+                pool.state(), model.id(), current.servedBy(), current.kv().expectedTokens())) {
+            return new RouteResult.NoRoute(noRoute.problem(), RouteOutlook.LOADING);
         }
         Availability availability = availability(model);
         if (availability.isUnloaded()) {

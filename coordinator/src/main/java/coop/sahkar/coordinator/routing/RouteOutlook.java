@@ -12,7 +12,10 @@ public enum RouteOutlook {
      */
     RELOADING,
 
-    /** The model is not loaded. A route will exist if the request waits, and asks for the model. */
+    /**
+     * The model is not loaded, or one of its workers is in an outage. A route is expected if the
+     * request waits, and asks for the model.
+     */
     LOADING,
 
     /** No route keeps the session's head, but there is one with a different head. */

@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.gateway;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import coop.sahkar.coordinator.gateway.generation.AdmissionController;
 import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.ChatMessage;
 import coop.sahkar.proto.v1.ChatTool;
@@ -20,6 +21,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Iterator;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -85,6 +87,27 @@ class GenerationServiceTest {
         assertThat(sampling.getTopP()).isEqualTo(1);
         assertThat(sampling.getTemperature()).isZero();
         assertThat(sampling.getSeed()).isNotZero();
+    }
+
+    @Test
+    void onlyAClientThatAsksForHeartbeatsGetsThemBeforeTheStart() {
+        fixture.head("a", ScriptedHead.replying("one"));
+        fixture.pool.maxWaiting = 8;
+        fixture.pool.freeKvCells = 0;
+        fixture.pool.waitMillis = Integer.MAX_VALUE;
+        Iterator<GenerationEvent> released = stub.generate(request());
+        await().until(() -> fixture.gateway.waiting() == 1);
+        Iterator<GenerationEvent> asking =
+                stub.generate(request().toBuilder().setHeartbeats(true).build());
+        CompletableFuture<GenerationEvent> first = CompletableFuture.supplyAsync(asking::next);
+        await().until(() -> fixture.gateway.waiting() == 2);
+        fixture.advanceUntil(GatewayFixture.TIMEOUTS.pingMillis(), first::isDone);
+        assertThat(first.join().getPrefilled().hasHeartbeat()).isTrue();
+
+        fixture.pool.freeKvCells = Integer.MAX_VALUE;
+        fixture.jump(AdmissionController.POLL_MILLIS);
+        assertThat(all(released).getFirst().hasStarted()).isTrue();
+        assertThat(all(asking).getLast().hasFinished()).isTrue();
     }
 
     @Test

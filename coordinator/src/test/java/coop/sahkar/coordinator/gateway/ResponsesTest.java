@@ -11,6 +11,7 @@ import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.GenerateRequest;
 import java.net.http.HttpRequest;
 import java.util.List;
+import java.util.Objects;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -202,23 +203,49 @@ class ResponsesTest {
     }
 
     @Test
+    void everyTurnOfALongConversationStaysStored() {
+        ResponseStore store = new ResponseStore();
+        ArrayNode messages = Json.array().add("x".repeat(600_000));
+        for (int turn = 0; turn < 50; turn++) {
+            messages.add("turn " + turn);
+            store.put(
+                    "id" + turn,
+                    new ResponseStore.StoredResponse(
+                            "me", messages.deepCopy(), Json.object(), List.of()),
+                    0);
+        }
+        assertThat(Objects.requireNonNull(store.find("id0", "me", 0)).messages()).hasSize(2);
+        assertThat(Objects.requireNonNull(store.find("id49", "me", 0)).messages())
+                .isEqualTo(messages);
+    }
+
+    @Test
     void storeIsBoundedAndEntriesExpire() {
         ResponseStore store = new ResponseStore();
-        ArrayNode messages = Json.object().putArray("a").add("x".repeat(100_000));
-        ResponseStore.StoredResponse stored =
-                new ResponseStore.StoredResponse("me", messages, Json.object(), List.of());
         int fits = (int) (GatewayLimits.MAX_RESPONSE_STORE_BYTES / 100_010);
         for (int i = 0; i <= fits; i++) {
-            store.put("id" + i, stored, 0);
+            ArrayNode messages = Json.array().add(i + "x".repeat(100_000));
+            store.put(
+                    "id" + i,
+                    new ResponseStore.StoredResponse("me", messages, Json.object(), List.of()),
+                    0);
         }
         assertThat(store.find("id0", "me", 0)).isNull();
         assertThat(store.find("id" + fits, "me", 0)).isNotNull();
         assertThat(store.find("id" + fits, "you", 0)).isNull();
         assertThat(store.find("id" + fits, "me", GatewayLimits.STORED_RESPONSE_TTL_MILLIS))
                 .isNull();
-        ArrayNode huge = Json.object().putArray("a").add("x".repeat(300_000));
-        store.put(
-                "huge", new ResponseStore.StoredResponse("me", huge, Json.object(), List.of()), 0);
+        ArrayNode huge =
+                Json.object()
+                        .putArray("a")
+                        .add("x".repeat(GatewayLimits.MAX_STORED_RESPONSE_BYTES));
+        assertThat(
+                        store.put(
+                                "huge",
+                                new ResponseStore.StoredResponse(
+                                        "me", huge, Json.object(), List.of()),
+                                0))
+                .isFalse();
         assertThat(store.find("huge", "me", 0)).isNull();
         for (int i = 0; i <= GatewayLimits.MAX_STORED_RESPONSES; i++) {
             store.put(

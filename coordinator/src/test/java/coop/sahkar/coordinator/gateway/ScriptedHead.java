@@ -100,6 +100,15 @@ public final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoClo
                             .build());
         }
 
+        void heartbeat(int position, int target) {
+            GenerationEvent.Builder event = GenerationEvent.newBuilder();
+            event.getPrefilledBuilder()
+                    .getHeartbeatBuilder()
+                    .setPosition(position)
+                    .setTarget(target);
+            out.onNext(event.build());
+        }
+
         /** Sends the completion token at {@code index}. */
         public void token(int index, String text) {
             out.onNext(

@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.gateway;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.generation.AdmissionController;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.v1.FinishReason;
@@ -98,6 +99,59 @@ class WaitingTest {
         assertThat(stream.allLines())
                 .filteredOn(keepAlive::equals)
                 .hasSizeGreaterThanOrEqualTo(times);
+    }
+
+    @Test
+    void aWaitingResponsesStreamGetsEventsAndIsCreatedOnce() {
+        fixture.head("a", ScriptedHead.replying("fine"));
+        fixture.pool.maxWaiting = 2;
+        fixture.pool.refusal = FULL;
+        fixture.pool.waitMillis = Integer.MAX_VALUE;
+        Caller.Streaming stream =
+                caller.stream(
+                        caller.postRequest("/v1/responses", STREAM.replace("messages", "input")));
+        await().until(() -> fixture.gateway.waiting() == 1);
+        fixture.advanceUntil(
+                FIRST_PING_MILLIS + GatewayFixture.TIMEOUTS.pingMillis(),
+                () -> stream.count("event: response.in_progress") > 0);
+        fixture.pool.refusal = null;
+        pollQueue();
+        assertThat(stream.allLines())
+                .startsWith("event: response.created")
+                .containsOnlyOnce("event: response.created", "event: response.completed");
+    }
+
+    @Test
+    void aQueuedRequestWithoutStreamingGetsWhitespace() {
+        fixture.head("a", ScriptedHead.replying("fine"));
+        fixture.pool.maxWaiting = 2;
+        fixture.pool.refusal = FULL;
+        fixture.pool.waitMillis = Integer.MAX_VALUE;
+        Caller.Streaming reply =
+                caller.stream(caller.postRequest("/v1/chat/completions", GatewayFixture.chat("")));
+        await().until(() -> fixture.gateway.waiting() == 1);
+        fixture.jump(fixture.time.stretch(GatewayLimits.BUFFERED_HEADERS_MILLIS));
+        fixture.advanceUntil(0, () -> !reply.lines().isEmpty());
+        fixture.pool.refusal = null;
+        pollQueue();
+        JsonNode body = Caller.JSON.readTree(String.join("\n", reply.allLines()));
+        assertThat(body.at("/choices/0/message/content").stringValue()).isEqualTo("fine");
+    }
+
+    @Test
+    void pingsReportThePositionOfAReplay() {
+        ScriptedHead head = fixture.head("a", (_, call) -> call.started());
+        Caller.Streaming stream = caller.stream(caller.postRequest("/v1/chat/completions", STREAM));
+        await().until(() -> !stream.lines().isEmpty());
+        ScriptedHead.Call call = head.calls.getFirst();
+        call.token(0, "fine");
+        call.heartbeat(2, 8);
+        call.heartbeat(5, 8);
+        fixture.advanceUntil(
+                GatewayFixture.TIMEOUTS.pingMillis(),
+                () -> stream.count(": computed 5 of 8 tokens") > 0);
+        call.finished(FinishReason.FINISH_REASON_STOP, 1);
+        assertThat(stream.allLines()).containsSequence(": ping", ": computed 5 of 8 tokens", "");
     }
 
     @Test

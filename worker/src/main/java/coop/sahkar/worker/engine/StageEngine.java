@@ -135,6 +135,11 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
         };
     }
 
+    /** True if the engine is working and within its batch's deadline. */
+    public boolean isBusy() {
+        return meter.isBusy(time.nanoTime());
+    }
+
     public EngineState state() {
         return state;
     }

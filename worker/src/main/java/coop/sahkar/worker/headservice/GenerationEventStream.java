@@ -27,7 +27,10 @@ final class GenerationEventStream implements GenerationSink {
     private final Runnable onDone;
 
     // All fields below are guarded by this.
-    private int prefilled = -1;
+    private int prefilled;
+    private boolean prefillPending;
+    private @Nullable GenerationEvent heartbeat;
+    private boolean sentSinceTick;
     private @Nullable GenerationEvent rerouted;
     private Delta.@Nullable Builder delta;
     private final StringBuilder text = new StringBuilder();
@@ -63,6 +66,8 @@ final class GenerationEventStream implements GenerationSink {
                 return;
             }
             call.onNext(next);
+            sentSinceTick = true;
+            heartbeat = null; // any event shows that the generation is alive
             if (next.equals(finalEvent)) {
                 closed = true;
                 call.onCompleted();
@@ -76,10 +81,9 @@ final class GenerationEventStream implements GenerationSink {
             rerouted = null;
             return event;
         }
-        if (prefilled >= 0) {
-            GenerationEvent event = GenerationEvents.prefilled(prefilled);
-            prefilled = -1;
-            return event;
+        if (prefillPending) {
+            prefillPending = false;
+            return GenerationEvents.prefilled(prefilled);
         }
         if (delta != null) {
             Delta.Builder event = delta.setText(text.toString());
@@ -92,7 +96,27 @@ final class GenerationEventStream implements GenerationSink {
             leaving = null;
             return event;
         }
-        return finalEvent;
+        return finalEvent == null ? heartbeat : finalEvent;
+    }
+
+    /**
+     * Sends the heartbeat that the engine cannot send while it computes a long batch.
+     *
+     * @param engineBusy whether the engine is working and within its batch's deadline
+     * @return false once the stream needs no more ticks
+     */
+    synchronized boolean tick(boolean engineBusy) {
+        if (engineBusy && !sentSinceTick) {
+            onAlive(0, 0);
+        }
+        sentSinceTick = false;
+        return finalEvent == null && !call.isCancelled();
+    }
+
+    @Override
+    public synchronized void onAlive(int position, int target) {
+        heartbeat = GenerationEvents.heartbeat(prefilled, position, target);
+        drain();
     }
 
     @Override
@@ -104,6 +128,7 @@ final class GenerationEventStream implements GenerationSink {
     @Override
     public synchronized void onPrefill(int positions) {
         prefilled = positions;
+        prefillPending = true;
         drain();
     }
 

@@ -10,6 +10,7 @@ import coop.sahkar.proto.v1.Finished;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.GenerationFailed;
 import coop.sahkar.proto.v1.HeadLeaving;
+import coop.sahkar.proto.v1.Heartbeat;
 import coop.sahkar.proto.v1.Prefilled;
 import coop.sahkar.proto.v1.Rerouted;
 import coop.sahkar.worker.head.GenerationEnd;
@@ -22,6 +23,23 @@ public final class GenerationEvents {
     public static GenerationEvent prefilled(int positions) {
         return GenerationEvent.newBuilder()
                 .setPrefilled(Prefilled.newBuilder().setPositions(positions))
+                .build();
+    }
+
+    /**
+     * The event for {@code GenerationSink.onAlive}.
+     *
+     * @param prefilled the last prefill progress, which is all that an older coordinator reads
+     */
+    public static GenerationEvent heartbeat(int prefilled, int position, int target) {
+        return GenerationEvent.newBuilder()
+                .setPrefilled(
+                        Prefilled.newBuilder()
+                                .setPositions(prefilled)
+                                .setHeartbeat(
+                                        Heartbeat.newBuilder()
+                                                .setPosition(position)
+                                                .setTarget(target)))
                 .build();
     }
 

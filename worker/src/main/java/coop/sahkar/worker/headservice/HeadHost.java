@@ -35,6 +35,11 @@ public interface HeadHost {
             return Optional.empty();
         }
 
+        /** True if the engine is working and within its batch's deadline. */
+        default boolean isBusy() {
+            return false;
+        }
+
         /** Submits a generation to the engine; false if its mailbox is full. */
         boolean start(GenerationStart start);
 

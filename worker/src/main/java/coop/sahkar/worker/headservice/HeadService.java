@@ -50,6 +50,9 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
     /** Upper bound on how long a generation continues without its gateway. */
     private static final int MAX_ORPHAN_MILLIS = 30_000;
 
+    /** How often a silent generation is checked for a heartbeat. */
+    static final int HEARTBEAT_MILLIS = 1_000;
+
     private final HeadHost host;
     private final SessionDirectory directory;
     private final String workerId;
@@ -168,7 +171,19 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
         } else if (call.isCancelled() && orphanMillis(request) == 0) {
             model.cancel(
                     session, epoch); // the caller disconnected before there was anything to cancel
+        } else {
+            scheduleHeartbeat(events, model);
         }
+    }
+
+    private void scheduleHeartbeat(GenerationEventStream events, HeadHost.HeadModel model) {
+        schedule(
+                HEARTBEAT_MILLIS,
+                () -> {
+                    if (events.tick(model.isBusy())) {
+                        scheduleHeartbeat(events, model);
+                    }
+                });
     }
 
     /**

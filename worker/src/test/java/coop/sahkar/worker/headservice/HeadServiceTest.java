@@ -87,6 +87,7 @@ final class HeadServiceTest {
         final BlockingQueue<GenerationStart> started = new LinkedBlockingQueue<>();
         final List<SessionId> cancelled = new CopyOnWriteArrayList<>();
         volatile boolean full;
+        volatile boolean busy;
         volatile @Nullable ImageEncoder encoder;
 
         @Override
@@ -109,6 +110,11 @@ final class HeadServiceTest {
         @Override
         public int contextLength() {
             return CONTEXT;
+        }
+
+        @Override
+        public boolean isBusy() {
+            return busy;
         }
 
         @Override
@@ -283,6 +289,27 @@ final class HeadServiceTest {
         assertThat(events.received.getFirst().getStarted().getPromptTokens()).isEqualTo(3);
         assertThat(events.received.get(2).getDelta().getText()).isEqualTo("y");
         assertThat(ring.directory().sessionCount()).isZero();
+    }
+
+    @Test
+    void heartbeatsContinueDuringALongBatchUntilItIsOverdue() throws Exception {
+        Events events = run(runRequest(r -> r.setPrompt("Hi")));
+        GenerationStart start = started();
+        await().until(() -> {
+            model.busy = true;
+            time.advance(Duration.ofMillis(HeadService.HEARTBEAT_MILLIS));
+            return events.received.size() > 2;
+        });
+        model.busy = false;
+        start.sink().onPrefill(2);
+        start.sink().onAlive(1, 3);
+        time.advance(Duration.ofMillis(10 * HeadService.HEARTBEAT_MILLIS));
+        start.sink().onFinished(new GenerationEnd(true, 3, 0, 10, 20, 0, 0, 0));
+        await().until(() -> events.completed);
+
+        assertThat(events.received.subList(1, 3)).containsOnly(GenerationEvents.heartbeat(0, 0, 0));
+        assertThat(events.received.subList(1, events.received.size() - 1))
+                .endsWith(GenerationEvents.prefilled(2), GenerationEvents.heartbeat(2, 1, 3));
     }
 
     @Test

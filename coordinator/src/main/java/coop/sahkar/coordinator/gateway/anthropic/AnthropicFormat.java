@@ -64,9 +64,8 @@ final class AnthropicFormat implements ApiFormat {
     /** Anthropic clients know the ping event and skip comments. */
     @Override
     public HttpData ping(String reason) {
-        String comment = reason.isEmpty() ? "" : ": " + reason.replaceAll("\\s+", " ") + "\n";
         HttpData ping = ServerSentEvents.namedEvent("ping", "{\"type\": \"ping\"}");
-        return HttpData.ofUtf8(comment + ping.toStringUtf8());
+        return HttpData.ofUtf8(ApiFormat.comment(reason) + ping.toStringUtf8());
     }
 
     /** Sends {@code message_start} once the prompt length is known. */

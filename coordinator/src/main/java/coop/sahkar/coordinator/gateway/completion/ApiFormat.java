@@ -73,8 +73,12 @@ public interface ApiFormat {
 
     /** Returns a keep-alive as an SSE comment, which clients skip but the raw stream shows. */
     static HttpData pingComment(String reason) {
-        String reasonLine = reason.isEmpty() ? "" : ": " + reason.replaceAll("\\s+", " ") + "\n";
-        return HttpData.ofUtf8(": ping\n" + reasonLine + "\n");
+        return HttpData.ofUtf8(": ping\n" + comment(reason) + "\n");
+    }
+
+    /** Returns the text as one SSE comment line; empty for no text. */
+    static String comment(String text) {
+        return text.isEmpty() ? "" : ": " + text.replaceAll("\\s+", " ") + "\n";
     }
 
     /** Returns the events that start a choice. */

@@ -1,13 +1,17 @@
 package coop.sahkar.coordinator.gateway.completion;
 
+import com.linecorp.armeria.common.HttpData;
 import com.linecorp.armeria.common.HttpResponse;
+import com.linecorp.armeria.common.HttpResponseWriter;
 import com.linecorp.armeria.common.MediaType;
 import com.linecorp.armeria.common.ResponseHeaders;
 import com.linecorp.armeria.common.ResponseHeadersBuilder;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
+import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
 import coop.sahkar.coordinator.gateway.generation.GenerationListener;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.Wire;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.Delta;
 import coop.sahkar.proto.v1.Finished;
 import coop.sahkar.proto.v1.GenerationEvent;
@@ -20,10 +24,17 @@ import org.jspecify.annotations.Nullable;
 /**
  * A non-streaming completion. Buffers its choices, up to a size limit, and responds when all have
  * finished. A failure of one choice ends all of them.
+ *
+ * <p>Clients and proxies close idle connections. So after {@link
+ * GatewayLimits#BUFFERED_HEADERS_MILLIS} the response starts with status 200, and whitespace, which
+ * JSON parsers skip, precedes the body. A later error is reported in the body only, so a request
+ * that is neither queued nor running, and so is about to fail, sends nothing.
  */
 final class BufferedCompletion {
     private final CompletableFuture<HttpResponse> result = new CompletableFuture<>();
     private final HttpResponse response = HttpResponse.of(result);
+    private final Time time;
+    private final int pingMillis;
     private final CompletionHeaders headers;
     private final RunGroup runs = new RunGroup();
 
@@ -34,8 +45,17 @@ final class BufferedCompletion {
     private long sizeBytes;
     private int openChoices;
     private boolean done;
+    private long nextPingMillis;
 
-    BufferedCompletion(ApiFormat format, CompletionHeaders headers) {
+    /** The body of a response that has started before it was complete. */
+    private @Nullable HttpResponseWriter earlyBody;
+
+    BufferedCompletion(
+            ApiFormat format, GatewayTimeouts timeouts, CompletionHeaders headers, Time time) {
+        this.time = time;
+        this.pingMillis = timeouts.pingMillis();
+        this.nextPingMillis =
+                time.monotonicMillis() + time.stretch(GatewayLimits.BUFFERED_HEADERS_MILLIS);
         this.format = format;
         this.headers = headers;
         var _ =
@@ -65,6 +85,7 @@ final class BufferedCompletion {
     private final class ChoiceListener extends RunGroup.RunListener {
         private final List<Delta> deltas = new ArrayList<>();
         private @Nullable Finished finished;
+        private boolean started;
 
         ChoiceListener() {
             super(runs);
@@ -73,7 +94,10 @@ final class BufferedCompletion {
         @Override
         public void onEvent(GenerationEvent event) {
             switch (event.getEventCase()) {
-                case STARTED -> handleStarted(event.getStarted());
+                case STARTED -> {
+                    started = true;
+                    handleStarted(event.getStarted());
+                }
                 case DELTA -> {
                     if (!append(deltas, event.getDelta())) {
                         fail(tooLarge());
@@ -91,7 +115,15 @@ final class BufferedCompletion {
                 }
                 case PREFILLED, REROUTED, LEAVING, EVENT_NOT_SET -> {}
             }
+            onWaiting(0, "");
             requestNext();
+        }
+
+        @Override
+        public void onWaiting(long millis, String reason) {
+            if (isPingDue() && (started || isQueued())) {
+                ping();
+            }
         }
 
         ApiFormat.Choice toChoice() {
@@ -124,8 +156,51 @@ final class BufferedCompletion {
         return sizeBytes <= GatewayLimits.MAX_RESPONSE_BYTES;
     }
 
+    private synchronized boolean isPingDue() {
+        return time.monotonicMillis() - nextPingMillis >= 0;
+    }
+
+    private synchronized void ping() {
+        if (done) {
+            return;
+        }
+        nextPingMillis = time.monotonicMillis() + pingMillis;
+        if (earlyBody == null) {
+            earlyBody = HttpResponse.streaming();
+            earlyBody.write(successHeaders().set("x-accel-buffering", "no").build());
+            result.complete(earlyBody);
+        }
+        var _ = earlyBody.tryWrite(HttpData.ofUtf8("\n"));
+    }
+
+    private ResponseHeadersBuilder successHeaders() {
+        ResponseHeadersBuilder builder =
+                ResponseHeaders.builder(200).contentType(MediaType.JSON_UTF_8);
+        headers.addTo(builder);
+        return builder;
+    }
+
+    private synchronized void respond(HttpResponse complete) {
+        done = true;
+        HttpResponseWriter body = earlyBody;
+        if (body == null) {
+            result.complete(complete);
+        } else {
+            var _ =
+                    complete.aggregate()
+                            .thenAccept(aggregated -> {
+                                var _ = body.tryWrite(aggregated.content());
+                                body.close();
+                            });
+        }
+    }
+
     private void fail(Problem problem) {
-        result.complete(format.errorResponse(problem));
+        synchronized (this) {
+            if (!done) {
+                respond(format.errorResponse(problem));
+            }
+        }
         cancelAll();
     }
 
@@ -135,12 +210,9 @@ final class BufferedCompletion {
         if (openChoices > 0 || done) {
             return;
         }
-        done = true;
-        ResponseHeadersBuilder builder =
-                ResponseHeaders.builder(200).contentType(MediaType.JSON_UTF_8);
-        headers.addTo(builder);
+        ResponseHeadersBuilder builder = successHeaders();
         headers.addTimings(builder, finished);
-        result.complete(
+        respond(
                 HttpResponse.of(
                         builder.build(),
                         format.responseBody(

@@ -211,7 +211,8 @@ public final class CompletionDispatcher {
             start(request, caller, permit, completion.runs(), completion::choiceListener);
             return completion.response();
         }
-        BufferedCompletion completion = new BufferedCompletion(format, headers);
+        BufferedCompletion completion =
+                new BufferedCompletion(format, runner.timeouts(), headers, runner.time());
         start(request, caller, permit, completion.runs(), _ -> completion.addChoiceListener());
         return completion.response();
     }

@@ -6,6 +6,7 @@ import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.generation.GenerationRun;
 import coop.sahkar.coordinator.gateway.http.ServerSentEvents;
 import coop.sahkar.proto.v1.GenerationEvent;
+import coop.sahkar.proto.v1.Heartbeat;
 import coop.sahkar.proto.v1.RouteStageMessage;
 import java.util.List;
 import java.util.OptionalInt;
@@ -59,16 +60,23 @@ public final class ProgressEvents {
             case STARTED -> {
                 promptTokens = event.getStarted().getPromptTokens();
                 List<HttpData> route = routeEvents(event.getStarted().getRouteList());
-                yield route.isEmpty() ? prefillEvents(0) : route; // either one ends the waiting
+                yield route.isEmpty()
+                        ? prefillEvents(0, promptTokens)
+                        : route; // either one ends the waiting
             }
             case REROUTED -> routeEvents(event.getRerouted().getRouteList());
-            case PREFILLED -> prefillEvents(event.getPrefilled().getPositions());
+            case PREFILLED -> {
+                Heartbeat beat = event.getPrefilled().getHeartbeat();
+                yield event.getPrefilled().hasHeartbeat()
+                        ? prefillEvents(beat.getPosition(), beat.getTarget())
+                        : prefillEvents(event.getPrefilled().getPositions(), promptTokens);
+            }
             case DELTA, FINISHED, FAILED, LEAVING, EVENT_NOT_SET -> List.of();
         };
     }
 
-    private List<HttpData> prefillEvents(int done) {
-        ObjectNode json = progress("reading").put("done", done).put("total", promptTokens);
+    private static List<HttpData> prefillEvents(int done, int total) {
+        ObjectNode json = progress("reading").put("done", done).put("total", total);
         return List.of(ServerSentEvents.event(Json.bytes(json)));
     }
 

@@ -27,7 +27,7 @@ public final class PromptProgress {
     public @Nullable ObjectNode toJson(GenerationEvent event) {
         if (event.hasStarted()) {
             total = event.getStarted().getPromptTokens();
-        } else if (!event.hasPrefilled()) {
+        } else if (!event.hasPrefilled() || event.getPrefilled().hasHeartbeat()) {
             return null;
         }
         return Json.object()

@@ -109,6 +109,13 @@ final class RunGroup {
             }
         }
 
+        /** True if the run waits in its account's queue or in the admission queue. */
+        final boolean isQueued() {
+            GenerationRun current = run;
+            return current != null
+                    && (current.accountQueuePosition() > 0 || current.poolQueuePosition() > 0);
+        }
+
         /** Requests the next event. */
         final void requestNext() {
             GenerationRun current = run;

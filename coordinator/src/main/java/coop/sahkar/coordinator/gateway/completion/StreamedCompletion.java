@@ -16,8 +16,11 @@ import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.Delta;
 import coop.sahkar.proto.v1.Finished;
 import coop.sahkar.proto.v1.GenerationEvent;
+import coop.sahkar.proto.v1.Heartbeat;
+import coop.sahkar.proto.v1.Prefilled;
 import coop.sahkar.proto.v1.Rerouted;
 import coop.sahkar.proto.v1.Started;
+import java.util.List;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
@@ -45,6 +48,10 @@ final class StreamedCompletion {
     private boolean opened;
     private boolean done;
     private long lastWriteNanos;
+    private int promptTokens;
+
+    /** The prefill or replay position for pings; empty if the format reports it by itself. */
+    private String progress = "";
 
     StreamedCompletion(
             ApiFormat format,
@@ -140,15 +147,27 @@ final class StreamedCompletion {
     /** Writes progress events if the client asked for them. */
     private synchronized boolean writeProgress(GenerationEvent event) {
         if (opened && !done) {
-            format.progressEvents(event).forEach(this::write);
+            List<HttpData> events = format.progressEvents(event);
+            events.forEach(this::write);
+            progress =
+                    events.isEmpty() && event.hasPrefilled() ? describe(event.getPrefilled()) : "";
         }
         pingIfIdle("");
         return true;
     }
 
+    private String describe(Prefilled prefilled) {
+        Heartbeat beat = prefilled.getHeartbeat();
+        return "computed %d of %d tokens"
+                .formatted(
+                        prefilled.hasHeartbeat() ? beat.getPosition() : prefilled.getPositions(),
+                        prefilled.hasHeartbeat() ? beat.getTarget() : promptTokens);
+    }
+
     private synchronized boolean handleStarted(Started started) {
         format.onStarted(started);
         headers.onStarted(started);
+        promptTokens = started.getPromptTokens();
         openStream();
         return true;
     }
@@ -157,6 +176,8 @@ final class StreamedCompletion {
         if (!done) {
             openStream();
             format.deltaEvents(index, delta).forEach(this::write);
+            progress = "";
+            pingIfIdle(""); // the text of a tool call is held back until it is complete
         }
         return checkFormatError();
     }
@@ -192,7 +213,7 @@ final class StreamedCompletion {
         long idleMillis = TimeUnit.NANOSECONDS.toMillis(time.nanoTime() - lastWriteNanos);
         HttpData ping =
                 headersSent && !done && idleMillis >= timeouts.pingMillis()
-                        ? format.ping(reason)
+                        ? format.ping(reason.isEmpty() ? progress : reason)
                         : null;
         if (ping != null) {
             write(ping);

@@ -131,10 +131,10 @@ public final class GatewayLimits {
     /** Responses of {@code /v1/responses} stored so that callers can continue from them. */
     public static final int MAX_STORED_RESPONSES = 1024;
 
-    /** The size of one stored response, including the conversation before it. */
-    public static final int MAX_STORED_RESPONSE_BYTES = 256 * 1024;
+    /** The size of one stored response with its conversation: about 500,000 tokens. */
+    public static final int MAX_STORED_RESPONSE_BYTES = 2 * 1024 * 1024;
 
-    /** The total size of all stored responses. */
+    /** The total size of all stored responses; a message that several of them share counts once. */
     public static final long MAX_RESPONSE_STORE_BYTES = 16L * 1024 * 1024;
 
     /** The image files of all stored responses, which the two limits above do not count. */
@@ -156,6 +156,12 @@ public final class GatewayLimits {
 
     /** The size of a non-streaming response. */
     public static final int MAX_RESPONSE_BYTES = 16 * 1024 * 1024;
+
+    /**
+     * A non-streaming response that takes longer starts with status 200 and whitespace. It is after
+     * the default queue timeout, and before the 60 s for which proxies commonly wait.
+     */
+    public static final int BUFFERED_HEADERS_MILLIS = 45_000;
 
     /** Cached connections to heads. */
     public static final int MAX_HEAD_CHANNELS = 256;

@@ -5,9 +5,9 @@ import coop.sahkar.proto.time.Time;
 /**
  * The timeouts and intervals of a generation, in milliseconds.
  *
- * @param firstTokenMillis how long a head may be silent before its first token; prefill progress
- *     resets it
- * @param nextTokenMillis how long a head may be silent between tokens
+ * @param firstTokenMillis how long a head may be silent before its first token; any event resets
+ *     it, heartbeats included
+ * @param nextTokenMillis the same between tokens
  * @param slowClientMillis a client that reads nothing for this long is disconnected
  * @param rerouteMillis how long to look for another route after losing a worker
  * @param recoveryMillis replaces that timeout while the pool is restoring the model's coverage

@@ -23,6 +23,7 @@ import coop.sahkar.proto.v1.Finished;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.GenerationFailed;
+import coop.sahkar.proto.v1.Heartbeat;
 import coop.sahkar.proto.v1.ProblemCode;
 import coop.sahkar.proto.v1.Rerouted;
 import coop.sahkar.proto.v1.Resume;
@@ -75,6 +76,9 @@ import org.jspecify.annotations.Nullable;
  * the client is waiting. Events of a call that has been replaced are ignored, and each new head
  * resumes after the tokens delivered so far, so the client receives every token exactly once.
  *
+ * <p>The head alone judges whether its route is alive, and sends heartbeats while it is. The
+ * gateway only detects a dead head: one that misses a probe, loses its lease, or sends no event.
+ *
  * <p>{@link ResumePlan} holds the progress and the retry policy, and {@link HeadMonitor} decides
  * when a silent head is probed.
  */
@@ -83,8 +87,8 @@ public final class GenerationStateMachine {
     static final int SUCCESSOR_RETRY_MILLIS = 500;
 
     /**
-     * A head that answers probes may be silent this many times longer before the first token if the
-     * prompt has images: a CPU can take minutes for one.
+     * An older head, which sends no heartbeats, may be silent this many times longer before the
+     * first token if the prompt has images: a CPU can take minutes for one.
      */
     static final int IMAGE_TIMEOUT_FACTOR = 30;
 
@@ -321,7 +325,12 @@ public final class GenerationStateMachine {
     /** The call to a leaving head, which stays open until its successor makes progress. */
     private @Nullable Call predecessor;
 
+    /** The current head's latest heartbeat that had a position; null after any other event. */
+    private @Nullable Heartbeat lastPosition;
+
+    private boolean headSendsHeartbeats;
     private boolean clientWaiting;
+    private long pausedAtMillis;
     private long nowMillis;
     private long clientReadyMillis;
     private long lastDeliveryMillis;
@@ -496,7 +505,7 @@ public final class GenerationStateMachine {
     private void onNoRoute(RouteResult.NoRoute noRoute) {
         Problem problem = noRoute.problem();
         if (state != State.QUEUED && noRoute.outlook() == RouteOutlook.LOADING) {
-            // A worker that refused the session may only have unloaded the model.
+            // The failed worker may only have unloaded the model, or may return from an outage.
             awaitCapacity(Set.of());
         } else if (state != State.QUEUED) {
             boolean reloading = noRoute.outlook() == RouteOutlook.RELOADING;
@@ -518,6 +527,7 @@ public final class GenerationStateMachine {
     /** Pauses a generation for which its stages have no room; they may keep it cached. */
     private void awaitCapacity(Set<String> avoid) {
         transitionTo(State.QUEUED);
+        pausedAtMillis = nowMillis;
         releaseRoute();
         RouteQuery query = routeQuery(avoid);
         Ticket last = plan.ticket();
@@ -527,12 +537,16 @@ public final class GenerationStateMachine {
     }
 
     private void openCall(SealedTicket sealed) {
+        if (state == State.QUEUED && nowMillis - pausedAtMillis > timeouts.rerouteMillis()) {
+            plan.resetRecoveryTimeout();
+        }
         transitionTo(State.STREAMING);
         releaseRoute();
         plan.onRoute(sealed.ticket());
         Call call = new Call(++callCount, sealed.ticket().head().workerId());
         head = call;
         lastEventMillis = nowMillis;
+        headSendsHeartbeats = false;
         headMonitor.onNewHead(nowMillis);
         Checkpoint checkpoint =
                 new Checkpoint(plan.committed(), plan.deliveredBytes(), plan.firstEpoch());
@@ -566,6 +580,11 @@ public final class GenerationStateMachine {
         if (!call.equals(head)) {
             return;
         }
+        if (event.getPrefilled().hasHeartbeat()) {
+            onHeartbeat(call, event);
+            return;
+        }
+        lastPosition = null;
         headMonitor.onEvent(silenceMillis(nowMillis), nowMillis);
         lastEventMillis = nowMillis;
         if (isUndersized(event)) {
@@ -587,6 +606,23 @@ public final class GenerationStateMachine {
         } else {
             onProgress(call, event);
         }
+    }
+
+    /** The client receives only those heartbeats that show a stage catching up. */
+    private void onHeartbeat(Call call, GenerationEvent event) {
+        headSendsHeartbeats = true;
+        lastEventMillis = nowMillis;
+        headMonitor.onHeartbeat(nowMillis);
+        Heartbeat beat = event.getPrefilled().getHeartbeat();
+        boolean known = beat.getPosition() >= 0 && beat.getPosition() < beat.getTarget();
+        if (known && lastPosition != null && lastPosition.getPosition() != beat.getPosition()) {
+            GenerationEvent.Builder progress = event.toBuilder();
+            progress.getPrefilledBuilder().getHeartbeatBuilder().clearReason();
+            deliver(new ClientAction.Deliver(progress.build()));
+        } else {
+            emit(new HeadAction.RequestEvent(call));
+        }
+        lastPosition = known ? beat : lastPosition;
     }
 
     /**
@@ -711,7 +747,7 @@ public final class GenerationStateMachine {
         long timeoutMillis =
                 plan.isPrefilling()
                         ? (long) timeouts.firstTokenMillis()
-                                * (hasImages ? IMAGE_TIMEOUT_FACTOR : 1)
+                                * (hasImages && !headSendsHeartbeats ? IMAGE_TIMEOUT_FACTOR : 1)
                         : timeouts.nextTokenMillis();
         if (gone && silentHead(nowMillis) != null) {
             onHeadUnresponsive(call, "has stopped reporting to the pool");
@@ -907,6 +943,9 @@ public final class GenerationStateMachine {
         /** The prompt's length as the last head reported it; 0 before that. */
         private int lastPromptTokens;
 
+        /** The most prompt positions that any route has computed. */
+        private int maxPrefilled;
+
         /** Whether a route was admitted without reserving the session's maximum length. */
         private boolean preemptible;
 
@@ -1032,7 +1071,7 @@ public final class GenerationStateMachine {
         EventAction onEvent(GenerationEvent event) {
             return switch (event.getEventCase()) {
                 case STARTED -> onStarted(event);
-                case PREFILLED -> new EventAction.Forward(event);
+                case PREFILLED -> onPrefilled(event);
                 case REROUTED -> onRerouted(event.getRerouted());
                 case LEAVING -> new EventAction.Drop();
                 case DELTA -> onDelta(event, event.getDelta());
@@ -1052,6 +1091,19 @@ public final class GenerationStateMachine {
             }
             startForwarded = true;
             return new EventAction.Forward(event);
+        }
+
+        private EventAction onPrefilled(GenerationEvent event) {
+            if (event.getPrefilled().getPositions() > maxPrefilled) {
+                maxPrefilled = event.getPrefilled().getPositions();
+                resetRecoveryTimeout();
+            }
+            return new EventAction.Forward(event);
+        }
+
+        /** Earlier failures stop counting after progress, or after a long wait for a route. */
+        void resetRecoveryTimeout() {
+            failures = 0;
         }
 
         private EventAction onRerouted(Rerouted rerouted) {
@@ -1084,18 +1136,23 @@ public final class GenerationStateMachine {
                 return new EventAction.Violation("sent more tokens than its ticket allows");
             }
             receivedTokens = true;
-            failures = 0;
+            resetRecoveryTimeout();
             lostSinceToken.clear();
             committed.addAll(delta.getTokensList());
             deliveredBytes += delta.getText().getBytes(StandardCharsets.UTF_8).length;
             return new EventAction.Forward(event);
         }
 
-        /** Adjusts the final event so that its token count covers every head that took part. */
+        /**
+         * Adjusts the final event so that its token count covers every head that took part, and no
+         * more than the prompt counts as cached.
+         */
         Finished finish(Finished finished) {
-            return finished.getCompletionTokens() >= committed.size()
-                    ? finished
-                    : finished.toBuilder().setCompletionTokens(committed.size()).build();
+            int prompt = Math.max(0, finished.getPromptTokens());
+            return finished.toBuilder()
+                    .setCompletionTokens(Math.max(finished.getCompletionTokens(), committed.size()))
+                    .setReusedTokens(Math.clamp(finished.getReusedTokens(), 0, prompt))
+                    .build();
         }
 
         /**
@@ -1255,6 +1312,11 @@ public final class GenerationStateMachine {
                 recentGaps.removeFirst();
             }
             backoffExponent = 0;
+            silentSinceMillis = nowMillis;
+        }
+
+        /** A heartbeat makes a probe needless for now, but says nothing about the head's pace. */
+        void onHeartbeat(long nowMillis) {
             silentSinceMillis = nowMillis;
         }
 

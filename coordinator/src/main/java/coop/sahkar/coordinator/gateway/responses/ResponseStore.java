@@ -3,7 +3,11 @@ package coop.sahkar.coordinator.gateway.responses;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.MessageContent;
+import coop.sahkar.proto.Sha256;
 import coop.sahkar.proto.v1.ChatImage;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.HexFormat;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -16,7 +20,10 @@ import tools.jackson.databind.node.ObjectNode;
 /**
  * Stores {@code /v1/responses} responses in memory for {@link
  * GatewayLimits#STORED_RESPONSE_TTL_MILLIS}, so that callers can continue from them. The oldest are
- * evicted first. If an entry is lost, the caller must resend the conversation. Thread-safe.
+ * evicted first. If an entry is lost, the caller must resend the conversation.
+ *
+ * <p>Each turn of an agent repeats the turns before it, so an account's equal messages are stored
+ * once. Thread-safe.
  */
 public final class ResponseStore {
     /**
@@ -30,29 +37,46 @@ public final class ResponseStore {
     public record StoredResponse(
             String account, ArrayNode messages, ObjectNode response, List<String> servedBy) {}
 
-    private record Entry(StoredResponse stored, int bytes, long imageBytes, long expiresAtMillis) {}
+    /** The heap that an entry needs to refer to one shared message. */
+    private static final int REFERENCE_BYTES = 16;
+
+    /** An entry; {@code bytes} excludes its shared messages. */
+    private record Entry(
+            StoredResponse stored,
+            List<SharedMessage> shared,
+            int bytes,
+            long imageBytes,
+            long expiresAtMillis) {}
+
+    private static final class SharedMessage {
+        final String key;
+        final JsonNode message;
+        final int bytes;
+        int references;
+
+        SharedMessage(String key, JsonNode message, int bytes) {
+            this.key = key;
+            this.message = message;
+            this.bytes = bytes;
+        }
+    }
 
     private final Map<String, Entry> entries = new LinkedHashMap<>();
+    private final Map<String, SharedMessage> sharedMessages = new HashMap<>();
     private long bytes;
     private long imageBytes;
 
-    /** Stores a response, unless it is too large. */
-    public synchronized void put(String id, StoredResponse stored, long nowMillis) {
+    /** Stores a response; returns false if it is too large. */
+    public synchronized boolean put(String id, StoredResponse stored, long nowMillis) {
         evictExpired(nowMillis);
-        int size = sizeBytes(stored);
         long images = imageBytes(stored.messages());
-        if (size > GatewayLimits.MAX_STORED_RESPONSE_BYTES
+        if (sizeBytes(stored) > GatewayLimits.MAX_STORED_RESPONSE_BYTES
                 || images > GatewayLimits.MAX_STORED_IMAGE_BYTES) {
-            return;
+            return false;
         }
-        entries.put(
-                id,
-                new Entry(
-                        stored,
-                        size,
-                        images,
-                        nowMillis + GatewayLimits.STORED_RESPONSE_TTL_MILLIS));
-        bytes += size;
+        Entry entry = toEntry(stored, images, nowMillis + GatewayLimits.STORED_RESPONSE_TTL_MILLIS);
+        entries.put(id, entry);
+        bytes += entry.bytes();
         imageBytes += images;
         for (String oldest : images == 0 ? List.<String>of() : List.copyOf(entries.keySet())) {
             if (imageBytes > GatewayLimits.MAX_STORED_IMAGE_BYTES
@@ -64,6 +88,44 @@ public final class ResponseStore {
                 || bytes > GatewayLimits.MAX_RESPONSE_STORE_BYTES) {
             evict(entries.keySet().iterator().next());
         }
+        return true;
+    }
+
+    /** Replaces each message without images by its shared copy. */
+    private Entry toEntry(StoredResponse stored, long images, long expiresAtMillis) {
+        ArrayNode messages = Json.array();
+        List<SharedMessage> shared = new ArrayList<>();
+        int ownBytes = Json.bytes(stored.response()).length;
+        for (JsonNode message : stored.messages()) {
+            if (imageBytes(List.of(message)) > 0) {
+                messages.add(message);
+                ownBytes += Json.bytes(withoutImages(List.of(message))).length;
+            } else {
+                shared.add(share(stored.account(), message));
+                messages.add(shared.getLast().message);
+                ownBytes += REFERENCE_BYTES;
+            }
+        }
+        return new Entry(
+                new StoredResponse(
+                        stored.account(), messages, stored.response(), stored.servedBy()),
+                shared,
+                ownBytes,
+                images,
+                expiresAtMillis);
+    }
+
+    private SharedMessage share(String account, JsonNode message) {
+        byte[] json = Json.bytes(message);
+        String digest = HexFormat.of().formatHex(Sha256.newDigest().digest(json));
+        SharedMessage shared =
+                sharedMessages.computeIfAbsent(
+                        digest + account,
+                        key -> new SharedMessage(key, message, json.length + key.length()));
+        if (shared.references++ == 0) {
+            bytes += shared.bytes;
+        }
+        return shared;
     }
 
     /** Drops the oldest messages, system messages aside, until the response can be stored. */
@@ -100,9 +162,15 @@ public final class ResponseStore {
     }
 
     private void evict(String id) {
-        Entry entry = entries.remove(id);
-        bytes -= entry == null ? 0 : entry.bytes();
-        imageBytes -= entry == null ? 0 : entry.imageBytes();
+        Entry entry = Objects.requireNonNull(entries.remove(id));
+        bytes -= entry.bytes();
+        imageBytes -= entry.imageBytes();
+        for (SharedMessage shared : entry.shared()) {
+            if (--shared.references == 0) {
+                sharedMessages.remove(shared.key);
+                bytes -= shared.bytes;
+            }
+        }
     }
 
     /** Entries are oldest first. */

@@ -106,12 +106,15 @@ final class ResponsesFormat implements ApiFormat {
         return MediaType.EVENT_STREAM;
     }
 
-    /**
-     * Codex treats comments as silence, but understands progress events only after the first event.
-     */
+    /** Codex treats comments as silence, so every ping is an event; the first opens the stream. */
     @Override
     public HttpData ping(String reason) {
-        return sequence == 0 ? ApiFormat.pingComment(reason) : inProgress();
+        HttpData event = sequence == 0 ? created() : inProgress();
+        return HttpData.ofUtf8(ApiFormat.comment(reason) + event.toStringUtf8());
+    }
+
+    private HttpData created() {
+        return event("response.created", Json.object().set("response", envelope));
     }
 
     private HttpData inProgress() {
@@ -120,8 +123,7 @@ final class ResponsesFormat implements ApiFormat {
 
     @Override
     public List<HttpData> startEvents(int choice) {
-        return List.of(
-                event("response.created", Json.object().set("response", envelope)), inProgress());
+        return sequence == 0 ? List.of(created(), inProgress()) : List.of(inProgress());
     }
 
     @Override

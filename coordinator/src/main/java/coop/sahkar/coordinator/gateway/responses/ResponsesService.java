@@ -169,7 +169,10 @@ public final class ResponsesService extends JsonService {
                 new ResponseStore.StoredResponse(
                         caller.account(), messages, response, caller.servedBy());
         boolean truncates = ResponseRequest.allowsTruncation(request.fields());
-        store.put(id, truncates ? ResponseStore.truncated(stored) : stored, time.unixMillis());
+        if (!store.put(
+                id, truncates ? ResponseStore.truncated(stored) : stored, time.unixMillis())) {
+            response.put("store", false);
+        }
     }
 
     /** {@code GET} and {@code DELETE} of {@code /v1/responses/{id}}. */

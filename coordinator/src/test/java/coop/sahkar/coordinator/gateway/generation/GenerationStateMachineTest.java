@@ -30,7 +30,9 @@ import coop.sahkar.proto.v1.Delta;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.HeadLeaving;
+import coop.sahkar.proto.v1.Prefilled;
 import coop.sahkar.proto.v1.Started;
+import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
@@ -134,7 +136,7 @@ class GenerationStateMachineTest {
     }
 
     @Test
-    void aHeadMayEncodeImagesForMinutesButNotForever() {
+    void aHeadWithoutHeartbeatsMayEncodeImagesForMinutesButNotForever() {
         GenerateRequest.Builder request = GenerateRequest.newBuilder().setModel("m@d");
         request.getChatBuilder()
                 .addMessagesBuilder()
@@ -161,6 +163,72 @@ class GenerationStateMachineTest {
         nowMillis++;
         handle(TICK);
         assertThat(machine.state()).isEqualTo(State.BACKOFF);
+    }
+
+    @Test
+    void heartbeatsKeepAnHourLongReplayAliveAndReportItsPosition() {
+        streamFirstToken();
+        List<Action> actions = new ArrayList<>();
+        for (int second = 0; second < 3_600; second++) {
+            nowMillis += 1_000;
+            actions.addAll(receive(CALL_A, heartbeat(second / 60, 60)));
+            actions.addAll(handle(TICK));
+        }
+        assertThat(machine.state()).isEqualTo(State.STREAMING);
+        assertThat(actions)
+                .filteredOn(ClientAction.Deliver.class::isInstance)
+                .hasSize(59)
+                .endsWith(new ClientAction.Deliver(heartbeat(59, 60)));
+
+        nowMillis += GenerationStateMachine.HeadMonitor.MIN_SILENCE_MILLIS;
+        assertThat(handle(TICK)).anyMatch(HeadAction.Probe.class::isInstance);
+        handle(new Event.Probed(CALL_A, false));
+        assertThat(machine.state()).isEqualTo(State.BACKOFF);
+    }
+
+    @Test
+    void failuresDuringALongPrefillDoNotAddUpWhileItAdvances() {
+        handle(new Event.Start());
+        for (int attempt = 1; attempt <= 5; attempt++) {
+            Call call = new Call(attempt, "a");
+            handle(routed(route("a", 17 * attempt)));
+            receive(call, STARTED);
+            receive(
+                    call,
+                    GenerationEvent.newBuilder()
+                            .setPrefilled(Prefilled.newBuilder().setPositions(attempt))
+                            .build());
+            nowMillis += TIMEOUTS.recoveryMillis();
+            handle(new Event.CallClosed(call, Problems.workerLost("lost"), true));
+            assertThat(machine.state()).isEqualTo(State.BACKOFF);
+            handle(new Event.RetryDue());
+        }
+    }
+
+    @Test
+    void anOutageOfMinutesResumesTheSessionAndLeavesTimeForRetries() {
+        streamFirstToken();
+        Problem lost = Problems.workerLost("lost");
+        handle(new Event.CallClosed(CALL_A, lost, true));
+        handle(new Event.RetryDue());
+        assertThat(handle(new Event.Routed(new RouteResult.NoRoute(lost, RouteOutlook.LOADING))))
+                .last()
+                .isInstanceOfSatisfying(
+                        RoutingAction.AwaitCapacity.class,
+                        wait -> assertThat(wait.query().session()).isEqualTo(SESSION));
+        nowMillis += 5 * 60_000;
+        for (int attempt = 2; attempt <= 4; attempt++) {
+            handle(routed(route("a", 17 * attempt)));
+            handle(new Event.CallClosed(new Call(attempt, "a"), lost, true));
+            assertThat(machine.state()).isEqualTo(State.BACKOFF);
+            handle(new Event.RetryDue());
+        }
+    }
+
+    private static GenerationEvent heartbeat(int position, int target) {
+        GenerationEvent.Builder event = GenerationEvent.newBuilder();
+        event.getPrefilledBuilder().getHeartbeatBuilder().setPosition(position).setTarget(target);
+        return event.build();
     }
 
     @Test

@@ -68,6 +68,11 @@ public final class HostedHeads implements HeadHost, HostPorts.HeadRegistry {
         }
 
         @Override
+        public boolean isBusy() {
+            return head.engine().isBusy();
+        }
+
+        @Override
         public boolean start(GenerationStart start) {
             DraftModel draft = head.draft().get();
             if (draft != null) {
