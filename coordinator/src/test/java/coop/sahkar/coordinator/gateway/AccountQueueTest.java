@@ -63,7 +63,7 @@ class AccountQueueTest {
     @CsvSource({
         "/v1/chat/completions, : ping",
         "/v1/messages, event: ping",
-        "/v1/responses, : ping",
+        "/v1/responses, event: response.in_progress",
         "/api/chat, '\"done\":false'",
         "/completion, : ping"
     })

@@ -552,7 +552,7 @@ final class HeadServiceTest {
                 run(runRequest(r -> r.setPrompt("a")).toBuilder().setOrphanMillis(3_000).build()));
         started();
         context.cancel(null);
-        time.awaitScheduled(2); // in addition to the ring's idle-session sweep
+        time.awaitScheduled(3); // in addition to the heartbeat and the ring's idle-session sweep
 
         time.advance(Duration.ofMillis(2_999));
         assertThat(model.cancelled).isEmpty();
