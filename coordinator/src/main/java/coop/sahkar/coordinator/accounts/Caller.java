@@ -25,6 +25,8 @@ import java.util.Optional;
  *     narrowed by the request; empty for any worker
  * @param node whether a caller without a key is one of the pool's nodes, which see the names of
  *     machines
+ * @param local whether the request comes from a program on the coordinator's machine, and not
+ *     through a proxy there
  */
 public record Caller(
         String account,
@@ -35,7 +37,8 @@ public record Caller(
         Optional<ApiKey> key,
         String reason,
         List<String> servedBy,
-        boolean node) {
+        boolean node,
+        boolean local) {
 
     /**
      * The pseudo-account of a caller with the {@link HostKey} from the coordinator's data
@@ -45,7 +48,17 @@ public record Caller(
 
     /** Creates a caller without a stored API key. */
     public Caller(String account, String name, boolean authenticated, Role role, Tier tier) {
-        this(account, name, authenticated, role, tier, Optional.empty(), "", List.of(), false);
+        this(
+                account,
+                name,
+                authenticated,
+                role,
+                tier,
+                Optional.empty(),
+                "",
+                List.of(),
+                false,
+                false);
     }
 
     static Caller of(Account account, ApiKey key, Tier tier) {
@@ -58,13 +71,14 @@ public record Caller(
                 Optional.of(key),
                 "",
                 key.servedBy(),
+                false,
                 false);
     }
 
     /** Returns this caller with the reason that the public record will show for its action. */
     public Caller withReason(String text) {
         return new Caller(
-                account, name, authenticated, role, tier, key, text.strip(), servedBy, node);
+                account, name, authenticated, role, tier, key, text.strip(), servedBy, node, local);
     }
 
     /** Identifies this caller in the public record. */
@@ -73,12 +87,20 @@ public record Caller(
     }
 
     Caller withServedBy(List<String> accounts) {
-        return new Caller(account, name, authenticated, role, tier, key, reason, accounts, node);
+        return new Caller(
+                account, name, authenticated, role, tier, key, reason, accounts, node, local);
     }
 
     /** Returns this caller as one of the pool's nodes. */
     public Caller asNode() {
-        return new Caller(account, name, authenticated, role, tier, key, reason, servedBy, true);
+        return new Caller(
+                account, name, authenticated, role, tier, key, reason, servedBy, true, local);
+    }
+
+    /** Returns this caller as a program on the coordinator's machine. */
+    public Caller asLocal() {
+        return new Caller(
+                account, name, authenticated, role, tier, key, reason, servedBy, node, true);
     }
 
     static Caller anonymous(String address, Tier tier) {

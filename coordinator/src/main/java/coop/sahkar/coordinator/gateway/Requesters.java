@@ -36,6 +36,13 @@ record Requesters(GatewayPool pool, GatewayOptions options, VisibilityPolicy pol
 
     private Requester identify(ServiceRequestContext context, boolean nodesSeeNames) {
         Result authentication = Callers.authenticate(pool.accessControl().authenticator(), context);
+        if (options.publicAddress() == null
+                && LocalRequests.isLocal(
+                        context.remoteAddress().getAddress(),
+                        context.request().headers(),
+                        options.trustedProxies())) {
+            Callers.markAsLocal(context);
+        }
         PageVisibility visibility =
                 authentication instanceof Result.Accepted(Caller caller)
                         ? policy.visibility(caller)

@@ -44,6 +44,13 @@ public final class Callers {
         }
     }
 
+    /** Marks the stored caller, if the request has one, as a program on this machine. */
+    public static void markAsLocal(ServiceRequestContext context) {
+        if (context.hasAttr(CALLER)) {
+            context.setAttr(CALLER, of(context).asLocal());
+        }
+    }
+
     /** Attaches the reason for the public record to the stored caller. */
     public static void setReason(ServiceRequestContext context, String reason) {
         context.setAttr(CALLER, of(context).withReason(reason));

@@ -25,8 +25,11 @@ import org.jspecify.annotations.Nullable;
  * in the arguments is ignored because callers may reformat them.
  */
 final class ChatPrefixHasher implements PrefixHasher {
-    /** How many prefixes are looked up, since the latest messages may have been edited. */
-    private static final int MAX_PREFIXES = 16;
+    /**
+     * How many prefixes before the last response are looked up. All later ones are, since any
+     * number of tool results may follow it.
+     */
+    private static final int MAX_EARLIER_PREFIXES = 16;
 
     private final Deque<ByteBuffer> prefixHashes = new ArrayDeque<>();
     private final HashChain chain;
@@ -47,6 +50,9 @@ final class ChatPrefixHasher implements PrefixHasher {
             hasher.toolNames.add(tool.getName());
         }
         for (ChatMessage message : chat.getMessagesList()) {
+            if (message.getRole().equals("assistant")) {
+                hasher.dropOldPrefixes();
+            }
             hasher.beginMessage(message.getRole());
             hasher.addText(message.getContent());
             message.getImagesList().forEach(hasher::addImage);
@@ -137,7 +143,10 @@ final class ChatPrefixHasher implements PrefixHasher {
 
     private void endMessage() {
         prefixHashes.addFirst(chain.nextHash());
-        if (prefixHashes.size() > MAX_PREFIXES) {
+    }
+
+    private void dropOldPrefixes() {
+        while (prefixHashes.size() > MAX_EARLIER_PREFIXES) {
             prefixHashes.removeLast();
         }
     }

@@ -4,7 +4,8 @@ import coop.sahkar.coordinator.routing.PreferredStage;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Ticket;
 import java.nio.ByteBuffer;
-import java.util.Iterator;
+import java.util.Collections;
+import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -15,125 +16,139 @@ import org.jspecify.annotations.Nullable;
  * can continue its session and other requests of the account can reuse its prefix. This is soft
  * state: losing it only costs recomputing a prefix.
  *
- * <p>It stores keyed hashes (see {@link PrefixHasher}) and never text. A chat is removed when its
- * next turn starts, so that two requests never run in one session. A false match is harmless,
- * because the head compares tokens and recomputes what differs. Thread-safe.
+ * <p>It stores keyed hashes (see {@link PrefixHasher} and {@link SharedPrefix}) and never text. A
+ * chat is removed when its next turn starts, so that two requests never run in one session. A false
+ * match is harmless, because the head compares tokens and recomputes what differs. Thread-safe.
  */
 public final class PrefixCacheIndex {
+    /** An entry of this age is worth half as much as a new one, as in the workers' caches. */
+    private static final int HALF_VALUE_MILLIS = 60_000;
+
     private final int maxEntries;
-    private final Map<ByteBuffer, Entry> entries = new LinkedHashMap<>();
-    private final Map<ByteBuffer, Entry> sharedPrefixes = new LinkedHashMap<>();
+
+    /** The idle sessions, by the hash that their next turn looks up. */
+    private final Map<ByteBuffer, Entry> chats = new LinkedHashMap<>();
+
+    /** The idle and running sessions whose prefix another session may copy, oldest first. */
+    private final Map<SessionId, Entry> sharedPrefixes = new LinkedHashMap<>();
 
     /**
      * A session cached on workers.
      *
-     * @param epoch the epoch of its last route
-     * @param holders the stages of that route
-     * @param cacheScope the opaque owner tag in its ticket
+     * @param epoch the epoch of its last route, or a later one that its head may have used
+     * @param request its last request
+     * @param bytes the size of that request and its output
+     * @param tokens the same in tokens
      */
-    record CachedSession(
-            SessionId session, int epoch, List<PreferredStage> holders, String cacheScope) {}
+    record CachedSession(Ticket route, int epoch, SharedPrefix request, int bytes, int tokens) {
+        /** Returns its stages, as they are preferred by a request that shares this many bytes. */
+        List<PreferredStage> holders(int commonBytes) {
+            return PreferredStage.fromRoute(
+                    route, (int) ((long) tokens * commonBytes / Math.max(1, bytes)));
+        }
+    }
 
-    private record Entry(CachedSession cached, String owner, long expiresAtMillis) {
-        boolean isLive(long nowMillis) {
-            return nowMillis - expiresAtMillis < 0;
+    /** A session that a request has claimed, and the hash under which it was registered. */
+    record Claim(ByteBuffer hash, CachedSession cached) {}
+
+    private record Entry(CachedSession cached, String owner, long usedAtMillis, int ttlMillis) {
+        boolean isExpired(long nowMillis) {
+            return nowMillis - usedAtMillis >= ttlMillis;
+        }
+
+        double value(long nowMillis) {
+            return (1.0 + cached.tokens()) / (HALF_VALUE_MILLIS + nowMillis - usedAtMillis);
         }
     }
 
     /**
      * Creates an empty index.
      *
-     * @param maxEntries the number of chats to remember; the oldest are evicted first
+     * @param maxEntries the number of chats to remember; short and old ones are evicted first
      */
     public PrefixCacheIndex(int maxEntries) {
         this.maxEntries = maxEntries;
     }
 
     /**
-     * Removes and returns the cached session with the longest prefix of this request; null if none.
+     * Returns the idle session that this request continues; null if none. A side request with other
+     * tools or template variables continues none, since it could overwrite the whole session.
      */
-    synchronized @Nullable CachedSession take(PrefixHasher hasher, long nowMillis) {
+    synchronized @Nullable Claim find(PrefixHasher hasher, SharedPrefix request, long nowMillis) {
         evictExpired(nowMillis);
         for (ByteBuffer hash : hasher.prefixHashes()) {
-            Entry entry = entries.remove(hash);
-            if (entry != null && entry.isLive(nowMillis)) {
-                return entry.cached();
+            Entry entry = chats.get(hash);
+            if (entry != null && entry.cached().request().hasSameSettings(request)) {
+                return new Claim(hash, entry.cached());
             }
         }
         return null;
+    }
+
+    /** Removes and returns the result of {@link #find}. */
+    synchronized @Nullable Claim take(PrefixHasher hasher, SharedPrefix request, long nowMillis) {
+        Claim claim = find(hasher, request, nowMillis);
+        if (claim != null) {
+            chats.remove(claim.hash());
+        }
+        return claim;
     }
 
     /** Records that a request with this prefix hash can continue a cached session. */
     synchronized void put(
             ByteBuffer hash, CachedSession cached, String owner, long nowMillis, int ttlMillis) {
-        evictExpired(nowMillis);
-        put(entries, hash, new Entry(cached, owner, nowMillis + ttlMillis));
+        put(chats, hash, new Entry(cached, owner, nowMillis, ttlMillis));
     }
 
     /** Returns the number of an account's cached chats. */
     synchronized int count(String owner) {
-        return (int) entries.values().stream().filter(entry -> entry.owner().equals(owner)).count();
+        return (int) chats.values().stream().filter(entry -> entry.owner().equals(owner)).count();
     }
 
-    /** Records that a session with this prefix runs, and may be cached, along {@code route}. */
-    synchronized void putSharedPrefix(
-            SharedPrefix prefix, Ticket route, long nowMillis, int ttlMillis) {
-        evictExpired(nowMillis);
-        for (ByteBuffer hash : prefix.hashes()) {
+    /** Records that a session runs, or is cached, so that others can copy its prefix. */
+    synchronized void putSharedPrefix(CachedSession cached, long nowMillis, int ttlMillis) {
+        if (cached.request().isShareable()) {
             put(
                     sharedPrefixes,
-                    hash,
-                    new Entry(toCachedSession(route, 0), "", nowMillis + ttlMillis));
+                    cached.route().session(),
+                    new Entry(cached, "", nowMillis, ttlMillis));
         }
     }
 
-    /**
-     * Returns the workers that hold the prefix from the account's other sessions.
-     *
-     * @return empty if the match is too short to prefer them; null if there is no match
-     */
-    synchronized @Nullable List<PreferredStage> holders(SharedPrefix prefix, long nowMillis) {
+    /** Returns the latest of the sessions that share the longest prefix with a request, or null. */
+    synchronized @Nullable CachedSession longestMatch(SharedPrefix request, long nowMillis) {
         evictExpired(nowMillis);
-        for (ByteBuffer hash : prefix.hashes()) {
-            Entry entry = sharedPrefixes.get(hash);
-            if (entry != null && entry.isLive(nowMillis)) {
-                boolean isShort = hash.equals(prefix.hashes().getLast());
-                return isShort ? List.of() : entry.cached().holders();
+        CachedSession best = null;
+        int bestBytes = SharedPrefix.SHORT_BYTES;
+        for (Entry entry : sharedPrefixes.values()) {
+            int common = request.commonBytes(entry.cached().request());
+            if (common >= bestBytes) {
+                best = entry.cached();
+                bestBytes = common;
             }
         }
-        return null;
+        return best;
     }
 
-    static CachedSession toCachedSession(Ticket route, int skippedEpochs) {
-        return new CachedSession(
-                route.session(),
-                route.epoch() + skippedEpochs,
-                PreferredStage.fromRoute(route),
-                route.account());
-    }
-
-    private void put(Map<ByteBuffer, Entry> map, ByteBuffer hash, Entry entry) {
-        map.remove(hash);
-        map.put(hash, entry);
-        if (map.size() > maxEntries) {
-            map.remove(map.keySet().iterator().next());
+    private <K> void put(Map<K, Entry> map, K key, Entry entry) {
+        long nowMillis = entry.usedAtMillis();
+        evictExpired(nowMillis);
+        map.remove(key);
+        if (map.size() >= maxEntries) {
+            Comparator<Entry> byValue = Comparator.comparingDouble(old -> old.value(nowMillis));
+            map.remove(
+                    Collections.min(map.entrySet(), Map.Entry.comparingByValue(byValue)).getKey());
         }
+        map.put(key, entry);
     }
 
     /** The number of chats remembered. */
     synchronized int size() {
-        return entries.size();
+        return chats.size();
     }
 
     private void evictExpired(long nowMillis) {
-        evictExpired(entries.values().iterator(), nowMillis);
-        evictExpired(sharedPrefixes.values().iterator(), nowMillis);
-    }
-
-    /** Entries are oldest first, so the scan stops at the first live one. */
-    private static void evictExpired(Iterator<Entry> oldestFirst, long nowMillis) {
-        while (oldestFirst.hasNext() && !oldestFirst.next().isLive(nowMillis)) {
-            oldestFirst.remove();
-        }
+        chats.values().removeIf(entry -> entry.isExpired(nowMillis));
+        sharedPrefixes.values().removeIf(entry -> entry.isExpired(nowMillis));
     }
 }

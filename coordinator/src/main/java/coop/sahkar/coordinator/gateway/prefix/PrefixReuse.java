@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.gateway.prefix;
 
 import coop.sahkar.coordinator.gateway.prefix.PrefixCacheIndex.CachedSession;
+import coop.sahkar.coordinator.gateway.prefix.PrefixCacheIndex.Claim;
 import coop.sahkar.coordinator.routing.PreferredStage;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.proto.Ticket;
@@ -19,11 +20,19 @@ public final class PrefixReuse {
     private final PrefixHasher hasher;
     private final SharedPrefix sharedPrefix;
     private final int cacheMillis;
-    private final @Nullable CachedSession previousTurn;
-    private final @Nullable List<PreferredStage> holders;
+    private final @Nullable Claim previousTurn;
+
+    /** The session whose prefix a new session copies; null if none, or if one is continued. */
+    private final @Nullable CachedSession source;
 
     /** The hash of the request alone, which a retry has too; null if it is too short. */
     private final @Nullable ByteBuffer requestHash;
+
+    private int outputBytes;
+    private int outputTokens;
+
+    /** 0 until the head has counted them. */
+    private int promptTokens;
 
     private boolean finished;
 
@@ -40,8 +49,8 @@ public final class PrefixReuse {
         this.requestHash = hasher.prefixHashes().stream().findFirst().orElse(null);
         this.sharedPrefix = sharedPrefix;
         this.cacheMillis = cacheMillis;
-        this.previousTurn = index.take(hasher, nowMillis);
-        this.holders = index.holders(sharedPrefix, nowMillis);
+        this.previousTurn = index.take(hasher, sharedPrefix, nowMillis);
+        this.source = previousTurn == null ? index.longestMatch(sharedPrefix, nowMillis) : null;
     }
 
     /** Looks up the request and claims the cached session that it can continue, if any. */
@@ -55,26 +64,58 @@ public final class PrefixReuse {
         return new PrefixReuse(index, owner, hasher, sharedPrefix, cacheMillis, nowMillis);
     }
 
+    /** Returns what {@link #cachedShare()} would be for a request, without claiming a session. */
+    public static double cachedShare(
+            PrefixCacheIndex index, PrefixHasher hasher, SharedPrefix request, long nowMillis) {
+        Claim claim = index.find(hasher, request, nowMillis);
+        return share(request, claim, claim == null ? index.longestMatch(request, nowMillis) : null);
+    }
+
+    /** The fraction of the prompt that workers are expected to have cached, from 0 to 1. */
+    public double cachedShare() {
+        return share(sharedPrefix, previousTurn, source);
+    }
+
+    private static double share(
+            SharedPrefix request, @Nullable Claim claim, @Nullable CachedSession source) {
+        int cachedBytes = 0;
+        if (claim != null) {
+            cachedBytes = claim.cached().bytes();
+        } else if (source != null) {
+            cachedBytes = request.commonBytes(source.request());
+        }
+        return Math.min(1, (double) cachedBytes / Math.max(1, request.bytes()));
+    }
+
     /**
-     * Adjusts the first route request to continue the cached session, or to prefer the workers that
-     * hold the shared prefix.
+     * Adjusts the first route request to continue the cached session, or to join the cache scope
+     * and prefer the workers of the session with the longest common prefix.
      */
     public RouteQuery applyTo(RouteQuery request) {
-        CachedSession cached = previousTurn;
         if (request.session() != null) {
             return request;
         }
-        if (cached != null) {
-            return request.withCacheScope(cached.cacheScope())
-                    .resuming(cached.session(), cached.epoch(), cached.holders());
+        if (previousTurn != null) {
+            CachedSession cached = previousTurn.cached();
+            Ticket route = cached.route();
+            return request.withCacheScope(route.account())
+                    .resuming(
+                            route.session(),
+                            cached.epoch(),
+                            PreferredStage.fromRoute(route, cached.tokens()));
         }
-        RouteQuery scoped = request.withCacheScope(sharedPrefix.cacheScope());
-        return holders == null ? scoped : scoped.withSharedPrefix(holders);
+        if (source == null) {
+            return request.withCacheScope(sharedPrefix.cacheScope());
+        }
+        int common = sharedPrefix.commonBytes(source.request());
+        return request.withCacheScope(source.route().account())
+                .withSharedPrefix(
+                        common < SharedPrefix.LONG_BYTES ? List.of() : source.holders(common));
     }
 
     /** Registers the route, so that other requests can reuse this prefix. */
     public void onRoute(Ticket route, long nowMillis) {
-        index.putSharedPrefix(sharedPrefix, route, nowMillis, cacheMillis);
+        index.putSharedPrefix(cachedAlong(route, 0), nowMillis, cacheMillis);
     }
 
     /** How long the workers may cache the session. */
@@ -82,19 +123,21 @@ public final class PrefixReuse {
         return cacheMillis;
     }
 
-    /** Hashes the generated text. */
+    /** Hashes and counts the generated text. */
     public void onEvent(GenerationEvent event) {
         if (event.hasStarted()) {
             hasher.onStarted(event.getStarted());
+            promptTokens = event.getStarted().getPromptTokens();
         }
         hasher.appendOutput(event.getDelta().getText());
+        outputBytes += event.getDelta().getTextBytes().size();
+        outputTokens += event.getDelta().getTokensCount();
     }
 
     /** Registers the finished session as cached along this route. */
     public void onFinished(Ticket route, long nowMillis) {
         finished = true;
-        put(hasher.finish(), PrefixCacheIndex.toCachedSession(route, 0), nowMillis);
-        onRoute(route, nowMillis);
+        register(hasher.finish(), cachedAlong(route, 0), nowMillis);
     }
 
     /**
@@ -104,20 +147,30 @@ public final class PrefixReuse {
      * @param unseenEpochs how many epochs the head may have used without reporting them
      */
     public void onEnded(@Nullable Ticket route, int unseenEpochs, long nowMillis) {
-        if (!finished) {
-            put(
-                    requestHash,
-                    route == null
-                            ? previousTurn
-                            : PrefixCacheIndex.toCachedSession(route, unseenEpochs),
-                    nowMillis);
+        if (finished) {
+            return;
+        }
+        if (route != null) {
+            register(requestHash, cachedAlong(route, unseenEpochs), nowMillis);
+        } else if (previousTurn != null) {
+            register(previousTurn.hash(), previousTurn.cached(), nowMillis);
         }
     }
 
-    private void put(@Nullable ByteBuffer hash, @Nullable CachedSession cached, long nowMillis) {
-        if (hash != null && cached != null) {
+    private CachedSession cachedAlong(Ticket route, int unseenEpochs) {
+        return new CachedSession(
+                route,
+                route.epoch() + unseenEpochs,
+                sharedPrefix,
+                sharedPrefix.bytes() + outputBytes,
+                promptTokens > 0 ? promptTokens + outputTokens : route.kv().expectedTokens());
+    }
+
+    private void register(@Nullable ByteBuffer hash, CachedSession cached, long nowMillis) {
+        if (hash != null) {
             index.put(hash, cached, owner, nowMillis, cacheMillis);
         }
+        index.putSharedPrefix(cached, nowMillis, cacheMillis);
     }
 
     /** The number of other chats that the account has cached. */

@@ -6,7 +6,6 @@ import coop.sahkar.coordinator.common.HmacSecret;
 import coop.sahkar.coordinator.gateway.GatewayFixture;
 import coop.sahkar.coordinator.gateway.ScriptedHead;
 import coop.sahkar.coordinator.gateway.ScriptedPool;
-import coop.sahkar.coordinator.routing.PreferredStage;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.proto.RgbImage;
 import coop.sahkar.proto.RouteStage;
@@ -15,10 +14,12 @@ import coop.sahkar.proto.Span;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.ChatMessage;
+import coop.sahkar.proto.v1.Delta;
 import coop.sahkar.proto.v1.GenerateRequest;
+import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.RunRequest;
-import java.nio.ByteBuffer;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 
 /**
@@ -29,8 +30,8 @@ class PrefixReuseTest {
     private static final HmacSecret KEY = new HmacSecret(new byte[] {1, 2, 3});
     private static final int TTL_MILLIS = 1000;
 
-    private static final List<PreferredStage> HOLDERS =
-            List.of(new PreferredStage("w", new Span(0, 6), 0));
+    private static final SharedPrefix UNSHARED =
+            SharedPrefix.of(KEY, SharedPrefixTest.caller("192.0.2.7", false), prompt(""));
 
     private final PrefixCacheIndex index = new PrefixCacheIndex(2);
 
@@ -68,24 +69,23 @@ class PrefixReuseTest {
     }
 
     private void cacheCompletion(int session, GenerateRequest request, String... pieces) {
-        PrefixHasher hasher = hasher("anna", request);
+        PrefixReuse reuse = reuse("anna", request);
         for (String piece : pieces) {
-            hasher.appendOutput(piece);
+            reuse.onEvent(
+                    GenerationEvent.newBuilder()
+                            .setDelta(Delta.newBuilder().setText(piece))
+                            .build());
         }
-        ByteBuffer hash = hasher.finish();
-        if (hash != null) {
-            index.put(
-                    hash,
-                    PrefixCacheIndex.toCachedSession(ticket(session), 0),
-                    "anna",
-                    0,
-                    TTL_MILLIS);
-        }
+        reuse.onFinished(ticket(session), 0);
     }
 
     private PrefixReuse reuse(String account, GenerateRequest request) {
-        SharedPrefix none = new SharedPrefix("", List.of());
-        return PrefixReuse.of(index, account, hasher(account, request), none, TTL_MILLIS, 0);
+        return PrefixReuse.of(index, account, hasher(account, request), UNSHARED, TTL_MILLIS, 0);
+    }
+
+    private @Nullable Ticket take(PrefixHasher hasher, long nowMillis) {
+        PrefixCacheIndex.Claim claim = index.take(hasher, UNSHARED, nowMillis);
+        return claim == null ? null : claim.cached().route();
     }
 
     private RouteQuery query(GenerateRequest request) {
@@ -130,7 +130,18 @@ class PrefixReuseTest {
         cacheCompletion(7, chat("Hi"), "Hello");
         reuse("anna", chat("Hi", "Hello", "More")).onEnded(null, 16, 0);
 
-        assertThat(query(chat("Hi", "Hello", "More")).session()).isEqualTo(ticket(7).session());
+        assertThat(query(chat("Hi", "Hello", "Edited")).session()).isEqualTo(ticket(7).session());
+    }
+
+    @Test
+    void aChatContinuesAfterAnyNumberOfToolResults() {
+        cacheCompletion(7, chat("Hi"), "Hello");
+        GenerateRequest.Builder next = chat("Hi", "Hello").toBuilder();
+        for (int i = 0; i < 100; i++) {
+            next.getChatBuilder().addMessagesBuilder().setRole("tool").setContent("result");
+        }
+
+        assertThat(query(next.build()).session()).isEqualTo(ticket(7).session());
     }
 
     @Test
@@ -145,21 +156,20 @@ class PrefixReuseTest {
     void continuedChatIsFoundOnce() {
         cacheCompletion(7, chat("Hi"), "Hel", "lo");
         GenerateRequest next = chat("Hi", "Hello", "How are you?");
-        assertThat(index.take(hasher("anna", next), 1))
-                .isEqualTo(new PrefixCacheIndex.CachedSession(new SessionId(0, 7), 3, HOLDERS, ""));
-        assertThat(index.take(hasher("anna", next), 1)).isNull();
+        assertThat(take(hasher("anna", next), 1)).isEqualTo(ticket(7));
+        assertThat(take(hasher("anna", next), 1)).isNull();
     }
 
     @Test
     void otherAccountCompletionOrKeyMisses() {
         cacheCompletion(7, chat("Hi"), "Hello");
         GenerateRequest next = chat("Hi", "Hello", "How are you?");
-        assertThat(index.take(hasher("berta", next), 1)).isNull();
-        assertThat(index.take(hasher("anna", chat("Hi", "Hallo", "And?")), 1)).isNull();
-        assertThat(index.take(hasher("anna", chat("HiH", "ello", "And?")), 1)).isNull();
+        assertThat(take(hasher("berta", next), 1)).isNull();
+        assertThat(take(hasher("anna", chat("Hi", "Hallo", "And?")), 1)).isNull();
+        assertThat(take(hasher("anna", chat("HiH", "ello", "And?")), 1)).isNull();
         HmacSecret other = new HmacSecret(new byte[] {4});
-        assertThat(index.take(PrefixHasher.of(other, "anna", next), 1)).isNull();
-        assertThat(index.take(hasher("anna", next), TTL_MILLIS)).as("after expiry").isNull();
+        assertThat(take(PrefixHasher.of(other, "anna", next), 1)).isNull();
+        assertThat(take(hasher("anna", next), TTL_MILLIS)).as("after expiry").isNull();
     }
 
     @Test
@@ -167,12 +177,11 @@ class PrefixReuseTest {
         String prompt = "A co-operative belongs to those who use it. ".repeat(5);
         cacheCompletion(7, prompt(prompt), "It ends", " here.");
         String next = prompt + "It ends here. Not yet.";
-        assertThat(index.take(hasher("berta", prompt(next)), 1)).isNull();
-        assertThat(index.take(hasher("anna", chat(next)), 1)).isNull();
-        assertThat(index.take(hasher("anna", prompt("Not a co-op. " + next)), 1)).isNull();
-        assertThat(index.take(hasher("anna", prompt(next)), 1))
-                .isEqualTo(new PrefixCacheIndex.CachedSession(new SessionId(0, 7), 3, HOLDERS, ""));
-        assertThat(index.take(hasher("anna", prompt(next)), 1)).isNull();
+        assertThat(take(hasher("berta", prompt(next)), 1)).isNull();
+        assertThat(take(hasher("anna", chat(next)), 1)).isNull();
+        assertThat(take(hasher("anna", prompt("Not a co-op. " + next)), 1)).isNull();
+        assertThat(take(hasher("anna", prompt(next)), 1)).isEqualTo(ticket(7));
+        assertThat(take(hasher("anna", prompt(next)), 1)).isNull();
     }
 
     @Test
@@ -181,14 +190,13 @@ class PrefixReuseTest {
         cacheCompletion(1, prompt(chunk.substring(2)), "x");
         assertThat(index.size()).as("too short to cache").isZero();
         cacheCompletion(2, prompt(chunk), "edited away");
-        assertThat(index.take(hasher("anna", prompt(chunk + " and on")), 1)).isNotNull();
+        assertThat(take(hasher("anna", prompt(chunk + " and on")), 1)).isNotNull();
         cacheCompletion(
                 3,
                 prompt(chunk.substring(1)),
                 "x" + "y".repeat(PromptPrefixHasher.CHUNK_BYTES) + "z");
-        assertThat(index.take(hasher("anna", prompt(chunk + " and on")), 1)).isNull();
-        assertThat(index.take(hasher("anna", prompt(chunk + chunk.replace('x', 'y'))), 1))
-                .isNotNull();
+        assertThat(take(hasher("anna", prompt(chunk + " and on")), 1)).isNull();
+        assertThat(take(hasher("anna", prompt(chunk + chunk.replace('x', 'y'))), 1)).isNotNull();
     }
 
     @Test
@@ -197,8 +205,8 @@ class PrefixReuseTest {
             cacheCompletion(i, chat("Hi " + i), "Hello");
         }
         assertThat(index.size()).isEqualTo(2);
-        assertThat(index.take(hasher("anna", chat("Hi 0", "Hello", "?")), 1)).isNull();
-        assertThat(index.take(hasher("anna", chat("Hi 1", "Hello", "?")), 1)).isNotNull();
+        assertThat(take(hasher("anna", chat("Hi 0", "Hello", "?")), 1)).isNull();
+        assertThat(take(hasher("anna", chat("Hi 1", "Hello", "?")), 1)).isNotNull();
     }
 
     @Test
