@@ -32,14 +32,16 @@ final class HistoryRewriter {
                     HistoryRewriter::asPlainText);
 
     private static final String FIRST = "probe_of_first";
+    private static final String BETWEEN = "probe_of_between";
     private static final String SECOND = "probe_of_second";
     private static final ChatTurn USER = new ChatTurn("user", SECOND);
 
     /**
-     * Something that a template may skip without an error.
+     * Something that a template may skip or move without an error.
      *
      * @param occursIn whether a conversation has it
-     * @param probe has it too, and both {@link #FIRST} and {@link #SECOND}
+     * @param probe has it too, and both {@link #FIRST} and {@link #SECOND}; the latter must not
+     *     change the prompt before {@link #BETWEEN}, if the probe has that
      * @param rewrite avoids it, for a template that fails the probe
      */
     private record Hazard(
@@ -54,10 +56,20 @@ final class HistoryRewriter {
                             List.of(
                                     new ChatTurn("system", FIRST),
                                     new ChatTurn("user", "u"),
-                                    new ChatTurn("assistant", "a"),
+                                    new ChatTurn("assistant", BETWEEN),
                                     new ChatTurn("system", SECOND),
                                     new ChatTurn("user", "v")),
-                            MergedTurns::merge),
+                            LateSystemMessages::inline),
+                    new Hazard(
+                            turns ->
+                                    !isSystem(turns.getFirst())
+                                            && turns.stream().anyMatch(HistoryRewriter::isSystem),
+                            List.of(
+                                    new ChatTurn("user", FIRST),
+                                    new ChatTurn("assistant", BETWEEN),
+                                    new ChatTurn("system", SECOND),
+                                    new ChatTurn("user", "v")),
+                            LateSystemMessages::inline),
                     new Hazard(
                             turns -> isSystem(turns.getFirst()),
                             List.of(new ChatTurn("system", FIRST), USER),
@@ -151,7 +163,17 @@ final class HistoryRewriter {
     private boolean rendersCompletely(List<ChatTurn> probe) {
         return template.apply(probe) instanceof Rendered rendered
                 && rendered.text().contains(FIRST)
-                && rendered.text().contains(SECOND);
+                && rendered.text().contains(SECOND)
+                && keepsPrefix(probe, rendered.text());
+    }
+
+    private boolean keepsPrefix(List<ChatTurn> probe, String text) {
+        int end = text.indexOf(BETWEEN);
+        List<ChatTurn> without =
+                probe.stream().filter(turn -> !turn.content().equals(SECOND)).toList();
+        return end < 0
+                || (template.apply(without) instanceof Rendered rendered
+                        && rendered.text().regionMatches(0, text, 0, end));
     }
 
     /** Bisects for the earliest user message from which the rest renders. */

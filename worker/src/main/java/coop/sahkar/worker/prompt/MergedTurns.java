@@ -1,7 +1,6 @@
 package coop.sahkar.worker.prompt;
 
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.List;
 
 /**
@@ -13,10 +12,9 @@ final class MergedTurns {
 
     private MergedTurns() {}
 
-    /** Merges all system messages into a leading one, and adjacent messages with the same role. */
+    /** Inlines late system messages, and merges adjacent messages with the same role. */
     static List<ChatTurn> merge(List<ChatTurn> turns) {
-        List<ChatTurn> ordered =
-                turns.stream().sorted(Comparator.comparing(turn -> !isSystem(turn))).toList();
+        List<ChatTurn> ordered = LateSystemMessages.inline(turns);
         List<ChatTurn> merged = new ArrayList<>();
         int start = 0;
         for (int end = 1; end <= ordered.size(); end++) {

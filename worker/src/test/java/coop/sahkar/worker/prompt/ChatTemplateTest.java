@@ -128,7 +128,8 @@ final class ChatTemplateTest {
                 "{% for m in messages %}{% if (m.role == 'user') != (loop.index0 % 2 == 0) %}"
                         + "{{ raise_exception('take turns') }}{% endif %}[{{ m.content }}]{% endfor %}";
         assertThat(render(strict, MORE, MORE, ASSISTANT, SYSTEM, MORE))
-                .isEqualTo("[ Be kind. \n\nMore\n\nMore][Yo][More]");
+                .isEqualTo(
+                        "[More\n\nMore][Yo][<system-message>\n Be kind. \n</system-message>\n\nMore]");
         assertThat(render("{% for m in messages %}[{{ m.content }}]{% endfor %}", MORE, MORE))
                 .isEqualTo("[More][More]");
     }

@@ -101,16 +101,54 @@ final class HistoryRewriterTest {
         "sau,   true,  [system:m0_][user:Continue.][assistant:m1_][user:m2_]",
         "ueu,   true,  [user:m0_ m2_]",
         "uactau, true, [user:m0_][assistant:m1_][user:Continue.]CALL[tool:m3_][assistant:m4_][user:m5_]",
-        "uctsu, true,  [system:m3_][user:m0_]CALL[tool:m2_][assistant:Understood.][user:m4_]",
+        "uctsu, true,  [user:m0_]CALL[tool:m2_ SYSTEM(m3_)][assistant:Understood.][user:m4_]",
     })
     void rolesAreMadeToAlternate(String letters, boolean rewritten, String expected) {
         ChatTemplate.Rendered rendered = render(ALTERNATING, letters);
-        assertThat(
-                        rendered.text()
-                                .replaceAll("<tool_call>.*?</tool_call>", "CALL")
-                                .replace("\n\n", " "))
-                .isEqualTo(expected);
+        assertThat(abbreviated(rendered)).isEqualTo(expected);
         assertThat(rendered.rewritten()).isEqualTo(rewritten);
+    }
+
+    private static String abbreviated(ChatTemplate.Rendered rendered) {
+        return rendered.text()
+                .replaceAll("<tool_call>.*?</tool_call>", "CALL")
+                .replaceAll("<system-message>\n(.*?)\n</system-message>", "SYSTEM($1)")
+                .replace("\n\n", " ");
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "ssu,     [system:m0_ m1_][user:m2_]",
+        "suasu,   [system:m0_][user:m1_][assistant:m2_][user:SYSTEM(m3_) m4_]",
+        "uassus,  [user:m0_][assistant:m1_][user:SYSTEM(m2_) SYSTEM(m3_) m4_ SYSTEM(m5_)]",
+        "uuasa,   [user:m0_][user:m1_][assistant:m2_][user:SYSTEM(m3_)][assistant:m4_]",
+        "suctsct, [system:m0_][user:m1_]CALL[tool:m3_ SYSTEM(m4_)]CALL[tool:m6_]",
+    })
+    void aLateSystemMessageKeepsItsPlace(String letters, String expected) {
+        String rejecting =
+                "{% for m in messages[1:] if m.role == 'system' %}{{ raise_exception('late') }}"
+                        + "{% endfor %}"
+                        + MESSAGES;
+        String skipping =
+                MESSAGES.replace(
+                        "in messages %}",
+                        "in messages if m.role != 'system' or m == messages[0] %}");
+        String moving =
+                "{% for m in messages if m.role == 'system' %}[system:{{ m.content }}]{% endfor %}"
+                        + MESSAGES.replace(
+                                "in messages %}", "in messages if m.role != 'system' %}");
+        for (String source : List.of(rejecting, skipping, moving)) {
+            assertThat(abbreviated(render(source, letters))).isEqualTo(expected);
+        }
+    }
+
+    @Test
+    void aLateSystemMessageDoesNotRemoveTheDefaultOne() {
+        String withDefault =
+                "{% if 'system' not in messages | map(attribute='role') | list %}[default]{% endif %}"
+                        + MESSAGES;
+        assertThat(abbreviated(render(withDefault, "uasu")))
+                .isEqualTo("[default][user:m0_][assistant:m1_][user:SYSTEM(m2_) m3_]");
     }
 
     @Test
@@ -125,11 +163,6 @@ final class HistoryRewriterTest {
 
     @Test
     void whatATemplateWouldSkipSilentlyIsKept() {
-        String firstSystemOnly =
-                MESSAGES.replace(
-                        "in messages %}",
-                        "in messages if m.role != 'system' or m == messages[0] %}");
-        assertThat(render(firstSystemOnly, "suasu").text()).startsWith("[system:m0_\n\nm3_]");
         String firstCallOnly = MESSAGES.replace("in m.tool_calls %}", "in m.tool_calls[:1] %}");
         ChatTemplate.Rendered rendered = render(firstCallOnly, "uptt");
         assertThat(rendered.text()).containsSubsequence("m1_", "m2_", "m1_2", "m3_");
@@ -211,5 +244,24 @@ final class HistoryRewriterTest {
         for (String letters : List.of("s", "a", "t", "tu", "ucu", "uatu", "ucuta", "uptu")) {
             render(template, history(letters), TOOLS);
         }
+        for (String letters :
+                List.of("uasu", "uaus", "suasu", "suaus", "sucts", "suptts", "suctsct")) {
+            checkLateSystemMessage(template, letters);
+        }
+    }
+
+    /** The prompt up to the message before the late system message is the same as without it. */
+    private static void checkLateSystemMessage(ChatTemplate template, String letters) {
+        int index = letters.lastIndexOf('s');
+        List<ChatTurn> turns = history(letters);
+        String text = render(template, turns, TOOLS).text();
+        String late = turns.get(index).content();
+        String previous = turns.get(index - 1).content();
+        turns.remove(index);
+        String without = render(template, turns, TOOLS).text();
+        assertThat(text)
+                .as(letters)
+                .startsWith(without.substring(0, without.lastIndexOf(previous)))
+                .containsSubsequence(previous, late);
     }
 }
