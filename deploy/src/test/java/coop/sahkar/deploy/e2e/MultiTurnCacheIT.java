@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 import coop.sahkar.client.ChatMessage;
 import coop.sahkar.client.Completion;
 import coop.sahkar.client.GenerationOptions;
+import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.deploy.lab.speed.MultiTurnBench;
@@ -45,6 +46,7 @@ class MultiTurnCacheIT {
 
     @TempDir private static Path scratch = Path.of("");
     private @Nullable TestPool running;
+    private int accounts;
 
     @BeforeAll
     void start() throws Exception {
@@ -65,9 +67,16 @@ class MultiTurnCacheIT {
         return pool().shards().stream().mapToLong(ShardReport::getRowsReused).sum();
     }
 
-    /** Repeats a turn whose prefix is no longer cached, because its session has advanced. */
-    private static void assertSameUncached(MultiTurnBench bench, MultiTurnBench.Turn turn) {
-        MultiTurnBench.Turn uncached = bench.turn(turn.chat());
+    /** Returns a client of a new account, which shares no prefix with earlier requests. */
+    private InferenceClient newAccount() {
+        return pool().client(pool().createKey("member" + ++accounts));
+    }
+
+    private void assertSameUncached(MultiTurnBench.Turn turn) {
+        MultiTurnBench.Turn uncached;
+        try (InferenceClient other = newAccount()) {
+            uncached = new MultiTurnBench(other, pool().model()).turn(turn.chat());
+        }
         assertThat(uncached.text()).isEqualTo(turn.text());
         assertThat(uncached.cachedTokens()).isZero();
         System.out.printf(
@@ -88,7 +97,12 @@ class MultiTurnCacheIT {
         long cachedAtHeads = turns.stream().mapToLong(MultiTurnBench.Turn::cachedTokens).sum();
         await("what the stages report")
                 .untilAsserted(() -> assertThat(reusedRows()).isEqualTo(3 * cachedAtHeads));
-        turns.forEach(turn -> assertSameUncached(bench, turn));
+        for (MultiTurnBench.Turn turn : turns) {
+            assertSameUncached(turn);
+            MultiTurnBench.Turn regenerated = bench.turn(turn.chat());
+            assertThat(regenerated.text()).isEqualTo(turn.text());
+            assertThat(regenerated.cachedTokens()).isEqualTo(turn.promptTokens() - 1);
+        }
     }
 
     @Test
@@ -101,8 +115,11 @@ class MultiTurnCacheIT {
         assertThat(next.usage().cachedTokens())
                 .isGreaterThanOrEqualTo(first.usage().promptTokens())
                 .isLessThan(next.usage().promptTokens());
-        Completion uncached = complete(prompt + first.text() + " Then", greedy);
-        assertThat(uncached.text()).isEqualTo(next.text());
+        try (InferenceClient other = newAccount()) {
+            InferenceRequest same =
+                    InferenceRequest.prompt(pool().model(), prompt + first.text() + " Then");
+            assertThat(other.complete(same.with(greedy)).text()).isEqualTo(next.text());
+        }
     }
 
     private Completion complete(String prompt, GenerationOptions options) {
@@ -128,7 +145,7 @@ class MultiTurnCacheIT {
             assertThat(next.cachedTokens())
                     .as(() -> "%s, then %s".formatted(before.completion(), next.completion()))
                     .isGreaterThan(before.promptTokens());
-            assertSameUncached(bench, next);
+            assertSameUncached(next);
             pool().startWorker(dead.workerId());
             pool().awaitPresent(6);
             pool().awaitOneShardEach(

@@ -49,7 +49,7 @@ class PreemptionIT {
                     Collections.nCopies(RESPONSES, Questions.steady(pool.model()));
             assertThat(Questions.completeAll(pool.client(), requests, RESPONSES))
                     .containsOnly(baseline);
-            // Callers without a key share no prefixes, so these rows are those of paused responses.
+            // These prompts are too short to share, so these rows are those of paused responses.
             await("the workers to report").until(() -> reusedRows(pool) > reusedBefore);
 
             await().until(pool::idle);

@@ -88,9 +88,13 @@ final class TurnsBenchOptions {
             MultiTurnBench bench = new MultiTurnBench(client, pool.modelId());
             List<MultiTurnBench.Turn> all = bench.run(promptTokens, 2 * rounds);
             List<MultiTurnBench.Turn> turns = all.subList(rounds, all.size());
+            // A member's account shares no prefix with the caller above.
+            MultiTurnBench member =
+                    new MultiTurnBench(
+                            ServerComparisonOptions.client(lifetime, pool), pool.modelId());
             long identical =
                     turns.stream()
-                            .filter(turn -> bench.turn(turn.chat()).text().equals(turn.text()))
+                            .filter(turn -> member.turn(turn.chat()).text().equals(turn.text()))
                             .count();
             return new Result(turns, identical);
         } catch (DemoException | InferenceException e) {

@@ -99,8 +99,12 @@ public final class MultiTurnBench {
         return InferenceRequest.chat(model, messages).with(greedy);
     }
 
+    /**
+     * Each length has its own chat number, so that these prompts share no prefix with any other.
+     */
     private int countPromptTokens(int words) {
-        ChatMessage message = ChatMessage.user(history(words, 0));
+        int chat = -7 * (1 + words / CALIBRATION_WORDS);
+        ChatMessage message = ChatMessage.user(history(words, chat));
         return client.complete(request(List.of(message))).usage().promptTokens();
     }
 
