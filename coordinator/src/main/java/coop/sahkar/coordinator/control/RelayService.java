@@ -35,7 +35,7 @@ public final class RelayService extends RelayGrpc.RelayImplBase {
     private final PublisherService publishers;
     private final Liveness liveness;
     private final PoolView pool;
-    private final LongSupplier unixMillis;
+    private final TicketVerifier tickets;
 
     /**
      * Creates the service.
@@ -54,7 +54,7 @@ public final class RelayService extends RelayGrpc.RelayImplBase {
         this.publishers = publishers;
         this.liveness = liveness;
         this.pool = pool;
-        this.unixMillis = unixMillis;
+        this.tickets = new TicketVerifier(pool, unixMillis);
     }
 
     RelayManager relay() {
@@ -123,8 +123,7 @@ public final class RelayService extends RelayGrpc.RelayImplBase {
                             .orElseGet(() -> assignments.hasRelayedSource(caller, target));
             return RelayRules.checkCallWithoutTicket(caller, target, isShardSource);
         }
-        return switch (Tickets.open(
-                dial.getTicket(), pool.state()::ticketKey, unixMillis.getAsLong())) {
+        return switch (tickets.verify(dial.getTicket())) {
             case Tickets.Valid(var sealed) -> RelayRules.checkCall(caller, target, sealed.ticket());
             case Tickets.Expired(_, var problem) -> Optional.of(problem);
             case Tickets.Refused(var problem) -> Optional.of(problem);

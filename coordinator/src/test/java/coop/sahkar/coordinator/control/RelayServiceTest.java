@@ -66,7 +66,8 @@ import org.junit.jupiter.api.Test;
 /** Tests the relay, mounted as in the gateway's server, with valid and invalid callers. */
 @Order(1)
 class RelayServiceTest {
-    private static final long NOW = 1_000_000;
+    private static final long NOW = 1_000_000_000;
+    private static final long DAY_MILLIS = 24 * 60 * 60 * 1000L;
 
     private final KeyPair keys = newKeys();
     private final RelayTokens tokens = new RelayTokens(new HmacSecret(new byte[32]));
@@ -332,6 +333,16 @@ class RelayServiceTest {
     }
 
     @Test
+    void aSessionThatOutlivesItsTicketCanStillConnect() throws Exception {
+        var stream = attach("b");
+        RelayPeer caller =
+                dial(dialRequest("a", "b").setTicket(ticket(keys, NOW - DAY_MILLIS / 2, "a", "b")));
+        RelayPeer callee = answer("b", stream.next(), true);
+        caller.sendText("x");
+        await().until(() -> callee.text().equals("x"));
+    }
+
+    @Test
     void onlyWorkersOfOneSessionAreConnected() {
         attach("b");
         attach("c");
@@ -342,7 +353,8 @@ class RelayServiceTest {
                 dial(dialRequest("a", "b").setTicket(ticket(newKeys(), NOW + 1, "a", "b"))),
                 "PERMISSION_DENIED");
         assertEnds(
-                dial(dialRequest("a", "b").setTicket(ticket(keys, NOW - 1, "a", "b"))), "expired");
+                dial(dialRequest("a", "b").setTicket(ticket(keys, NOW - DAY_MILLIS, "a", "b"))),
+                "expired");
         assertEnds(
                 dial(dialRequest("a", "b").setTicket(SignedTicket.getDefaultInstance())),
                 "INVALID_ARGUMENT");
