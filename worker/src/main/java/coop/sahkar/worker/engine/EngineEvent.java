@@ -29,6 +29,9 @@ sealed interface EngineEvent {
     /** Sets the lent memory that cached sessions may use. */
     record SpareMemory(long bytes) implements EngineEvent {}
 
+    /** Sets the stage's share of the budget for received rows. */
+    record QueueBudget(long bytes) implements EngineEvent {}
+
     /** Stops accepting new sessions. */
     record Drain() implements EngineEvent {}
 
@@ -50,6 +53,7 @@ sealed interface EngineEvent {
             case PeerLost(String workerId, String reason) -> core.onPeerLost(workerId, reason);
             case DraftReady(SessionId session) -> core.onDraftReady(session);
             case SpareMemory(long bytes) -> core.setSpareBytes(bytes);
+            case QueueBudget(long bytes) -> core.setQueueBytes(bytes);
             case Drain() -> core.drain();
             case Leave() -> core.leave();
             case Stop() -> {}

@@ -20,7 +20,7 @@ public abstract sealed class EngineInbox implements StageInbox permits StageEngi
     private final RouteProvider rerouting;
 
     EngineInbox(EngineLimits limits, RouteProvider rerouting) {
-        this.mailbox = new Mailbox(limits.mailboxMessages(), limits.mailboxRows());
+        this.mailbox = new Mailbox(limits.mailboxMessages(), limits.queueBytes());
         this.rerouting = rerouting;
     }
 
@@ -74,6 +74,17 @@ public abstract sealed class EngineInbox implements StageInbox permits StageEngi
      */
     public final void setSpareBytes(long bytes) {
         mailbox.put(new EngineEvent.SpareMemory(bytes));
+    }
+
+    /** Sets this stage's share of the worker's budget for received rows. */
+    public final void setQueueBytes(long bytes) {
+        mailbox.setMaxBytes(bytes);
+        mailbox.put(new EngineEvent.QueueBudget(bytes));
+    }
+
+    /** Returns the bytes of the received rows that have yet to be computed. */
+    public final long queuedBytes() {
+        return mailbox.queuedBytes();
     }
 
     /** Stops accepting new sessions; running ones may finish. */

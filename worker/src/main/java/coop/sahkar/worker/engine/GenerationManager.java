@@ -155,11 +155,13 @@ final class GenerationManager {
         if (existing != null && previous != null) {
             int common = Math.min(maxKept, previous.commonPrefixLength(start));
             CachedPrefix last = existing.retention();
+            // A standby head is behind the other stages, which is no mismatch.
+            boolean behind = existing.profile().standby() && common == previous.tokens().length;
             retention =
                     existing.turn() == turn
                             ? new CachedPrefix(
                                     turn,
-                                    common,
+                                    behind ? maxKept : common,
                                     last.priorTurn(),
                                     Math.min(common, last.priorPositions()))
                             : new CachedPrefix(
@@ -171,12 +173,13 @@ final class GenerationManager {
                 new GenerationProfile(
                         tokens.length,
                         start.cacheTtlMillis(),
-                        start.sampling().embedding(),
+                        start.sampling().embedding() || start.standby(),
                         hasCheckpoints && vocabulary != null
                                 ? CheckpointPlan.of(start.prompt(), vocabulary::isEndOfGeneration)
                                 : List.of(),
                         start.images().spans(),
-                        start.drafter().wantsMtp() && !start.sampling().embedding());
+                        start.drafter().wantsMtp() && !start.sampling().embedding(),
+                        start.standby());
         return Open.atHead(start.ticket(), start.sampling(), retention, profile, tokens);
     }
 

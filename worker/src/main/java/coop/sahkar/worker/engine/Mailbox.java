@@ -8,7 +8,7 @@ import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.ReentrantLock;
 
 /**
- * An engine's multi-producer, single-consumer queue. Bounded in messages and rows: work offered to
+ * An engine's multi-producer, single-consumer queue. Bounded in messages and bytes: work offered to
  * a full mailbox is rejected. Events that free resources (cancellation, peer loss, stop) are always
  * accepted.
  */
@@ -17,14 +17,20 @@ final class Mailbox {
     private final Condition notEmpty = lock.newCondition();
     private final ArrayDeque<EngineEvent> queue = new ArrayDeque<>();
     private final int maxMessages;
-    private final int maxRows;
+    private volatile long maxBytes;
     private int rows;
     private int backlogRows;
+    private long bytes;
+    private long backlogBytes;
     private boolean closed;
 
-    Mailbox(int maxMessages, int maxRows) {
+    Mailbox(int maxMessages, long maxBytes) {
         this.maxMessages = maxMessages;
-        this.maxRows = maxRows;
+        this.maxBytes = maxBytes;
+    }
+
+    void setMaxBytes(long value) {
+        maxBytes = value;
     }
 
     /** The result of {@link #offer}. */
@@ -39,17 +45,18 @@ final class Mailbox {
 
     /** Queues work if there is capacity. An empty mailbox accepts an event of any size. */
     OfferResult offer(EngineEvent event) {
-        int eventRows = rowsOf(event);
+        long eventBytes = bytesOf(event);
         lock.lock();
         try {
             if (closed) {
                 return OfferResult.CLOSED;
             }
-            boolean tooManyRows = eventRows > 0 && rows + backlogRows > 0 && freeRows() < eventRows;
-            if (queue.size() >= maxMessages || tooManyRows) {
+            long queued = bytes + backlogBytes;
+            boolean overBudget = eventBytes > 0 && queued > 0 && queued + eventBytes > maxBytes;
+            if (queue.size() >= maxMessages || overBudget) {
                 return OfferResult.FULL;
             }
-            add(event, eventRows);
+            add(event);
             return OfferResult.ACCEPTED;
         } finally {
             lock.unlock();
@@ -61,7 +68,7 @@ final class Mailbox {
         lock.lock();
         try {
             if (!closed) {
-                add(event, rowsOf(event));
+                add(event);
             }
         } finally {
             lock.unlock();
@@ -77,7 +84,11 @@ final class Mailbox {
     List<EngineEvent> take(int backlog, long waitNanos) throws InterruptedException {
         lock.lock();
         try {
-            backlogRows = backlog;
+            if (backlog != backlogRows) {
+                // A stage's rows differ in size only by their codec.
+                backlogBytes = backlogRows == 0 ? 0 : backlogBytes * backlog / backlogRows;
+                backlogRows = backlog;
+            }
             long remainingNanos = waitNanos;
             while (queue.isEmpty() && remainingNanos > 0) {
                 remainingNanos = notEmpty.awaitNanos(remainingNanos);
@@ -94,6 +105,7 @@ final class Mailbox {
         try {
             closed = true;
             backlogRows = 0;
+            backlogBytes = 0;
             return takeAll();
         } finally {
             lock.unlock();
@@ -110,13 +122,36 @@ final class Mailbox {
         }
     }
 
-    private int freeRows() {
-        return maxRows - rows - backlogRows;
+    /** Returns the bytes of the rows that {@link #queuedRows} counts. */
+    long queuedBytes() {
+        lock.lock();
+        try {
+            return bytes + backlogBytes;
+        } finally {
+            lock.unlock();
+        }
     }
 
-    private void add(EngineEvent event, int eventRows) {
+    /** Returns the probes that are waiting. */
+    List<StageMessage.Probe> probes() {
+        lock.lock();
+        try {
+            List<StageMessage.Probe> probes = new ArrayList<>();
+            for (EngineEvent event : queue) {
+                if (event instanceof EngineEvent.FromPeer(StageMessage.Probe probe, long _)) {
+                    probes.add(probe);
+                }
+            }
+            return probes;
+        } finally {
+            lock.unlock();
+        }
+    }
+
+    private void add(EngineEvent event) {
         queue.addLast(event);
-        rows += eventRows;
+        rows += rowsOf(event);
+        bytes += bytesOf(event);
         notEmpty.signal();
     }
 
@@ -124,7 +159,9 @@ final class Mailbox {
         List<EngineEvent> all = new ArrayList<>(queue);
         queue.clear();
         backlogRows += rows;
+        backlogBytes += bytes;
         rows = 0;
+        bytes = 0;
         return all;
     }
 
@@ -134,6 +171,16 @@ final class Mailbox {
         }
         if (event instanceof EngineEvent.FromPeer(StageMessage.DraftFrames(var frames), long _)) {
             return frames.stream().mapToInt(frame -> frame.drafts().size()).sum();
+        }
+        return 0;
+    }
+
+    private static long bytesOf(EngineEvent event) {
+        if (event instanceof EngineEvent.FromPeer(StageMessage.Frames(var frames), long _)) {
+            return frames.stream().mapToLong(frame -> frame.hidden().remaining()).sum();
+        }
+        if (event instanceof EngineEvent.FromPeer(StageMessage.DraftFrames(var frames), long _)) {
+            return frames.stream().mapToLong(frame -> frame.hidden().remaining()).sum();
         }
         return 0;
     }

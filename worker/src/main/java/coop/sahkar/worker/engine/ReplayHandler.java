@@ -3,6 +3,7 @@ package coop.sahkar.worker.engine;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.worker.boundarylog.BoundaryLog;
 import coop.sahkar.worker.engine.batch.BatchPolicy;
+import coop.sahkar.worker.engine.session.DownstreamState;
 import coop.sahkar.worker.engine.session.FrameRules;
 import coop.sahkar.worker.engine.session.Outbox;
 import coop.sahkar.worker.engine.session.StageMetrics;
@@ -23,14 +24,19 @@ final class ReplayHandler {
     private final Outbox outbox;
     private final StageMetrics meter;
     private final int frameRows;
-    private final long maxReplayBytes;
+    private final FlowControl flow;
     private final long retryNanos;
 
-    ReplayHandler(Outbox outbox, StageMetrics meter, EngineLimits limits, BatchPolicy policy) {
+    ReplayHandler(
+            Outbox outbox,
+            FlowControl flow,
+            StageMetrics meter,
+            EngineLimits limits,
+            BatchPolicy policy) {
         this.outbox = outbox;
         this.meter = meter;
         this.frameRows = policy.maxChunkRows();
-        this.maxReplayBytes = limits.replayBytes();
+        this.flow = flow;
         this.retryNanos =
                 TimeUnit.MILLISECONDS.toNanos(limits.scaleTimeout(limits.resendRetryMillis()));
     }
@@ -61,42 +67,75 @@ final class ReplayHandler {
         }
     }
 
-    /** True if a replay is in progress and the link can take its next batch. */
-    boolean canContinue(StageSession session) {
+    /**
+     * True if a request only repeats one whose rows are on their way. A stage repeats its request
+     * until the first row arrives, which takes minutes behind a slow batch or link.
+     */
+    boolean isAnswered(StageSession session, int position, long arrivedNanos) {
+        DownstreamState state = session.downstreamState();
         RouteStage next = session.downstream();
-        return session.downstreamState().isResending() && next != null && !outbox.isBackedUp(next);
+        return next != null
+                && state.hasAnswered(position)
+                && (state.hasSentSince(arrivedNanos - retryNanos) || outbox.isDelivering(next));
     }
 
     /**
-     * Resends the positions from {@code position} on to the downstream stage. A long replay is sent
-     * in batches, each time {@link #canContinue} holds.
+     * Starts to resend the positions from {@code position} on to the downstream stage.
      *
-     * @return false if they were evicted and only recomputing from the tokens can restore them
+     * @return the position from which only a head can restore them, from the tokens; otherwise
+     *     {@link FrameRules#NO_REQUEST}
      */
-    boolean resendFrom(StageSession session, int position, long nowNanos) {
+    int resendFrom(StageSession session, int position, long nowNanos) {
+        BoundaryLog log = session.log();
+        if (log == null || position < 0) {
+            return FrameRules.NO_REQUEST;
+        }
+        session.downstreamState().onRequest(position);
+        if (position < log.end()) { // otherwise nothing is missing: the next frame will fit
+            session.downstreamState().startResend(position);
+        }
+        return continueResend(session, nowNanos);
+    }
+
+    /** Sends as much of a replay as the window allows; returns like {@link #resendFrom}. */
+    int continueResend(StageSession session, long nowNanos) {
+        DownstreamState state = session.downstreamState();
         BoundaryLog log = session.log();
         RouteStage next = session.downstream();
-        if (log == null || next == null || position < 0) {
-            return true;
+        if (log == null || next == null || !state.isResending()) {
+            return FrameRules.NO_REQUEST;
         }
-        session.downstreamState().setHeld(position);
-        if (position >= log.end()) {
-            // Nothing is missing if it has not been computed yet: the next frame will fit.
-            return true;
-        }
-        List<Frame> frames = log.replayFrom(position, session.epoch(), frameRows, maxReplayBytes);
-        if (!frames.isEmpty()) {
-            session.downstreamState().setHeld(0);
-            int sent = frames.getLast().endPosition();
-            if (sent < log.end()) {
-                session.downstreamState().startResend(sent);
+        flow.refresh(session);
+        while (state.isResending() && state.window().freeRows() > 0) {
+            int position = state.resendFrom();
+            if (position >= log.end()) {
+                state.endResend();
+                break;
             }
-            frames.forEach(frame -> outbox.add(next, session.cipher().encrypt(frame)));
+            int rows = Math.min(frameRows, state.window().freeRows());
+            List<Frame> frames =
+                    log.replayFrom(
+                            position,
+                            session.epoch(),
+                            rows,
+                            (long) rows * state.window().rowBytes());
+            if (frames.isEmpty()) {
+                state.onRequest(position);
+                requestFrom(session, position, nowNanos);
+                return session.index() == 0 ? position : FrameRules.NO_REQUEST;
+            }
+            for (Frame frame : frames) {
+                state.onSent(frame, nowNanos);
+                outbox.add(next, session.cipher().encrypt(frame));
+            }
             meter.resentFrames.addAndGet(frames.size());
             outbox.send(outbox.drain());
-            return true;
+            if (frames.getLast().endPosition() < log.end()) {
+                state.startResend(frames.getLast().endPosition());
+            } else {
+                state.endResend();
+            }
         }
-        requestFrom(session, position, nowNanos);
-        return session.index() > 0;
+        return FrameRules.NO_REQUEST;
     }
 }

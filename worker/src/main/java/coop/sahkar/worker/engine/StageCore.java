@@ -40,6 +40,7 @@ import coop.sahkar.worker.stage.StageException;
 import coop.sahkar.worker.stage.StageMessage;
 import coop.sahkar.worker.stage.StageMessage.Close;
 import coop.sahkar.worker.stage.StageMessage.CostSurvey;
+import coop.sahkar.worker.stage.StageMessage.Credit;
 import coop.sahkar.worker.stage.StageMessage.DraftFrame;
 import coop.sahkar.worker.stage.StageMessage.DraftFrames;
 import coop.sahkar.worker.stage.StageMessage.DraftsLost;
@@ -103,7 +104,9 @@ public final class StageCore {
     private final GenerationManager generations;
     private final Admission admission;
     private final BatchOutputReader outputs;
+    private final FlowControl flow;
     private final ReplayHandler replay;
+    private final ProbeResponses probeResponses;
     private final RouteRequester routes;
     private final MigrationRequester migration;
     private final Speculator speculator;
@@ -137,7 +140,9 @@ public final class StageCore {
         this.table = new SessionTable(stage, limits, logs, meter);
         this.scheduler = new BatchScheduler(stage, policy, rows);
         this.admission = new Admission(table, shape, limits);
-        this.replay = new ReplayHandler(outbox, meter, limits, policy);
+        this.flow = new FlowControl(table, links, shape, limits.queueBytes());
+        this.replay = new ReplayHandler(outbox, flow, meter, limits, policy);
+        this.probeResponses = new ProbeResponses(meter, outbox, limits);
         this.generations = new GenerationManager(loaded, policy, limits);
         this.outputs = new BatchOutputReader(stage, nanoClock, table::size);
         this.migration = new MigrationRequester(table, outbox, generations);
@@ -163,6 +168,7 @@ public final class StageCore {
 
     /** True if a batch can be scheduled. */
     boolean hasWork() {
+        flow.refreshWindows();
         return scheduler.hasWork(table.all(), nanoClock.getAsLong());
     }
 
@@ -221,9 +227,10 @@ public final class StageCore {
                 log.append(frame);
                 Frame toSend = session.downstreamState().toSend(frame);
                 if (toSend != null) {
+                    session.downstreamState().onSent(toSend, result.doneNanos());
                     outbox.add(next, session.cipher().encrypt(toSend));
                 }
-            } else {
+            } else if (!session.profile().standby()) {
                 try {
                     replyToHead(slice, micros, output);
                 } catch (StageException | IllegalStateException | IllegalArgumentException e) {
@@ -235,12 +242,26 @@ public final class StageCore {
             if (session.state().isActive()) {
                 table.checkpointIfDue(session);
             }
-            generations.withGeneration(session, head -> head.onBatchComputed(nanos));
+            acknowledge(slice, output);
         }
         batch.drafts().forEach(slice -> onDraftsComputed(slice, output));
         speculator.onBatch(batch.rows().count(), nanos);
         scheduler.onComputed(table.all(), nanos, nanoClock.getAsLong());
         output.toPeers().addAll(outbox.drain());
+    }
+
+    /** Grants credit for more prefill. The rows that end a prompt need none: a token follows. */
+    private void acknowledge(BatchSlice slice, BatchOutput output) {
+        StageSession session = slice.session();
+        RouteStage upstream = session.upstream();
+        if (slice.wantToken() || !session.state().isActive()) {
+            return;
+        }
+        if (session.profile().standby()) {
+            output.toSelf().add(new Progress(session.id(), session.epoch(), slice.endPosition()));
+        } else if (upstream != null) {
+            output.toPeers().add(new Envelope(upstream, flow.credit(session, slice.endPosition())));
+        }
     }
 
     private void onDraftsComputed(DraftSlice slice, BatchOutput output) {
@@ -326,7 +347,8 @@ public final class StageCore {
                     ifCurrent(progress, s -> onProgress(s, progress, arrivedNanos));
             // Not counted as activity: the requester may itself be orphaned.
             case ResendRequest request ->
-                    ifCurrent(request, s -> resend(s, request.position(), nanoClock.getAsLong()));
+                    ifCurrent(request, s -> onResendRequest(s, request.position(), arrivedNanos));
+            case Credit credit -> ifCurrent(credit, s -> onCredit(s, credit));
             case Close close -> onClose(close);
             case Failed failed ->
                     ifCurrent(failed, s -> onStageFailed(s, failed, nanoClock.getAsLong()));
@@ -356,14 +378,13 @@ public final class StageCore {
             GenerationManager.reject(start, problem);
             return;
         }
-        long now = nanoClock.getAsLong();
         Open open =
                 generations.createOpen(
                         start, existing, existing == null ? table.findSharedPrefix(start) : null);
         StageSession session = existing;
         if (session == null) {
             forwardOpen(open);
-            session = table.open(open, now);
+            session = table.open(open, nanoClock.getAsLong());
         } else if (takeOver(session, open)) {
             forwardOpen(open);
             session.restoreKv();
@@ -371,6 +392,7 @@ public final class StageCore {
             GenerationManager.reject(start, admission.noCapacity(open));
             return;
         }
+        long now = nanoClock.getAsLong(); // restoring the KV cache can take seconds
         HeadGeneration generation = generations.createGeneration(start, session.held(), now);
         session.attachGeneration(generation);
         generations.withGeneration(session, HeadGeneration::begin);
@@ -382,7 +404,7 @@ public final class StageCore {
         StageSession session = table.find(id);
         HeadGeneration generation = session == null ? null : session.generation();
         if (session != null && generation != null && generation.startEpoch() == epoch) {
-            generations.withGeneration(session, HeadGeneration::interrupt);
+            generations.withGeneration(session, HeadGeneration::cancel);
             feed(session, nanoClock.getAsLong());
         }
     }
@@ -397,6 +419,9 @@ public final class StageCore {
         Problem problem = lostProblem(workerId, reason);
         long now = nanoClock.getAsLong();
         for (StageSession session : table.all()) {
+            if (session.profile().standby()) {
+                continue; // it is not part of a route yet
+            }
             if (session.generation() != null) {
                 onWorkerLost(session, workerId, problem, now);
             } else if (session.dependsOn(workerId) && session.markPeerLost(workerId, now)) {
@@ -435,6 +460,11 @@ public final class StageCore {
         table.setSpareBytes(bytes);
     }
 
+    /** Sets the stage's share of the budget for received rows. */
+    void setQueueBytes(long bytes) {
+        flow.setQueueBytes(bytes);
+    }
+
     /** Starts migrating running sessions to other workers, where there are any. */
     public void leave() {
         migration.start(nanoClock.getAsLong());
@@ -451,16 +481,14 @@ public final class StageCore {
                 continue; // an earlier session has preempted it
             }
             speculator.reportLoss(session);
-            if (replay.canContinue(session)) {
-                resend(session, session.downstreamState().resendFrom(), now);
-            }
+            recompute(session, replay.continueResend(session, now));
             if (session.generation() != null) {
                 monitorRoute(session, now);
-                generations.withGeneration(session, generation -> generation.checkStall(now));
+                generations.withGeneration(session, generation -> generation.heartbeat(now));
                 feed(session, now);
             } else if (now - session.lastActiveNanos() > idleNanos
                     || session.isAbandoned(now, limits.scaleTimeout(ORPHAN_TIMEOUT_NANOS))) {
-                end(session, 0);
+                end(session, session.profile().cacheMillis());
             } else if (session.requestedFrom() != FrameRules.NO_REQUEST) {
                 replay.requestFrom(session, session.requestedFrom(), now);
             }
@@ -520,7 +548,7 @@ public final class StageCore {
                 existing == null ? admission.checkOpen(open) : admission.reopen(existing, open);
         if (problem != null) {
             if (existing != null && !existing.isCached()) {
-                free(existing);
+                cacheOrFree(existing, existing.profile().cacheMillis());
             }
             String self = ticket.stages().get(open.stage()).workerId();
             outbox.send(ticket.head(), new Failed(ticket.session(), ticket.epoch(), problem, self));
@@ -528,12 +556,12 @@ public final class StageCore {
         }
         forwardOpen(open);
         StageSession session = existing == null ? table.open(open, now) : existing;
-        session.touch(now);
         if (session.isRenewedRoute()) {
             session.restoreKv();
             scheduler.remove(session);
-            replay.reportHeld(session, now);
+            replay.reportHeld(session, nanoClock.getAsLong());
         }
+        session.touch(nanoClock.getAsLong());
     }
 
     /**
@@ -543,21 +571,21 @@ public final class StageCore {
     private void forwardOpen(Open open) {
         List<RouteStage> route = open.ticket().ticket().stages();
         int next = open.stage() + 1;
-        if (next < route.size()) {
+        if (next < route.size() && !open.profile().standby()) {
             outbox.send(route.get(next), open.forNextStage());
         }
     }
 
     private void onFrame(Frame received, long arrivedNanos) {
         StageSession session = findCurrent(received.session(), received.epoch());
-        if (session == null || session.upstream() == null) {
+        RouteStage sender = session == null ? null : session.upstream();
+        if (session == null || sender == null) {
             return;
         }
         session.touch(arrivedNanos);
         Frame frame = session.cipher().decrypt(received);
         Problem problem = FrameTensors.validate(frame, shape, session);
         if (problem != null) {
-            RouteStage sender = session.ticket().stages().get(session.index() - 1);
             outbox.send(fail(session, problem, sender.workerId()));
             return;
         }
@@ -571,6 +599,10 @@ public final class StageCore {
                 int validEnd = session.drafts().firstMismatch(frame);
                 if (validEnd == frame.firstPosition() && session.accept(frame, arrivedNanos)) {
                     scheduler.markReady(session);
+                    if (session.waitingRows() == 0) {
+                        // A non-causal image is computed whole, even if it exceeds the window.
+                        outbox.send(sender, flow.credit(session, session.end()));
+                    }
                     grow(session);
                 } else {
                     int missingFrom = Math.min(validEnd, session.end());
@@ -628,22 +660,33 @@ public final class StageCore {
         feed(session, arrivedNanos);
     }
 
-    private void resend(StageSession session, int position, long nowNanos) {
-        if (!replay.resendFrom(session, position, nowNanos)) {
+    private void onResendRequest(StageSession session, int position, long arrivedNanos) {
+        if (!replay.isAnswered(session, position, arrivedNanos)) {
+            recompute(session, replay.resendFrom(session, position, nanoClock.getAsLong()));
+        }
+    }
+
+    private void onCredit(StageSession session, Credit credit) {
+        session.downstreamState().window().onCredit(credit.position(), credit.windowBytes());
+        recompute(session, replay.continueResend(session, nanoClock.getAsLong()));
+    }
+
+    /** Feeds a head's tokens again from the position that its log could not replay, if any. */
+    private void recompute(StageSession session, int position) {
+        if (position != FrameRules.NO_REQUEST) {
             generations.withGeneration(session, head -> head.rewind(position));
-            feed(session, nowNanos);
+            feed(session, nanoClock.getAsLong());
         }
     }
 
     private void onProbe(Probe probe) {
         Ticket ticket = probe.ticket().ticket();
         StageSession session = table.find(ticket.session());
-        if (session != null && session.epoch() == ticket.epoch() && session.isAwaitingImage()) {
-            session.touch(
-                    nanoClock.getAsLong()); // a CPU can encode for longer than the idle timeout
+        long now = nanoClock.getAsLong();
+        if (session != null && session.epoch() == ticket.epoch()) {
+            session.touch(now); // other stages may prefill or replay for hours
         }
-        ProbeResponse response = ProbeResponses.of(probe, session, meter);
-        outbox.send(ticket.head(), response);
+        outbox.send(ticket.head(), probeResponses.of(probe, session, now));
     }
 
     private void ifCurrent(StageMessage.SessionMessage message, Consumer<StageSession> action) {
@@ -738,7 +781,7 @@ public final class StageCore {
         scheduler.remove(existing);
         boolean moved = table.reroute(existing, open);
         if (!moved && !existing.isCached()) {
-            free(existing);
+            cacheOrFree(existing, existing.profile().cacheMillis());
         }
         return moved;
     }
@@ -761,15 +804,15 @@ public final class StageCore {
     }
 
     /**
-     * Ends a head's session in all stages, caching it unless the generation has failed. Stages
-     * beyond a broken link may miss the message.
+     * Ends a head's session in all stages, caching it unless its rows may be wrong. Stages beyond a
+     * broken link may miss the message.
      */
     private void endEverywhere(StageSession session) {
         List<RouteStage> stages = session.ticket().stages();
         HeadGeneration generation = session.generation();
         int cacheMillis = generation == null ? 0 : generation.cacheTtlMillis();
         end(session, cacheMillis);
-        if (generation != null && generation.hasFailed()) {
+        if (generation != null && generation.hasFailed() && !session.profile().standby()) {
             for (int i = 2; i < stages.size(); i++) {
                 // A stage on this worker forwards the Close itself. Sending it from here would
                 // unregister that stage's session before its own Close arrives.
@@ -784,9 +827,14 @@ public final class StageCore {
     /** Frees or caches a session on this stage and all downstream stages. */
     private void end(StageSession session, int cacheMillis) {
         RouteStage next = session.downstream();
-        if (next != null) {
+        if (next != null && !session.profile().standby()) {
             outbox.send(next, new Close(session.id(), session.epoch(), cacheMillis));
         }
+        cacheOrFree(session, cacheMillis);
+    }
+
+    /** Ends a session on this stage only. */
+    private void cacheOrFree(StageSession session, int cacheMillis) {
         if (cacheMillis > 0 && session.state().isActive()) {
             int cappedMillis = Math.min(cacheMillis, PrefixCache.MAX_TTL_MILLIS);
             scheduler.remove(session);
@@ -798,7 +846,7 @@ public final class StageCore {
     }
 
     /**
-     * Fails and frees a session.
+     * Fails a session, and caches it unless its rows may be wrong.
      *
      * @param workerId the worker at fault
      * @return the messages that report the failure to the head and close the downstream stages
@@ -807,15 +855,17 @@ public final class StageCore {
         List<Envelope> messages = new ArrayList<>();
         if (session.generation() != null) {
             generations.withGeneration(session, generation -> generation.fail(problem, workerId));
-        } else {
+        } else if (!session.profile().standby()) {
             Failed failed = new Failed(session.id(), session.epoch(), problem, workerId);
             messages.add(new Envelope(session.ticket().head(), failed));
         }
         RouteStage next = session.downstream();
-        if (next != null) {
-            messages.add(new Envelope(next, new Close(session.id(), session.epoch(), 0)));
+        int cacheMillis =
+                HeadGeneration.mayTaintCache(problem) ? 0 : session.profile().cacheMillis();
+        if (next != null && !session.profile().standby()) {
+            messages.add(new Envelope(next, new Close(session.id(), session.epoch(), cacheMillis)));
         }
-        free(session);
+        cacheOrFree(session, cacheMillis);
         return messages;
     }
 
@@ -863,21 +913,21 @@ public final class StageCore {
     /** Runs failure detection and repair timeouts for a session's route. */
     private void monitorRoute(StageSession session, long nowNanos) {
         HeadGeneration generation = session.generation();
-        if (generation == null || generation.isDone()) {
-            return;
-        }
-        if (generation.repair().isInProgress()) {
-            generation.resetStallTimer(nowNanos);
-            applyRepair(session, generation.repair().tick(nowNanos), nowNanos);
+        if (generation == null || generation.isDone() || session.profile().standby()) {
             return;
         }
         applyRepair(session, generation.repair().tick(nowNanos), nowNanos);
+        if (generation.repair().isInProgress() || generation.isDone()) {
+            return;
+        }
         switch (generation.routeMonitor().tick(nowNanos, meter.slowestBatchNanos(nowNanos))) {
             case RouteMonitor.Healthy _ -> {}
             case RouteMonitor.Retransmit _ -> {
                 generation.retransmit();
                 feed(session, nanoClock.getAsLong());
             }
+            case RouteMonitor.Stalled(long millis) ->
+                    generations.withGeneration(session, head -> head.failStalled(millis));
             case RouteMonitor.ProbeAll(int round) -> probe(session, round);
             case RouteMonitor.Lost(List<Integer> stages, String reason) -> {
                 for (int stage : stages) {
@@ -932,7 +982,9 @@ public final class StageCore {
 
     private void probe(StageSession session, int round) {
         List<RouteStage> stages = session.ticket().stages();
-        onProbeResponse(session, ProbeResponses.of(session, session.epoch(), 0, round, meter));
+        onProbeResponse(
+                session,
+                probeResponses.of(session, session.epoch(), 0, round, nanoClock.getAsLong()));
         for (int stage = 1; stage < stages.size(); stage++) {
             outbox.send(stages.get(stage), new Probe(session.sealed(), stage, round));
         }

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.head;
 
+import coop.sahkar.proto.ComputeFaults;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
@@ -31,10 +32,13 @@ import org.jspecify.annotations.Nullable;
  * fed up to a bounded window ahead of {@code acked}, so that they are pipelined through the stages.
  * Once everything is fed, the generation waits for the token at {@code known}; any other token is a
  * duplicate. A token that was sent as a draft counts as fed when it is committed.
+ *
+ * <p>A standby generation prepares this head to replace a leaving one: it feeds the known tokens to
+ * its own stage only, and finishes without a token.
  */
 public final class HeadGeneration {
-    /** The stall timeout is at least this many estimated round trips through the ring. */
-    private static final int STALL_ROUND_TRIPS = 8;
+    /** The client is told this often that a generation without other events is alive. */
+    private static final long HEARTBEAT_NANOS = TimeUnit.SECONDS.toNanos(1);
 
     private final Drafter drafter;
     private final PromptImages images;
@@ -50,8 +54,7 @@ public final class HeadGeneration {
     private final int maxTokens;
     private final int chunkRows;
     private final int windowRows;
-    private final long stallMillis;
-    private final int timeoutFactor;
+    private final boolean standby;
     private final long startedNanos;
     private final int startEpoch;
     private final int cacheTtlMillis;
@@ -76,19 +79,21 @@ public final class HeadGeneration {
 
     private int prefilled;
     private int reused;
-    private long lastProgressNanos;
+    private long lastEventNanos;
     private long lastFedNanos;
     private long firstTokenNanos;
     private long lastTokenNanos;
     private boolean sawToken;
-    private long slowestBatchNanos;
-    private boolean retransmitted;
+
+    /** The most positions that every stage has reported during a replay. */
+    private int replayed;
+
     private boolean leaving;
     private boolean done;
     private boolean failed;
 
-    /** Whether the computed positions are worth keeping although the generation did not finish. */
-    private boolean resumable;
+    /** Whether a stage may have computed wrong values, which must not be cached. */
+    private boolean tainted;
 
     /** Whether the gateway queues the generation again if a stage has no room for it. */
     private final boolean preemptible;
@@ -100,7 +105,7 @@ public final class HeadGeneration {
      * @param vocabulary identifies end-of-generation tokens
      * @param chunkRows maximum positions per chunk
      * @param chunksInFlight maximum chunks that the tail has not acknowledged
-     * @param stallMillis how long the generation may make no progress before it fails
+     * @param stallMillis how long no stage may have work before the generation fails
      * @param timeoutFactor multiplies the stall timeout and the route's failure detection timeouts
      */
     public HeadGeneration(
@@ -116,7 +121,8 @@ public final class HeadGeneration {
         this.images = start.images();
         this.pipeline = drafter.pipeline();
         this.repair = new RouteRepair(start.ticket(), timeoutFactor);
-        this.routeMonitor = new RouteMonitor(ticket.stages().size(), timeoutFactor, nowNanos);
+        this.routeMonitor =
+                new RouteMonitor(ticket.stages().size(), stallMillis, timeoutFactor, nowNanos);
         this.vocabulary = vocabulary;
         this.assembler = start.assembler();
         this.sink = start.sink();
@@ -128,13 +134,12 @@ public final class HeadGeneration {
         this.maxTokens = Math.min(start.maxTokens(), ticket.maxPositions() - promptLength);
         this.chunkRows = chunkRows;
         this.windowRows = Math.multiplyExact(chunkRows, chunksInFlight);
-        this.stallMillis = stallMillis;
-        this.timeoutFactor = timeoutFactor;
+        this.standby = start.standby();
         this.startedNanos = nowNanos;
         this.startEpoch = ticket.epoch();
         this.preemptible = ticket.kv().grows();
         this.cacheTtlMillis = start.cacheTtlMillis();
-        this.lastProgressNanos = nowNanos;
+        this.lastEventNanos = nowNanos;
     }
 
     /**
@@ -142,6 +147,9 @@ public final class HeadGeneration {
      * is missing. Finishes immediately if those tokens already end the generation.
      */
     public void begin() {
+        if (standby) {
+            return;
+        }
         StringBuilder unsentText = new StringBuilder();
         boolean ended = false;
         int position = promptLength;
@@ -185,7 +193,9 @@ public final class HeadGeneration {
                                 ? remaining
                                 : AttentionTiles.nextChunkRows(chunkRows, first, remaining));
         int[] drafts = new int[0];
-        if (pipeline.isPreferred() && end == known) {
+        if (standby) {
+            drafter.discardDrafts();
+        } else if (pipeline.isPreferred() && end == known) {
             drafter.discardDrafts();
             pipeline.startLine(tokens, known, nowNanos);
         } else if (known - first > 1) {
@@ -203,7 +213,7 @@ public final class HeadGeneration {
         lastFedNanos = nowNanos;
         int[] rows = Arrays.copyOfRange(tokens, first, fed + drafts.length);
         System.arraycopy(drafts, 0, rows, fed - first, drafts.length);
-        return new Chunk(first, rows, fed == known, drafts.length, acceptedDrafts);
+        return new Chunk(first, rows, fed == known && !standby, drafts.length, acceptedDrafts);
     }
 
     /** False while the row at this position waits for the vision encoder, which is no stall. */
@@ -213,7 +223,7 @@ public final class HeadGeneration {
                 return true;
             }
             routeMonitor.skipRoundTrip();
-            resetStallTimer(nowNanos);
+            routeMonitor.onHeadWorking(nowNanos);
         } catch (StageException e) {
             fail(
                     Problem.of(Problem.Kind.INTERNAL, String.valueOf(e.getMessage())),
@@ -283,10 +293,11 @@ public final class HeadGeneration {
             routeMonitor.onRoundTrip(
                     nowNanos - (pipeline.isActive() ? pipeline.lastSentNanos() : lastFedNanos),
                     nowNanos);
-            resetStallTimer(nowNanos);
         } else {
-            recordProgress(nowNanos);
+            routeMonitor.onProgress(nowNanos);
         }
+        lastEventNanos = nowNanos;
+        replayed = 0;
         repair.onProgress();
         acked = Math.max(acked, Math.min(position, fed));
         reportPrefill(position);
@@ -310,11 +321,14 @@ public final class HeadGeneration {
         if (done || position > known) {
             return;
         }
-        recordProgress(nowNanos);
+        routeMonitor.onProgress(nowNanos);
         if (position > acked) {
             repair.onProgress();
             acked = position;
             reportPrefill(position);
+        }
+        if (standby && position == known) {
+            finish(known, new int[0], "", true);
         }
     }
 
@@ -354,7 +368,7 @@ public final class HeadGeneration {
 
     /** How long stages may cache the session after it ends; 0 disables caching. */
     public int cacheTtlMillis() {
-        return failed && !resumable ? 0 : cacheTtlMillis;
+        return tainted ? 0 : cacheTtlMillis;
     }
 
     /** Starts with this many positions cached from the previous turn or from another head. */
@@ -382,14 +396,7 @@ public final class HeadGeneration {
         pipeline.onRerouted();
         skipHeldPositions(held);
         routeMonitor.onRerouted(ticket.stages().size(), nowNanos);
-        resetStallTimer(nowNanos);
         sink.onRerouted(next, TimeUnit.NANOSECONDS.toMicros(repairNanos));
-    }
-
-    /** Restarts the stall timeout; waiting for a new route does not count as a stall. */
-    public void resetStallTimer(long nowNanos) {
-        retransmitted = false;
-        lastProgressNanos = nowNanos;
     }
 
     /** Notifies the client, once, that the head is about to leave. */
@@ -405,6 +412,7 @@ public final class HeadGeneration {
     public void giveUp(Problem problem, String workerId, boolean noSpareRoute) {
         if (noSpareRoute && !done) {
             cancel();
+            tainted = mayTaintCache(problem);
             flushDeltas();
             sink.onNoSpareRoute(problem, workerId);
         } else {
@@ -413,20 +421,17 @@ public final class HeadGeneration {
     }
 
     /**
-     * Detects a stall. Halfway to the timeout, unacknowledged rows are retransmitted: if a stage
-     * lost them, it detects the gap and has it filled. At the timeout the generation fails.
+     * Tells the client that the generation is alive, if nothing else has for a while. A replay that
+     * gets further than any before counts as progress for the repair.
      */
-    public void checkStall(long nowNanos) {
-        long stalledMillis = TimeUnit.NANOSECONDS.toMillis(nowNanos - lastProgressNanos);
-        long stallTimeoutMillis = stallTimeoutMillis();
-        if (done || stalledMillis < stallTimeoutMillis / 2) {
-            return;
+    public void heartbeat(long nowNanos) {
+        if (routeMonitor.slowestPosition() > replayed) {
+            replayed = routeMonitor.slowestPosition();
+            repair.onProgress();
         }
-        if (stalledMillis >= stallTimeoutMillis) {
-            failStalled(stalledMillis);
-        } else if (!retransmitted) {
-            retransmitted = true;
-            retransmit();
+        if (!done && nowNanos - lastEventNanos >= HEARTBEAT_NANOS) {
+            lastEventNanos = nowNanos;
+            sink.onAlive(Math.min(standby ? acked : routeMonitor.slowestPosition(), known), known);
         }
     }
 
@@ -435,21 +440,19 @@ public final class HeadGeneration {
         rewind(Math.min(acked, known - 1));
     }
 
-    /**
-     * Records the duration of a batch in which the head's stage computed rows of this generation.
-     */
-    public void onBatchComputed(long batchNanos) {
-        slowestBatchNanos = Math.max(slowestBatchNanos, batchNanos);
-    }
-
     /** Fails the generation and notifies the sink. */
     public void fail(Problem problem, String workerId) {
         if (!done) {
             cancel();
-            resumable = problem.kind() == Problem.Kind.OVERLOADED;
+            tainted = mayTaintCache(problem);
             flushDeltas();
             sink.onFailed(problem, workerId);
         }
+    }
+
+    /** True if the rows of a session that ends with this problem may be wrong. */
+    public static boolean mayTaintCache(Problem problem) {
+        return ComputeFaults.matches(problem) || problem.kind() == Problem.Kind.PROTOCOL;
     }
 
     /**
@@ -477,13 +480,7 @@ public final class HeadGeneration {
         return failed;
     }
 
-    /** Cancels the generation for its client, whose retry can reuse the computed positions. */
-    public void interrupt() {
-        resumable = !failed;
-        cancel();
-    }
-
-    /** Ends the generation without notifying the sink. */
+    /** Ends the generation without notifying the sink; a retry can reuse the computed positions. */
     public void cancel() {
         done = true;
         failed = true;
@@ -500,7 +497,8 @@ public final class HeadGeneration {
         return !done && known - acked <= 1;
     }
 
-    private void failStalled(long stalledMillis) {
+    /** Fails the generation because its route has stalled. */
+    public void failStalled(long stalledMillis) {
         String route =
                 ticket.stages().stream()
                         .map(RouteStage::workerId)
@@ -511,13 +509,6 @@ public final class HeadGeneration {
                         "No token came through %s for %d ms. Try again: another route may be free."
                                 .formatted(route, stalledMillis)),
                 "");
-    }
-
-    /** Scales with batch time, because a healthy round trip takes long on slow machines. */
-    private long stallTimeoutMillis() {
-        long roundTripMillis =
-                TimeUnit.NANOSECONDS.toMillis(slowestBatchNanos) * ticket.stages().size();
-        return timeoutFactor * Math.max(stallMillis, STALL_ROUND_TRIPS * roundTripMillis);
     }
 
     private void commit(StageMessage.Token sampled, long nowNanos) {
@@ -588,7 +579,8 @@ public final class HeadGeneration {
         done = true;
         drafter.close();
         flushDeltas();
-        String finalText = assembler.isStopped() ? visibleText : visibleText + assembler.finish();
+        String finalText =
+                standby || assembler.isStopped() ? visibleText : visibleText + assembler.finish();
         if (last.length > 0 || !finalText.isEmpty()) {
             sink.onDelta(position, last, finalText);
         }
@@ -614,10 +606,5 @@ public final class HeadGeneration {
             prefilled = positions;
             sink.onPrefill(positions);
         }
-    }
-
-    private void recordProgress(long nowNanos) {
-        routeMonitor.onProgress(nowNanos);
-        resetStallTimer(nowNanos);
     }
 }

@@ -1,24 +1,30 @@
 package coop.sahkar.worker.head;
 
+import coop.sahkar.worker.stage.StageMessage.Activity;
 import coop.sahkar.worker.stage.StageMessage.ProbeResponse;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The head's failure detector: notices that a route is silent or slow and identifies the stage at
- * fault. Pure: time is an argument.
+ * The head's failure detector, and the only judge of whether a generation is alive: it lives while
+ * any stage advances, has rows to compute or deliver, or is within a batch's deadline, however long
+ * the next token takes. Pure: time is an argument.
  *
  * <p>The silence timeout adapts to the session's own round trips through the ring. When it expires,
- * every stage is probed. A stage that does not reply is lost (stopped process, dead host or broken
- * link). If all reply but one stage's output has not reached the next, it is retransmitted. If it
- * still does not arrive, the link is broken in one direction and the downstream stage counts as
- * lost; if its replacement receives nothing either, the upstream stage does. If all reply and
- * nothing is missing, the route is just slow and the timeout doubles. A stage in the middle of a
- * batch replies from another thread that it is alive, and reports its positions after the batch.
+ * every stage is probed. A stage that does not reply is lost (stopped process, dead host, broken
+ * link or overdue batch). A stage in the middle of a batch replies from another thread that it is
+ * alive, and reports its positions after the batch, possibly many probes later.
+ *
+ * <p>Once every stage has reported, and none has work, something was lost. If one stage's output
+ * has not reached the next, it is retransmitted. If it still does not arrive, the link is broken in
+ * one direction and the downstream stage counts as lost; if its replacement receives nothing
+ * either, the upstream stage does. If no link is at fault, the last rows are retransmitted once,
+ * and the route has stalled if that does not help.
  */
 public final class RouteMonitor {
     /** Lower bound of the silence timeout. */
@@ -54,6 +60,9 @@ public final class RouteMonitor {
     /** A round trip is slow if it exceeds the baseline by this factor. */
     static final int SLOWDOWN_FACTOR = 8;
 
+    /** Reports are not simultaneous, so one set without work proves no loss. */
+    private static final int IDLE_REPORTS_BEFORE_RETRANSMIT = 3;
+
     private static final int NO_STAGE = 0;
 
     /** The result of a periodic check. */
@@ -68,6 +77,9 @@ public final class RouteMonitor {
     /** Rows may have been lost: feed the unacknowledged ones again. */
     public record Retransmit() implements Verdict {}
 
+    /** No stage has had work for this long, and none is at fault. */
+    public record Stalled(long millis) implements Verdict {}
+
     /**
      * Some stages are at fault.
      *
@@ -80,8 +92,26 @@ public final class RouteMonitor {
 
     private final int timeoutFactor;
     private final ArrayDeque<Long> roundTrips = new ArrayDeque<>();
-    private @Nullable ProbeResponse[] replies = new ProbeResponse[0];
-    private @Nullable ProbeResponse[] previousReplies = new ProbeResponse[0];
+    private final long stallNanos;
+
+    /** The stages that have replied to the current probe. */
+    private boolean[] replied = new boolean[0];
+
+    /** The stages that were computing when their positions were requested. */
+    private boolean[] late = new boolean[0];
+
+    /** Each stage's first report of its positions since the probe {@link #firstReportRound}. */
+    private @Nullable ProbeResponse[] reports = new ProbeResponse[0];
+
+    /** The previous complete set of reports; empty if there is none on this route. */
+    private List<ProbeResponse> previousReports = List.of();
+
+    /** The probe that began the current set of reports; 0 if none is being collected. */
+    private int firstReportRound;
+
+    private int slowestPosition;
+    private int idleReports;
+    private long lastWorkNanos;
     private long lastProgressNanos;
     private long silentSinceNanos;
     private long probeSentNanos;
@@ -100,17 +130,21 @@ public final class RouteMonitor {
     /**
      * Starts monitoring a route with the given number of stages.
      *
+     * @param stallMillis how long no stage may have work before the route has stalled
      * @param timeoutFactor multiplies all timeouts and the threshold for a slow round trip
      */
-    public RouteMonitor(int stages, int timeoutFactor, long nowNanos) {
+    public RouteMonitor(int stages, long stallMillis, int timeoutFactor, long nowNanos) {
+        this.stallNanos = timeoutFactor * TimeUnit.MILLISECONDS.toNanos(stallMillis);
         this.timeoutFactor = timeoutFactor;
         onRerouted(stages, nowNanos);
     }
 
     /** Switches to a new route and keeps the round-trip statistics. */
     public void onRerouted(int stages, long nowNanos) {
-        replies = new ProbeResponse[stages];
-        previousReplies = new ProbeResponse[stages];
+        replied = new boolean[stages];
+        previousReports = List.of();
+        firstReportRound = 0;
+        slowestPosition = 0;
         probing = false;
         diagnosingSlowness = false;
         resetSuspicion(nowNanos);
@@ -146,18 +180,42 @@ public final class RouteMonitor {
                 baselineNanos = medianRoundTripNanos();
             }
         }
-        probing &= diagnosingSlowness;
+        slowestPosition = 0;
+        if (!diagnosingSlowness) {
+            probing = false;
+            firstReportRound = 0;
+        }
         lastUnreachableStage = NO_STAGE;
         resetSuspicion(nowNanos);
         lastProgressNanos = nowNanos;
     }
 
-    /** Records a stage's probe reply, including the head's own. Ignores replies to older probes. */
+    /** Records a stage's probe reply, including the head's own. */
     public void onProbeReply(ProbeResponse reply) {
-        boolean expected = probing && reply.round() == round && reply.stage() < replies.length;
-        if (expected && !(reply.computing() && replies[reply.stage()] != null)) {
-            replies[reply.stage()] = reply;
+        int stage = reply.stage();
+        if (stage >= replied.length || reply.round() > round) {
+            return;
         }
+        replied[stage] |= reply.round() == round;
+        if (firstReportRound == 0 || reply.round() < firstReportRound || reports[stage] != null) {
+            return;
+        }
+        if (reply.activity() == Activity.COMPUTING) {
+            late[stage] = true;
+        } else {
+            reports[stage] = reply;
+        }
+    }
+
+    /** Records that the head is at work outside the ring, such as encoding an image. */
+    void onHeadWorking(long nowNanos) {
+        idleReports = 0;
+        lastWorkNanos = nowNanos;
+    }
+
+    /** The positions that the stage furthest behind has reported on this route; 0 if unknown. */
+    int slowestPosition() {
+        return slowestPosition;
     }
 
     /**
@@ -166,30 +224,31 @@ public final class RouteMonitor {
      * @param batchNanos the head's slowest recent batch; a probe reply may have to wait for a batch
      */
     public Verdict tick(long nowNanos, long batchNanos) {
-        if (replies.length < 2) {
-            return HEALTHY;
-        }
         if (probing) {
-            boolean allReplied = Arrays.stream(replies).allMatch(this::isSufficient);
-            return allReplied || nowNanos - probeSentNanos >= probeTimeoutNanos(batchNanos)
-                    ? diagnose(nowNanos, probeTimeoutNanos(batchNanos))
-                    : HEALTHY;
+            long timeoutNanos = probeTimeoutNanos(batchNanos);
+            List<Integer> silent = silentStages();
+            if (!silent.isEmpty() && nowNanos - probeSentNanos < timeoutNanos) {
+                return HEALTHY;
+            }
+            probing = false;
+            silentSinceNanos = nowNanos;
+            if (!silent.isEmpty()) {
+                return blameSilence(silent, nowNanos, timeoutNanos);
+            }
+        }
+        if (firstReportRound != 0 && Arrays.stream(reports).allMatch(Objects::nonNull)) {
+            firstReportRound = 0;
+            List<ProbeResponse> all = Arrays.stream(reports).map(Objects::requireNonNull).toList();
+            return diagnosingSlowness ? diagnoseSlowness(all) : diagnose(all, nowNanos);
         }
         if (nowNanos - silentSinceNanos >= silenceTimeoutNanos()) {
             return probe(nowNanos);
         }
-        if (isSlow()) {
+        if (firstReportRound == 0 && isSlow()) {
             diagnosingSlowness = true;
             return probe(nowNanos);
         }
         return HEALTHY;
-    }
-
-    /**
-     * Finding a slow stage needs batch timings, which a busy stage reports only after its batch.
-     */
-    private boolean isSufficient(@Nullable ProbeResponse reply) {
-        return reply != null && !(diagnosingSlowness && reply.computing());
     }
 
     /** The current silence timeout, including backoff. */
@@ -229,40 +288,45 @@ public final class RouteMonitor {
     private ProbeAll probe(long nowNanos) {
         probing = true;
         probeSentNanos = nowNanos;
-        replies = new ProbeResponse[replies.length];
-        return new ProbeAll(++round);
+        replied = new boolean[replied.length];
+        round++;
+        if (firstReportRound == 0) {
+            firstReportRound = round;
+            reports = new ProbeResponse[replied.length];
+            late = new boolean[replied.length];
+        }
+        return new ProbeAll(round);
     }
 
-    private Verdict diagnose(long nowNanos, long waitedNanos) {
-        probing = false;
-        silentSinceNanos = nowNanos;
+    private List<Integer> silentStages() {
         List<Integer> silent = new ArrayList<>();
-        for (int stage = 1; stage < replies.length; stage++) {
-            if (replies[stage] == null) {
+        for (int stage = 1; stage < replied.length; stage++) {
+            if (!replied[stage]) {
                 silent.add(stage);
             }
         }
-        if (!silent.isEmpty()) {
-            // If all stages are silent, a local problem is more likely, so probe once more.
-            if (silent.size() > 1 && silent.size() == replies.length - 1 && !allSilentOnce) {
-                allSilentOnce = true;
-                return probe(nowNanos);
-            }
-            long millis = TimeUnit.NANOSECONDS.toMillis(waitedNanos);
-            return new Lost(silent, "did not answer a probe within " + millis + " ms");
-        }
-        return diagnosingSlowness ? diagnoseSlowness() : diagnoseLinks(nowNanos);
+        return silent;
     }
 
-    private Verdict diagnoseSlowness() {
+    private Verdict blameSilence(List<Integer> silent, long nowNanos, long waitedNanos) {
+        // If all stages are silent, a local problem is more likely, so probe once more.
+        if (silent.size() > 1 && silent.size() == replied.length - 1 && !allSilentOnce) {
+            allSilentOnce = true;
+            return probe(nowNanos);
+        }
+        long millis = TimeUnit.NANOSECONDS.toMillis(waitedNanos);
+        return new Lost(silent, "did not answer a probe within " + millis + " ms");
+    }
+
+    private Verdict diagnoseSlowness(List<ProbeResponse> all) {
         diagnosingSlowness = false;
         roundTrips.clear();
         baselineNanos = 0;
         int worst = NO_STAGE;
         double worstSlowdown = SLOWDOWN_FACTOR / 2.0;
-        for (int stage = 1; stage < replies.length; stage++) {
-            ProbeResponse reply = replies[stage];
-            if (reply != null && reply.typicalBatchMicros() > 0) {
+        for (int stage = 1; stage < all.size(); stage++) {
+            ProbeResponse reply = all.get(stage);
+            if (reply.typicalBatchMicros() > 0) {
                 double slowdown = (double) reply.batchMicros() / reply.typicalBatchMicros();
                 if (slowdown > worstSlowdown) {
                     worst = stage;
@@ -277,35 +341,47 @@ public final class RouteMonitor {
                         "is %d times slower than usual".formatted(Math.round(worstSlowdown)));
     }
 
-    private Verdict diagnoseLinks(long nowNanos) {
-        if (anyStageAdvanced()) {
-            previousReplies = replies;
+    private Verdict diagnose(List<ProbeResponse> all, long nowNanos) {
+        List<ProbeResponse> previous = previousReports;
+        previousReports = all;
+        slowestPosition = all.stream().mapToInt(ProbeResponse::cachedPositions).min().orElse(0);
+        if (anyStageAdvanced(previous, all)) {
             resetSuspicion(nowNanos);
             return HEALTHY;
         }
-        int fault = brokenLink();
-        if (fault != NO_STAGE && fault == suspect) {
-            return rowsWaitBefore(fault - 1) ? HEALTHY : blameBrokenLink(fault);
+        if (all.stream().anyMatch(report -> report.activity() == Activity.WORKING)) {
+            lastWorkNanos = nowNanos; // possibly on a retransmission, so the suspicion stays
+            return HEALTHY;
+        }
+        idleReports++;
+        int fault = brokenLink(all);
+        if (fault == NO_STAGE) {
+            return diagnoseIdleRoute(nowNanos);
+        }
+        if (fault == suspect) {
+            return blameBrokenLink(fault);
+        }
+        if (idleReports == 1 && late[fault - 1]) {
+            return HEALTHY; // the rows may have been sent after the downstream stage's report
         }
         suspect = fault;
-        boolean compared = previousReplies[0] != null;
-        previousReplies = replies;
-        if (fault == NO_STAGE && compared && canBackOff()) {
-            backoffExponent++;
-        }
-        return fault == NO_STAGE ? HEALTHY : new Retransmit();
+        return new Retransmit();
     }
 
-    /**
-     * True if an earlier stage has yet to compute or replay rows, so that a retransmission has not
-     * reached this one.
-     */
-    private boolean rowsWaitBefore(int stage) {
-        return Arrays.stream(replies, 0, stage)
-                .anyMatch(reply ->
-                        reply != null
-                                && !reply.computing()
-                                && reply.receivedPositions() > reply.sentEnd());
+    /** Every stage has what it was sent, so a token or an acknowledgement is missing. */
+    private Verdict diagnoseIdleRoute(long nowNanos) {
+        suspect = NO_STAGE;
+        if (idleReports > 1 && canBackOff()) {
+            backoffExponent++;
+        }
+        if (idleReports == IDLE_REPORTS_BEFORE_RETRANSMIT) {
+            lastWorkNanos = nowNanos;
+            return new Retransmit();
+        }
+        long idleNanos = nowNanos - lastWorkNanos;
+        return idleReports > IDLE_REPORTS_BEFORE_RETRANSMIT && idleNanos >= stallNanos
+                ? new Stalled(TimeUnit.NANOSECONDS.toMillis(idleNanos))
+                : HEALTHY;
     }
 
     /** For the link that leaves the head, the downstream stage is always blamed, never the head. */
@@ -322,32 +398,29 @@ public final class RouteMonitor {
         return silenceTimeoutNanos() < timeoutFactor * MAX_SILENCE_NANOS;
     }
 
-    private boolean anyStageAdvanced() {
-        for (int stage = 0; stage < replies.length; stage++) {
-            ProbeResponse current = replies[stage];
-            ProbeResponse previous = previousReplies[stage];
-            if (current != null
-                    && previous != null
-                    && !previous.computing()
-                    && (current.cachedPositions() > previous.cachedPositions()
-                            || current.sentEnd() > previous.sentEnd())) {
+    private static boolean anyStageAdvanced(List<ProbeResponse> before, List<ProbeResponse> now) {
+        for (int stage = 0; stage < before.size(); stage++) {
+            if (now.get(stage).cachedPositions() > before.get(stage).cachedPositions()
+                    || now.get(stage).sentEnd() > before.get(stage).sentEnd()) {
                 return true;
             }
         }
         return false;
     }
 
-    /** The stage after the first link that failed to deliver; 0 if there is none. */
-    private int brokenLink() {
-        for (int stage = 1; stage < replies.length; stage++) {
-            ProbeResponse upstream = replies[stage - 1];
-            ProbeResponse downstream = replies[stage];
-            if (upstream == null || downstream == null) {
-                continue;
-            }
+    /**
+     * The stage after the first link that failed to deliver rows or credit; 0 if there is none. A
+     * stage that waits for credit itself rightly grants none.
+     */
+    private static int brokenLink(List<ProbeResponse> all) {
+        for (int stage = 1; stage < all.size(); stage++) {
+            ProbeResponse upstream = all.get(stage - 1);
+            ProbeResponse downstream = all.get(stage);
             if (!downstream.open()
                     || !upstream.downstreamSynced()
-                    || upstream.sentEnd() > downstream.receivedPositions()) {
+                    || upstream.sentEnd() > downstream.receivedPositions()
+                    || (upstream.activity() == Activity.AWAITING_CREDIT
+                            && downstream.activity() == Activity.IDLE)) {
                 return stage;
             }
         }
@@ -356,6 +429,8 @@ public final class RouteMonitor {
 
     private void resetSuspicion(long nowNanos) {
         silentSinceNanos = nowNanos;
+        lastWorkNanos = nowNanos;
+        idleReports = 0;
         backoffExponent = 0;
         suspect = NO_STAGE;
         allSilentOnce = false;

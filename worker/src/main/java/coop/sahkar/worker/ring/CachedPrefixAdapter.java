@@ -66,7 +66,8 @@ final class CachedPrefixAdapter {
                         .sorted()
                         .toList(),
                 readImages(wire),
-                wire.getWantsMtpDrafts());
+                wire.getWantsMtpDrafts(),
+                false);
     }
 
     private static ImageSpans readImages(OpenSession wire) throws LinkViolation {

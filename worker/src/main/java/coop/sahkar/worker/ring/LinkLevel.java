@@ -36,6 +36,7 @@ enum LinkLevel {
                             StageMessage.CostSurvey _,
                             StageMessage.DraftsLost _ ->
                             PIPELINING;
+                    case StageMessage.Credit _ -> FLOW_CONTROL;
                     default -> BASIC;
                 });
     }

@@ -22,6 +22,7 @@ import coop.sahkar.proto.v1.Probe;
 import coop.sahkar.proto.v1.ProbeAnswer;
 import coop.sahkar.proto.v1.Progress;
 import coop.sahkar.proto.v1.RingMessage;
+import coop.sahkar.proto.v1.RowCredit;
 import coop.sahkar.proto.v1.SamplingMessage;
 import coop.sahkar.proto.v1.SessionFailed;
 import coop.sahkar.proto.v1.StageLeaving;
@@ -33,6 +34,7 @@ import coop.sahkar.worker.stage.Links;
 import coop.sahkar.worker.stage.MtpDrafts;
 import coop.sahkar.worker.stage.StageInbox;
 import coop.sahkar.worker.stage.StageMessage;
+import coop.sahkar.worker.stage.StageMessage.Activity;
 import coop.sahkar.worker.stage.TailSecrets.Encrypted;
 import coop.sahkar.worker.stage.TailSecrets.TokenKey;
 import coop.sahkar.worker.stage.TokenLogprob;
@@ -75,6 +77,7 @@ public final class RingMessageDecoder {
             case TOKENS -> route(tokens(wire.getTokens(), block, sender), block, sender);
             case PROGRESS -> route(progress(wire.getProgress(), block, sender), block, sender);
             case NEED_FROM -> route(needFrom(wire.getNeedFrom(), block, sender), block, sender);
+            case CREDIT -> route(credit(wire.getCredit(), block, sender), block, sender);
             case CLOSE -> route(close(wire.getClose(), block, sender), block, sender);
             case FAILED -> route(failed(wire.getFailed(), block, sender), block, sender);
             case LEAVING -> route(leaving(wire.getLeaving(), block, sender), block, sender);
@@ -204,7 +207,20 @@ public final class RingMessageDecoder {
                 wire.getSent(),
                 Math.max(0, wire.getBatchMicros()),
                 Math.max(0, wire.getUsualMicros()),
-                wire.getComputing());
+                wire.getComputing() ? Activity.COMPUTING : activity(wire));
+    }
+
+    /** An older worker reports no activity; it has work if rows are queued. */
+    private static Activity activity(ProbeAnswer wire) {
+        return switch (wire.getActivity()) {
+            case STAGE_ACTIVITY_IDLE -> Activity.IDLE;
+            case STAGE_ACTIVITY_WORKING -> Activity.WORKING;
+            case STAGE_ACTIVITY_AWAITING_CREDIT -> Activity.AWAITING_CREDIT;
+            case STAGE_ACTIVITY_UNSPECIFIED, UNRECOGNIZED ->
+                    wire.getOpen() && wire.getQueued() > wire.getHeld()
+                            ? Activity.WORKING
+                            : Activity.IDLE;
+        };
     }
 
     private @Nullable StageMessage frames(Frames wire, int block, String sender, HiddenCodec codec)
@@ -396,6 +412,22 @@ public final class RingMessageDecoder {
         requirePosition(wire.getPosition(), 0, session, sender);
         return new StageMessage.ResendRequest(
                 session.ticket.session(), wire.getEpoch(), wire.getPosition());
+    }
+
+    private @Nullable StageMessage credit(RowCredit wire, int block, String sender)
+            throws LinkViolation {
+        RingSession session =
+                find(wire.getSessionHigh(), wire.getSessionLow(), wire.getEpoch(), block);
+        if (session == null) {
+            return null;
+        }
+        session.requireNext(sender, "credit");
+        requirePosition(wire.getPosition(), 0, session, sender);
+        return new StageMessage.Credit(
+                session.ticket.session(),
+                wire.getEpoch(),
+                wire.getPosition(),
+                Math.max(0, wire.getWindowBytes()));
     }
 
     private @Nullable StageMessage close(CloseSession wire, int block, String sender)

@@ -15,7 +15,9 @@ import coop.sahkar.proto.v1.Probe;
 import coop.sahkar.proto.v1.ProbeAnswer;
 import coop.sahkar.proto.v1.Progress;
 import coop.sahkar.proto.v1.RingMessage;
+import coop.sahkar.proto.v1.RowCredit;
 import coop.sahkar.proto.v1.SessionFailed;
+import coop.sahkar.proto.v1.StageActivity;
 import coop.sahkar.proto.v1.StageLeaving;
 import coop.sahkar.proto.v1.TailSecrets;
 import coop.sahkar.proto.v1.Token;
@@ -76,6 +78,7 @@ public final class RingMessageEncoder {
                                     .setSessionHigh(l.session().high())
                                     .setSessionLow(l.session().low())
                                     .setEpoch(l.epoch()));
+            case StageMessage.Credit c -> wire.setCredit(credit(c));
             case StageMessage.Failed f -> wire.setFailed(failed(f));
             case StageMessage.Probe p -> wire.setProbe(probe(p));
             case StageMessage.ProbeResponse a -> wire.setProbeAnswer(probeAnswer(a));
@@ -84,7 +87,7 @@ public final class RingMessageEncoder {
     }
 
     /** Estimates the memory that a message occupies while it is queued. */
-    static long queuedBytes(StageMessage message) {
+    public static long queuedBytes(StageMessage message) {
         return switch (message) {
             case StageMessage.Frames frames -> {
                 long bytes = 0;
@@ -118,6 +121,7 @@ public final class RingMessageEncoder {
                     StageMessage.CostSurvey _,
                     StageMessage.DraftsLost _,
                     StageMessage.ResendRequest _,
+                    StageMessage.Credit _,
                     StageMessage.Close _,
                     StageMessage.Failed _,
                     StageMessage.Leaving _,
@@ -161,6 +165,16 @@ public final class RingMessageEncoder {
                 .build();
     }
 
+    private static RowCredit credit(StageMessage.Credit credit) {
+        return RowCredit.newBuilder()
+                .setSessionHigh(credit.session().high())
+                .setSessionLow(credit.session().low())
+                .setEpoch(credit.epoch())
+                .setPosition(credit.position())
+                .setWindowBytes(credit.windowBytes())
+                .build();
+    }
+
     private static ProbeAnswer probeAnswer(StageMessage.ProbeResponse reply) {
         return ProbeAnswer.newBuilder()
                 .setSessionHigh(reply.session().high())
@@ -175,7 +189,13 @@ public final class RingMessageEncoder {
                 .setSent(reply.sentEnd())
                 .setBatchMicros(reply.batchMicros())
                 .setUsualMicros(reply.typicalBatchMicros())
-                .setComputing(reply.computing())
+                .setComputing(reply.activity() == StageMessage.Activity.COMPUTING)
+                .setActivity(
+                        switch (reply.activity()) {
+                            case IDLE -> StageActivity.STAGE_ACTIVITY_IDLE;
+                            case WORKING, COMPUTING -> StageActivity.STAGE_ACTIVITY_WORKING;
+                            case AWAITING_CREDIT -> StageActivity.STAGE_ACTIVITY_AWAITING_CREDIT;
+                        })
                 .build();
     }
 

@@ -11,6 +11,7 @@ import coop.sahkar.worker.stage.StageInbox;
 import coop.sahkar.worker.stage.StageMessage;
 import coop.sahkar.worker.stage.StageMessage.Close;
 import coop.sahkar.worker.stage.StageMessage.CostSurvey;
+import coop.sahkar.worker.stage.StageMessage.Credit;
 import coop.sahkar.worker.stage.StageMessage.DraftFrame;
 import coop.sahkar.worker.stage.StageMessage.DraftFrames;
 import coop.sahkar.worker.stage.StageMessage.DraftsLost;
@@ -131,7 +132,7 @@ public final class SessionRouter {
     public List<Action> onMessage(StageMessage message, int block, String sender, long nowMillis) {
         return switch (message) {
             case Open open -> onOpen(open, sender, nowMillis);
-            case Probe probe -> List.of(onProbe(probe, sender));
+            case Probe probe -> List.of(onProbe(probe, sender, nowMillis));
             case Frames(List<Frame> frames) ->
                     split(frames, f -> find(f.session(), f.epoch(), block, nowMillis), Frames::new);
             case Tokens(List<Token> tokens) ->
@@ -145,6 +146,7 @@ public final class SessionRouter {
             case CostSurvey m -> deliver(m, find(m.session(), m.epoch(), block, nowMillis));
             case Progress m -> deliver(m, find(m.session(), m.epoch(), block, nowMillis));
             case ResendRequest m -> deliver(m, find(m.session(), m.epoch(), block, nowMillis));
+            case Credit m -> deliver(m, find(m.session(), m.epoch(), block, nowMillis));
             case Failed m -> deliver(m, find(m.session(), m.epoch(), block, nowMillis));
             case Leaving m -> deliver(m, find(m.session(), m.epoch(), block, nowMillis));
             case ProbeResponse m -> deliver(m, find(m.session(), m.epoch(), block, nowMillis));
@@ -192,6 +194,8 @@ public final class SessionRouter {
     public List<RingSession> idleSessions(long nowMillis) {
         return sessions.values().stream()
                 .flatMap(stages -> stages.all().stream())
+                .filter(session ->
+                        session.ticket.stages().size() > 1) // a lone head gets no messages
                 .filter(session -> session.lastUsedMillis < nowMillis - idleMillis)
                 .toList();
     }
@@ -335,8 +339,8 @@ public final class SessionRouter {
         return evictions;
     }
 
-    /** Only the head of the ticket's route may probe a stage. */
-    private Action onProbe(Probe probe, String sender) {
+    /** Only the head of the ticket's route may probe a stage, which restarts the idle timeout. */
+    private Action onProbe(Probe probe, String sender, long nowMillis) {
         Ticket ticket = probe.ticket().ticket();
         if (!isDownstreamStageOf(workerId, ticket, probe.stage())
                 || !ticket.head().workerId().equals(sender)) {
@@ -346,6 +350,8 @@ public final class SessionRouter {
                             "The ticket does not allow worker %s to probe this stage."
                                     .formatted(sender)));
         }
+        int block = ticket.stages().get(probe.stage()).span().first();
+        var _ = find(ticket.session(), ticket.epoch(), block, nowMillis);
         Shard shard = shardAt(ticket, probe.stage());
         return shard == null
                 ? refuse(ticket, shardMissing(ticket, probe.stage()))

@@ -6,13 +6,12 @@ import java.util.concurrent.TimeUnit;
  * The limits and timeouts of a stage engine.
  *
  * @param mailboxMessages maximum messages in the mailbox
- * @param mailboxRows maximum rows waiting in the mailbox and in the queues after it
- * @param replayBytes maximum bytes of hidden states resent to one stage at once; the rest follows
- *     on the next tick
- * @param idleMillis a session without messages for this long is dropped; extended on stages with
- *     slow batches. Longer than the head's stall timeout, so it only affects sessions whose close
- *     message was lost
- * @param stallMillis a generation fails if no token arrives for this long
+ * @param queueBytes maximum bytes of rows in the mailbox and in the queues after it, until the
+ *     worker sets the stage's share of its heap budget
+ * @param idleMillis a session without frames or probes for this long ends; extended on stages with
+ *     slow batches. A head cannot probe during its own batch, so this exceeds the longest batch of
+ *     a large model on a CPU, and only affects sessions whose close message was lost
+ * @param stallMillis a generation fails if no stage has advanced or had work for this long
  * @param resendRetryMillis how long a stage waits for missing positions before repeating its resend
  *     request
  * @param retryAfterMillis the retry delay reported to a session rejected for lack of capacity
@@ -21,8 +20,7 @@ import java.util.concurrent.TimeUnit;
  */
 public record EngineLimits(
         int mailboxMessages,
-        int mailboxRows,
-        long replayBytes,
+        long queueBytes,
         long idleMillis,
         long stallMillis,
         long resendRetryMillis,
@@ -31,9 +29,8 @@ public record EngineLimits(
         int timeoutFactor) {
 
     /**
-     * How long a stage keeps a session with a broken route, so that a repair can reuse it. Longer
-     * than the head searches for another route. If the pool must first restore the missing layers,
-     * the stage's KV cache is recomputed.
+     * How long a session with a broken route keeps its reservation, so that a repair can take it
+     * over. Longer than the head searches for another route. Afterwards the session is cached.
      */
     public static final long ORPHAN_MILLIS = 15_000;
 
@@ -45,8 +42,7 @@ public record EngineLimits(
 
     public EngineLimits {
         if (mailboxMessages < 1
-                || mailboxRows < 1
-                || replayBytes < 1
+                || queueBytes < 1
                 || idleMillis < stallMillis
                 || stallMillis < 1
                 || resendRetryMillis < 1
@@ -64,8 +60,7 @@ public record EngineLimits(
     public EngineLimits withTimeoutFactor(int factor) {
         return new EngineLimits(
                 mailboxMessages,
-                mailboxRows,
-                replayBytes,
+                queueBytes,
                 idleMillis,
                 stallMillis,
                 resendRetryMillis,
@@ -92,9 +87,8 @@ public record EngineLimits(
     /** Builds the limits by name; every setting has a default. */
     public static final class Builder {
         private int mailboxMessages = 4096;
-        private int mailboxRows = 4096;
-        private long replayBytes = 4L << 20;
-        private long idleMillis = 60_000;
+        private long queueBytes = HeapBudget.DEFAULT.inboundBytes();
+        private long idleMillis = 180_000;
         private long stallMillis = 20_000;
         private long resendRetryMillis = 2_000;
         private int retryAfterMillis = 1_000;
@@ -108,13 +102,8 @@ public record EngineLimits(
             return this;
         }
 
-        public Builder mailboxRows(int value) {
-            mailboxRows = value;
-            return this;
-        }
-
-        public Builder replayBytes(long value) {
-            replayBytes = value;
+        public Builder queueBytes(long value) {
+            queueBytes = value;
             return this;
         }
 
@@ -141,8 +130,7 @@ public record EngineLimits(
         public EngineLimits build() {
             return new EngineLimits(
                     mailboxMessages,
-                    mailboxRows,
-                    replayBytes,
+                    queueBytes,
                     idleMillis,
                     stallMillis,
                     resendRetryMillis,

@@ -12,6 +12,8 @@ import java.util.List;
  * @param checkpoints the lengths at which a hybrid model saves its recurrent state, ascending
  * @param images the prompt's image rows
  * @param wantsMtp whether the head can use the drafts of the tail's multi-token prediction block
+ * @param standby whether the stage only prepares to replace a leaving one: it computes and logs
+ *     rows, and sends nothing along the route
  */
 public record GenerationProfile(
         int tokens,
@@ -19,10 +21,11 @@ public record GenerationProfile(
         boolean background,
         List<Integer> checkpoints,
         ImageSpans images,
-        boolean wantsMtp) {
+        boolean wantsMtp,
+        boolean standby) {
     /** What an older head sends. */
     public static final GenerationProfile NONE =
-            new GenerationProfile(0, 0, false, List.of(), ImageSpans.NONE, false);
+            new GenerationProfile(0, 0, false, List.of(), ImageSpans.NONE, false, false);
 
     /** The most checkpoints that a head names, and that a session keeps. */
     public static final int MAX_CHECKPOINTS = 8;
@@ -33,7 +36,8 @@ public record GenerationProfile(
 
     /** Returns a copy for a later point in the same generation. */
     public GenerationProfile withTokens(int count) {
-        return new GenerationProfile(count, cacheMillis, background, checkpoints, images, wantsMtp);
+        return new GenerationProfile(
+                count, cacheMillis, background, checkpoints, images, wantsMtp, standby);
     }
 
     /**

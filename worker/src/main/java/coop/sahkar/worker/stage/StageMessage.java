@@ -149,6 +149,11 @@ public sealed interface StageMessage {
             return endPosition() - drafts;
         }
 
+        /** True for one row that requests a token, plus any draft tokens. */
+        public boolean isDecode() {
+            return wantToken && tokens.length - drafts == 1;
+        }
+
         /**
          * This frame as a link with the given codec carries it. If that codec cannot represent the
          * values, the whole frame uses a wider one.
@@ -371,6 +376,15 @@ public sealed interface StageMessage {
             implements StageMessage, SessionMessage {}
 
     /**
+     * Lets the previous stage send more prefill or replayed rows.
+     *
+     * @param position the rows below it no longer count against the window
+     * @param windowBytes the most bytes of later rows that may be on their way or queued
+     */
+    record Credit(SessionId session, int epoch, int position, long windowBytes)
+            implements StageMessage, SessionMessage {}
+
+    /**
      * Tells a stage that the session's generation has ended.
      *
      * @param cacheMillis how long the KV cache may be kept for the next chat turn; 0 frees it
@@ -411,9 +425,21 @@ public sealed interface StageMessage {
      */
     record Probe(SealedTicket ticket, int stage, int round) implements StageMessage {}
 
+    /** What a stage is doing for a session when it is probed. */
+    enum Activity {
+        /** It has nothing to compute or send. */
+        IDLE,
+        /** It has rows to compute, or its rows are on their way downstream. */
+        WORKING,
+        /** It has rows to compute or replay, and the downstream stage has no room for them. */
+        AWAITING_CREDIT,
+        /** It is in the middle of a batch, of any session, and only reports that it is alive. */
+        COMPUTING
+    }
+
     /**
      * A stage's progress, sent by the engine thread. If that thread is busy, another thread first
-     * sends a response with {@code computing} set.
+     * sends a response with {@link Activity#COMPUTING}.
      *
      * @param stage the responding stage's index
      * @param round the round of the probe
@@ -426,7 +452,6 @@ public sealed interface StageMessage {
      * @param sentEnd one past the last position forwarded or, at the tail, computed
      * @param batchMicros the duration of the last decode batch; 0 if there was none
      * @param typicalBatchMicros the typical duration of a decode batch; 0 if unknown
-     * @param computing true if the stage is in the middle of a batch and only reports liveness
      */
     record ProbeResponse(
             SessionId session,
@@ -440,36 +465,8 @@ public sealed interface StageMessage {
             int sentEnd,
             int batchMicros,
             int typicalBatchMicros,
-            boolean computing)
+            Activity activity)
             implements StageMessage, SessionMessage {
-
-        /** Creates the response of a stage that is between batches. */
-        public ProbeResponse(
-                SessionId session,
-                int epoch,
-                int stage,
-                int round,
-                boolean open,
-                int cachedPositions,
-                int receivedPositions,
-                boolean downstreamSynced,
-                int sentEnd,
-                int batchMicros,
-                int typicalBatchMicros) {
-            this(
-                    session,
-                    epoch,
-                    stage,
-                    round,
-                    open,
-                    cachedPositions,
-                    receivedPositions,
-                    downstreamSynced,
-                    sentEnd,
-                    batchMicros,
-                    typicalBatchMicros,
-                    false);
-        }
 
         /**
          * Returns the response of a busy stage. Its values look healthy to an older head that
@@ -490,7 +487,7 @@ public sealed interface StageMessage {
                     0,
                     0,
                     0,
-                    true);
+                    Activity.COMPUTING);
         }
     }
 }

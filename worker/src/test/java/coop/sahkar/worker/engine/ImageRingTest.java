@@ -293,6 +293,7 @@ class ImageRingTest {
         assertThat(request.sink.problem)
                 .extracting(Problem::message)
                 .isEqualTo("The encoder has no memory.");
+        ring.advance(20_000); // what was computed is cached for a retry
         GenerationRingTest.assertAllFree(ring);
         assertThat(unreleased).isZero();
     }

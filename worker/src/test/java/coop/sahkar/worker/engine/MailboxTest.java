@@ -13,8 +13,9 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 
 class MailboxTest {
+    private static final int ROW_BYTES = 32_768;
     private static final SessionId SESSION = new SessionId(0, 1);
-    private final Mailbox mailbox = new Mailbox(3, 10);
+    private final Mailbox mailbox = new Mailbox(3, 10 * ROW_BYTES);
 
     private static EngineEvent rows(int rows) {
         Frame frame =
@@ -25,7 +26,7 @@ class MailboxTest {
                         new int[rows],
                         true,
                         HiddenCodec.F32,
-                        ByteBuffer.allocate(0));
+                        ByteBuffer.allocate(rows * ROW_BYTES));
         return new EngineEvent.FromPeer(new Frames(List.of(frame)), 0);
     }
 

@@ -15,6 +15,10 @@ public class RecordingSink implements GenerationSink {
     public final List<Ticket> routes = new ArrayList<>();
     public final StringBuilder text = new StringBuilder();
     public final List<Integer> prefilled = new ArrayList<>();
+
+    /** The position of each heartbeat. */
+    public final List<Integer> heartbeats = new ArrayList<>();
+
     public volatile @Nullable GenerationEnd end;
     public volatile @Nullable Problem problem;
     public volatile boolean noSpare;
@@ -26,6 +30,12 @@ public class RecordingSink implements GenerationSink {
     public void onPrefill(int positions) {
         assertNotEnded();
         prefilled.add(positions);
+    }
+
+    @Override
+    public void onAlive(int position, int target) {
+        assertNotEnded();
+        heartbeats.add(position);
     }
 
     @Override

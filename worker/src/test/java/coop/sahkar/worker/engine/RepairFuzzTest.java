@@ -75,12 +75,11 @@ class RepairFuzzTest {
     private void runScenario(int seed) {
         random = new Random(seed);
         route = Routes.even(2 + random.nextInt(4));
-        long replayBytes = RingFuzzTest.oneOf(random, 500, 100_000);
+        long queueBytes = RingFuzzTest.oneOf(random, 500, 100_000);
         EngineLimits limits =
                 EngineLimits.builder()
                         .mailboxMessages(100)
-                        .mailboxRows(1000)
-                        .replayBytes(replayBytes)
+                        .queueBytes(queueBytes)
                         .retryAfterMillis(1)
                         .closeTimeoutMillis(1)
                         .build();
@@ -96,6 +95,7 @@ class RepairFuzzTest {
         ring.with(route, 2000, 10).with(SpareRouting.spares(route, SPARES), 2000, 10);
         routing = new SpareRouting(ring, random);
         routing.older = worker -> seed % 5 < 2 && worker.endsWith("a");
+        ring.older = routing.older;
         ring.routing = routing;
         faultedWorkers.clear();
         generations.clear();
@@ -229,7 +229,7 @@ class RepairFuzzTest {
             }
         }
         ring.settle();
-        ring.advance(70_000);
+        ring.advance(EngineLimits.DEFAULT.idleMillis() + 10_000);
         GenerationRingTest.assertAllFree(ring);
     }
 }

@@ -54,6 +54,7 @@ public final class RingSimulation {
     private final Set<String> frozen = new LinkedHashSet<>();
     private final Set<String> cut = new LinkedHashSet<>();
     private final Random random;
+    private final Random congestion;
     private final EngineLimits limits;
     private final BatchPolicy policy;
     private final ArrayDeque<Runnable> callbacks = new ArrayDeque<>();
@@ -61,6 +62,9 @@ public final class RingSimulation {
 
     /** Transforms messages in transit. */
     public UnaryOperator<StageMessage> tamper = UnaryOperator.identity();
+
+    /** Selects the workers of an older release, which grant no credit and cannot stand by. */
+    public Predicate<String> older = _ -> false;
 
     private long logBytes = LogStorage.MEMORY_BYTES;
     private int diskPages;
@@ -107,9 +111,14 @@ public final class RingSimulation {
                     }
 
                     @Override
+                    public boolean supportsCredit(RouteStage to) {
+                        return !older.test(to.workerId()) && !older.test(routeStage.workerId());
+                    }
+
+                    @Override
                     public boolean isCongested(RouteStage to) {
                         String link = routeStage.workerId() + ">" + to.workerId();
-                        return links.containsKey(link) && random.nextInt(4) == 0;
+                        return links.containsKey(link) && congestion.nextInt(4) == 0;
                     }
                 };
 
@@ -181,6 +190,7 @@ public final class RingSimulation {
 
     public RingSimulation(long seed, EngineLimits limits, BatchPolicy policy) {
         this.random = new Random(seed);
+        this.congestion = new Random(~seed);
         this.limits = limits;
         this.policy = policy;
     }
@@ -366,7 +376,9 @@ public final class RingSimulation {
 
     /** Queues a message. Each send to a killed worker reports the loss to the sender instead. */
     private void send(String from, String to, StageMessage message) {
-        if (broken.contains(from) || !workers.containsKey(to)) {
+        boolean unknown =
+                message instanceof StageMessage.Credit && (older.test(from) || older.test(to));
+        if (unknown || broken.contains(from) || !workers.containsKey(to)) {
             return;
         }
         if (broken.contains(to)) {

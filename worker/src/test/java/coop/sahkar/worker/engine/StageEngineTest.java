@@ -108,8 +108,7 @@ class StageEngineTest {
     private static EngineLimits smallMailboxLimits() {
         return EngineLimits.builder()
                 .mailboxMessages(4)
-                .mailboxRows(10)
-                .replayBytes(1 << 20)
+                .queueBytes(10L * FakeStage.WIDTH * Float.BYTES)
                 .retryAfterMillis(1)
                 .closeTimeoutMillis(5000)
                 .build();
@@ -261,11 +260,12 @@ class StageEngineTest {
         assertThat(head.offer(new Probe(ticket, 0, 7))).isTrue();
         assertThat(probeReplies)
                 .singleElement()
-                .satisfies(reply -> assertThat(reply.computing()).isTrue())
+                .satisfies(reply ->
+                        assertThat(reply.activity()).isEqualTo(StageMessage.Activity.COMPUTING))
                 .satisfies(reply -> assertThat(reply.round()).isEqualTo(7));
         release.countDown();
         soon().until(() -> probeReplies.size() == 2);
-        assertThat(probeReplies.getLast().computing()).isFalse();
+        assertThat(probeReplies.getLast().activity()).isNotEqualTo(StageMessage.Activity.COMPUTING);
         assertThat(probeReplies.getLast().cachedPositions()).isPositive();
         awaitEnd(sink);
     }

@@ -233,31 +233,25 @@ class HeadGenerationTest {
     }
 
     @Test
-    void aStallResendsOnceAndThenFails() {
+    void aSilentGenerationSendsAHeartbeatEverySecond() {
         HeadGeneration generation = generation(NONE, 5, List.of());
         feedAll(generation);
         onToken(generation, 10, 7, micros(1000));
-        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("10+1?");
-        generation.checkStall(micros(500_000));
-        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("none");
-        generation.checkStall(micros(501_000));
-        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("10+1?");
-        generation.checkStall(micros(700_000));
-        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("none");
-        generation.checkStall(micros(1_001_000));
-        assertThat(sink.problem).isNotNull();
-        assertThat(sink.problem.kind()).isEqualTo(Problem.Kind.WORKER_LOST);
+        generation.heartbeat(micros(1_000_000));
+        assertThat(sink.heartbeats).isEmpty();
+        generation.heartbeat(micros(1_001_000));
+        generation.heartbeat(micros(2_000_000));
+        assertThat(sink.heartbeats).hasSize(1);
+        generation.heartbeat(micros(2_001_000));
+        assertThat(sink.heartbeats).hasSize(2);
     }
 
     @Test
-    void aSlowRingIsGivenMoreTime() {
+    void aStalledGenerationNamesItsRoute() {
         HeadGeneration generation = generation(NONE, 5, List.of());
-        generation.nextChunk(0, micros(0));
-        generation.onBatchComputed(micros(100_000));
-        generation.checkStall(micros(2_399_000));
-        assertThat(sink.hasEnded()).isFalse();
-        generation.checkStall(micros(2_400_000));
+        generation.failStalled(2400);
         assertThat(sink.problem).isNotNull();
+        assertThat(sink.problem.kind()).isEqualTo(Problem.Kind.WORKER_LOST);
         assertThat(sink.problem.message()).contains("w0 → w1 → w2 for 2400 ms");
     }
 

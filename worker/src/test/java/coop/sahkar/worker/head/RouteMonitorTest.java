@@ -7,7 +7,9 @@ import coop.sahkar.worker.head.RouteMonitor.Healthy;
 import coop.sahkar.worker.head.RouteMonitor.Lost;
 import coop.sahkar.worker.head.RouteMonitor.ProbeAll;
 import coop.sahkar.worker.head.RouteMonitor.Retransmit;
+import coop.sahkar.worker.head.RouteMonitor.Stalled;
 import coop.sahkar.worker.head.RouteMonitor.Verdict;
+import coop.sahkar.worker.stage.StageMessage.Activity;
 import coop.sahkar.worker.stage.StageMessage.ProbeResponse;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
@@ -17,9 +19,10 @@ import org.junit.jupiter.params.provider.CsvSource;
 
 class RouteMonitorTest {
     private static final SessionId SESSION = new SessionId(1, 2);
+    private static final long STALL_MILLIS = 20_000;
     private static final long BATCH = millis(2);
 
-    private RouteMonitor monitor = new RouteMonitor(3, 1, millis(1));
+    private RouteMonitor monitor = new RouteMonitor(3, STALL_MILLIS, 1, millis(1));
     private long now = millis(1);
 
     private static long millis(long millis) {
@@ -40,9 +43,16 @@ class RouteMonitorTest {
 
     /** Delivers a stage's probe reply with its computed, queued and sent positions. */
     private void replyToProbe(int round, int stage, int held, int queued, int sent) {
+        replyToProbe(
+                round, stage, held, queued, sent, queued > sent ? Activity.WORKING : Activity.IDLE);
+    }
+
+    private void replyToProbe(
+            int round, int stage, int held, int queued, int sent, Activity activity) {
         monitor.onProbeReply(
                 new ProbeResponse(
-                        SESSION, 1, stage, round, true, held, queued, true, sent, 1000, 1000));
+                        SESSION, 1, stage, round, true, held, queued, true, sent, 1000, 1000,
+                        activity));
     }
 
     @ParameterizedTest
@@ -121,7 +131,8 @@ class RouteMonitorTest {
     }
 
     private static ProbeResponse computing(int stage, int round) {
-        return new ProbeResponse(SESSION, 1, stage, round, true, 0, 512, true, 0, 0, 0, true);
+        return new ProbeResponse(
+                SESSION, 1, stage, round, true, 0, 512, true, 0, 0, 0, Activity.COMPUTING);
     }
 
     @Test
@@ -161,9 +172,22 @@ class RouteMonitorTest {
             assertThat(tickAfter(300)).isEqualTo(new ProbeAll(round));
             replyToProbe(round, 0, 9, 9, 9);
             monitor.onProbeReply(
-                    new ProbeResponse(SESSION, 1, 1, round, true, 9, 9, flowing, sent, 0, 0));
+                    new ProbeResponse(
+                            SESSION, 1, 1, round, true, 9, 9, flowing, sent, 0, 0, Activity.IDLE));
             monitor.onProbeReply(
-                    new ProbeResponse(SESSION, 1, 2, round, open, queued, queued, tail, end, 0, 0));
+                    new ProbeResponse(
+                            SESSION,
+                            1,
+                            2,
+                            round,
+                            open,
+                            queued,
+                            queued,
+                            tail,
+                            end,
+                            0,
+                            0,
+                            Activity.IDLE));
             last = tickAfter(0);
             if (round == 1) {
                 assertThat(last).isEqualTo(new Retransmit());
@@ -173,16 +197,12 @@ class RouteMonitorTest {
                 .isEqualTo(new Lost(List.of(2), "receives nothing from the upstream stage"));
     }
 
-    @ParameterizedTest
-    @CsvSource({
-        "20", // the head's replay waits for a congested link
-        "9" // the rows wait in the head's queue
-    })
-    void aLinkIsNotBlamedUntilTheRetransmissionHasReachedIt(int held) {
+    @Test
+    void aLinkIsNotBlamedUntilTheRetransmissionHasReachedIt() {
         roundTrips(5, 10);
-        assertThat(probeBrokenLastLink(1, held, 20)).isEqualTo(new Retransmit());
-        assertThat(probeBrokenLastLink(2, held, 20)).isEqualTo(new Healthy());
-        assertThat(probeBrokenLastLink(3, held, 20)).isEqualTo(new Healthy());
+        assertThat(probeBrokenLastLink(1, 9, 9)).isEqualTo(new Retransmit());
+        assertThat(probeBrokenLastLink(2, 9, 20)).isEqualTo(new Healthy());
+        assertThat(probeBrokenLastLink(3, 9, 20)).isEqualTo(new Healthy());
         assertThat(probeBrokenLastLink(4, 9, 9)).isInstanceOf(Lost.class);
     }
 
@@ -218,7 +238,8 @@ class RouteMonitorTest {
             if (last instanceof ProbeAll(int round)) {
                 for (int stage = 0; stage < 3; stage++) {
                     int queued = stage < to ? 9 : 8;
-                    replyToProbe(round, stage, queued, queued, stage <= from ? 9 : 8);
+                    replyToProbe(
+                            round, stage, queued, queued, stage <= from ? 9 : 8, Activity.IDLE);
                 }
             }
         }
@@ -239,9 +260,9 @@ class RouteMonitorTest {
     }
 
     @Test
-    void aSlowButHealthyRouteIsProbedWithBackoff() {
+    void anIdleRouteIsProbedWithBackoffAndStallsAfterOneRetransmission() {
         roundTrips(5, 10);
-        long[] waits = {300, 300, 600, 1200, 2400, 4800, 9600, 10_000, 10_000};
+        long[] waits = {300, 300, 600, 1200, 2400, 4800, 9600, 10_000};
         int round = 0;
         for (long wait : waits) {
             assertThat(tickAfter(wait - 1)).isEqualTo(new Healthy());
@@ -249,10 +270,54 @@ class RouteMonitorTest {
             for (int stage = 0; stage < 3; stage++) {
                 replyToProbe(round, stage, 9, 9, 9);
             }
-            assertThat(tickAfter(0)).isEqualTo(new Healthy());
+            Verdict expected =
+                    switch (round) {
+                        case 3 -> new Retransmit();
+                        case 8 -> new Stalled(28_000);
+                        default -> new Healthy();
+                    };
+            assertThat(tickAfter(0)).isEqualTo(expected);
         }
         monitor.onProgress(now);
         assertThat(monitor.silenceTimeoutNanos()).isEqualTo(millis(10_000));
+    }
+
+    /** Its rows wait behind those of other sessions, or crawl over a home's uplink. */
+    @Test
+    void aRouteLivesForHoursWhileAStageHasWork() {
+        roundTrips(5, 10);
+        for (int round = 1; round <= 1000; round++) {
+            assertThat(tickAfter(10_000)).isEqualTo(new ProbeAll(round));
+            replyToProbe(round, 0, 500, 500, 500);
+            replyToProbe(round, 1, 500, 500, 500, Activity.WORKING);
+            replyToProbe(round, 2, 0, 0, 0);
+            assertThat(tickAfter(0)).isEqualTo(new Healthy());
+        }
+    }
+
+    @Test
+    void rowsThatWereSentAfterTheNextStageHadReportedAreNoGap() {
+        roundTrips(5, 10);
+        assertThat(tickAfter(300)).isEqualTo(new ProbeAll(1));
+        replyToProbe(1, 0, 200, 200, 200);
+        monitor.onProbeReply(computing(1, 1));
+        replyToProbe(1, 2, 100, 100, 100);
+        assertThat(tickAfter(0)).isEqualTo(new Healthy());
+        replyToProbe(1, 1, 200, 200, 200);
+        assertThat(tickAfter(14_000)).isEqualTo(new Healthy());
+    }
+
+    @Test
+    void aStageThatNeverGetsCreditShowsABrokenLink() {
+        roundTrips(5, 10);
+        for (int round = 1; round <= 2; round++) {
+            assertThat(tickAfter(300)).isEqualTo(new ProbeAll(round));
+            replyToProbe(round, 0, 300, 400, 300, Activity.AWAITING_CREDIT);
+            replyToProbe(round, 1, 200, 300, 200, Activity.AWAITING_CREDIT);
+            replyToProbe(round, 2, 200, 200, 200);
+            Verdict linkLost = new Lost(List.of(2), "receives nothing from the upstream stage");
+            assertThat(tickAfter(0)).isEqualTo(round == 1 ? new Retransmit() : linkLost);
+        }
     }
 
     @Test
@@ -265,9 +330,11 @@ class RouteMonitorTest {
         replyToProbe(1, 0, 9, 9, 9);
         roundTrips(1, 400);
         monitor.onProbeReply(
-                new ProbeResponse(SESSION, 1, 1, 1, true, 9, 9, true, 9, 370_000, 15_000));
+                new ProbeResponse(
+                        SESSION, 1, 1, 1, true, 9, 9, true, 9, 370_000, 15_000, Activity.IDLE));
         monitor.onProbeReply(
-                new ProbeResponse(SESSION, 1, 2, 1, true, 9, 9, true, 9, 11_000, 10_000));
+                new ProbeResponse(
+                        SESSION, 1, 2, 1, true, 9, 9, true, 9, 11_000, 10_000, Activity.IDLE));
         assertThat(tickAfter(0)).isEqualTo(new Lost(List.of(1), "is 25 times slower than usual"));
     }
 
@@ -284,14 +351,16 @@ class RouteMonitorTest {
     }
 
     @Test
-    void aSingleStageRouteIsNeverProbed() {
-        RouteMonitor alone = new RouteMonitor(1, 1, 0);
-        assertThat(alone.tick(millis(100_000), BATCH)).isEqualTo(new Healthy());
+    void aSingleStageIsNeverLost() {
+        monitor = new RouteMonitor(1, STALL_MILLIS, 1, now);
+        assertThat(tickAfter(100_000)).isEqualTo(new ProbeAll(1));
+        replyToProbe(1, 0, 9, 20, 9);
+        assertThat(tickAfter(100_000)).isEqualTo(new Healthy());
     }
 
     @Test
     void theFactorStretchesTheDeadlineAndTheProbeTimeout() {
-        monitor = new RouteMonitor(3, 100, now);
+        monitor = new RouteMonitor(3, STALL_MILLIS, 100, now);
         roundTrips(5, 10);
         assertThat(tickAfter(29_999)).isEqualTo(new Healthy());
         assertThat(tickAfter(1)).isEqualTo(new ProbeAll(1));
@@ -304,7 +373,7 @@ class RouteMonitorTest {
 
     @Test
     void theFactorStretchesTheTripTimeThatCountsAsSlow() {
-        monitor = new RouteMonitor(3, 100, now);
+        monitor = new RouteMonitor(3, STALL_MILLIS, 100, now);
         roundTrips(RouteMonitor.ROUND_TRIP_WINDOW + 1, 40);
         roundTrips(RouteMonitor.ROUND_TRIP_WINDOW, 32_000);
         assertThat(tickAfter(0)).isEqualTo(new Healthy());

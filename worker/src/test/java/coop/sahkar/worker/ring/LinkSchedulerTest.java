@@ -308,7 +308,8 @@ final class LinkSchedulerTest {
         link.sendPrompt(1, 300);
         runFor(SECOND);
         StageMessage response =
-                new StageMessage.ProbeResponse(id(1), 1, 1, 1, true, 0, 0, true, 0, 0, 0);
+                new StageMessage.ProbeResponse(
+                        id(1), 1, 1, 1, true, 0, 0, true, 0, 0, 0, StageMessage.Activity.IDLE);
         StageMessage shortPrompt = Pool.frames(chunk(2, 0, 20));
 
         link.send(response);

@@ -19,6 +19,6 @@ class EngineLimitsTest {
     @Test
     void theTimeoutFactorStretchesTheIdleTimeout() {
         assertThat(EngineLimits.DEFAULT.withTimeoutFactor(1_000).idleTimeoutNanos(0))
-                .isEqualTo(TimeUnit.SECONDS.toNanos(60_000));
+                .isEqualTo(TimeUnit.SECONDS.toNanos(180_000));
     }
 }

@@ -93,12 +93,11 @@ public class RingFuzzTest {
     }
 
     private static RingSimulation ring(int seed, Random random) {
-        long replayBytes = oneOf(random, 200, 100_000);
+        long queueBytes = oneOf(random, 200, 100_000);
         EngineLimits limits =
                 EngineLimits.builder()
                         .mailboxMessages(100)
-                        .mailboxRows(1000)
-                        .replayBytes(replayBytes)
+                        .queueBytes(queueBytes)
                         .idleMillis(30_000)
                         .resendRetryMillis(200)
                         .retryAfterMillis(1)

@@ -63,7 +63,10 @@ public final class BatchScheduler {
         ready.remove(session);
     }
 
-    /** True if rows are waiting, other than those of paused prompts. Call before {@link #pick}. */
+    /**
+     * True if rows are waiting, other than those of prompts that are paused or lack credit. Call
+     * before {@link #pick}.
+     */
     public boolean hasWork(List<StageSession> all, long nowNanos) {
         ready.removeIf(session -> waitingRows(session) == 0);
         if (pacer.isPaused(nowNanos) && all.stream().noneMatch(StageSession::isPastPrompt)) {
@@ -74,7 +77,15 @@ public final class BatchScheduler {
     }
 
     private boolean isPaused(StageSession session) {
-        return paused && isPrefilling(session) && hasLongContext(session) && !isShort(session);
+        return lacksCredit(session)
+                || (paused
+                        && isPrefilling(session)
+                        && hasLongContext(session)
+                        && !isShort(session));
+    }
+
+    private static boolean lacksCredit(StageSession session) {
+        return isPrefilling(session) && session.downstreamState().creditRows() == 0;
     }
 
     /** Returns the queued rows of all sessions. */
@@ -215,6 +226,9 @@ public final class BatchScheduler {
         int capacity = Math.min(policy.prefillRows(shape.maxRows(), rows.count()), pacedRows);
         int enough = longContext ? Math.min(targetRows, ATTENTION_ROWS) : targetRows;
         boolean longWaiting = !queue.stream().allMatch(BatchScheduler::isShort);
+        if (!longWaiting && ready.stream().noneMatch(s -> lacksCredit(s) && !isShort(s))) {
+            overtakingRows = 0;
+        }
         int remaining = capacity;
         for (StageSession session : queue) {
             if (remaining <= 0
@@ -225,8 +239,11 @@ public final class BatchScheduler {
                 return;
             }
             int weight = isShort(session) ? 1 : -SHORT_ROWS_PER_LONG_ROW;
-            BatchSlice slice = session.fill(rows, shape.width(), remaining);
-            overtakingRows = longWaiting ? Math.max(0, overtakingRows + weight * slice.count()) : 0;
+            int maxRows = Math.min(remaining, session.downstreamState().creditRows());
+            BatchSlice slice = session.fill(rows, shape.width(), maxRows);
+            if (longWaiting) {
+                overtakingRows = Math.max(0, overtakingRows + weight * slice.count());
+            }
             slices.add(slice);
             remaining -= slice.count();
             ready.remove(session);

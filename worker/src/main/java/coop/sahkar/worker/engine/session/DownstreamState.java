@@ -23,6 +23,14 @@ public final class DownstreamState {
     /** First position still to be replayed; new frames wait in the boundary log meanwhile. */
     private int resendFrom = NO_RESEND;
 
+    private final CreditWindow window = new CreditWindow();
+
+    /** The position of the downstream stage's latest request on this route. */
+    private int requested = UNKNOWN;
+
+    private boolean sentSinceRequest;
+    private long lastSentNanos;
+
     /**
      * Creates the state.
      *
@@ -34,13 +42,45 @@ public final class DownstreamState {
 
     /** Holds back frames until the downstream stage reports on a repaired route. */
     void awaitReport() {
-        setHeld(UNKNOWN);
+        onRequest(UNKNOWN);
     }
 
-    /** Records that the downstream stage holds the positions below {@code position}. */
-    public void setHeld(int position) {
+    /**
+     * Records that the downstream stage holds the positions below {@code position}, and no others.
+     */
+    public void onRequest(int position) {
         held = position;
+        requested = position;
+        sentSinceRequest = false;
         resendFrom = NO_RESEND;
+        window.clear();
+    }
+
+    /** True if rows have been sent in reply to an earlier request for the same position. */
+    public boolean hasAnswered(int position) {
+        return position == requested && sentSinceRequest;
+    }
+
+    /** Records a frame that is sent downstream. */
+    public void onSent(Frame frame, long nowNanos) {
+        held = 0;
+        sentSinceRequest = true;
+        lastSentNanos = nowNanos;
+        window.onSent(frame);
+    }
+
+    /** True if a frame was sent on this route after the given time. */
+    public boolean hasSentSince(long nanos) {
+        return sentSinceRequest && lastSentNanos - nanos > 0;
+    }
+
+    public CreditWindow window() {
+        return window;
+    }
+
+    /** Returns how many prefill rows may be computed now; none while older ones are replayed. */
+    public int creditRows() {
+        return isResending() ? 0 : window.freeRows();
     }
 
     /**
@@ -56,6 +96,10 @@ public final class DownstreamState {
         resendFrom = position;
     }
 
+    public void endResend() {
+        resendFrom = NO_RESEND;
+    }
+
     public boolean isResending() {
         return resendFrom != NO_RESEND;
     }
@@ -65,9 +109,10 @@ public final class DownstreamState {
         return resendFrom;
     }
 
-    /** Adjusts the replay position after the log was truncated. */
+    /** Adjusts the replay position and the window after the log was truncated. */
     void truncate(int position) {
         resendFrom = Math.min(resendFrom, position);
+        window.clear(); // a retransmission must get through even if credit was lost
     }
 
     /** True once the downstream stage has reported, so that frames may be sent. */
@@ -82,7 +127,6 @@ public final class DownstreamState {
             return null;
         }
         int first = Math.max(computed.firstPosition(), Math.min(held, computed.confirmedEnd() - 1));
-        held = 0;
         return FrameSlicer.slice(computed, first, end);
     }
 }

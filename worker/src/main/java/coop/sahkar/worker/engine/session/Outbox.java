@@ -39,9 +39,9 @@ public final class Outbox {
         return frame.encodedFor(links.codec(to));
     }
 
-    /** True if messages to a peer are queued because of network backpressure. */
-    public boolean isBackedUp(RouteStage to) {
-        return links.isCongested(to);
+    /** True while rows are on their way to a peer over a slow link. */
+    public boolean isDelivering(RouteStage to) {
+        return links.isDelivering(to);
     }
 
     public void add(RouteStage to, Frame frame) {

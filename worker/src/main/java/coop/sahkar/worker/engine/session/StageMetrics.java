@@ -22,11 +22,17 @@ public final class StageMetrics {
     /** A batch with at least this many rows is a sample of the prefill cost per row. */
     private static final int MIN_PREFILL_ROWS = 8;
 
-    /** Assumed cost per row until one has been measured. */
-    private static final long DEFAULT_ROW_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
+    /** Assumed cost per row until a batch has been measured: a large model's on a CPU. */
+    private static final long DEFAULT_ROW_NANOS = TimeUnit.MILLISECONDS.toNanos(400);
+
+    /** The KV cells at which attention may cost as much as the rest of a layer. */
+    private static final int ATTENTION_CELLS = 2048;
 
     /** A batch that takes this multiple of its expected time is considered hung. */
     private static final int BUSY_TIMEOUT_FACTOR = 8;
+
+    /** The same multiple for the time that the last batch suggests, whatever its size was. */
+    private static final int LAST_BATCH_TIMEOUT_FACTOR = 2;
 
     /** Lower bound of that timeout, since a busy machine may delay any batch. */
     private static final long MIN_BUSY_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(10);
@@ -71,7 +77,11 @@ public final class StageMetrics {
     private int lastDecodeMicros;
     private double averageDecodeMicros;
     private int decodes;
+    private double averageDecodeCells;
     private long prefillRowNanos;
+    private int prefillCells;
+    private long lastRowNanos = DEFAULT_ROW_NANOS;
+    private int lastCells;
 
     /** Deadline of the engine's current work; 0 while it waits for messages. */
     private volatile long busyUntilNanos;
@@ -83,15 +93,26 @@ public final class StageMetrics {
         this.limits = limits;
     }
 
-    /** Marks the start of a batch of {@code count} rows, or of handling a message (0 rows). */
+    /**
+     * Marks the start of a batch of {@code count} rows, or of handling a message (0 rows). Its
+     * deadline follows from the last prefill and the last batch, and from how the KV cache has
+     * grown since. Rows cost less in a large batch than in a decode step, which therefore needs
+     * less margin.
+     */
     public void markBusy(int count, long nowNanos) {
-        long expectedNanos = count * prefillRowNanos(DEFAULT_ROW_NANOS);
+        double rowNanos =
+                Math.max(
+                        BUSY_TIMEOUT_FACTOR * prefillRowNanos * depthFactor(prefillCells),
+                        LAST_BATCH_TIMEOUT_FACTOR * lastRowNanos * depthFactor(lastCells));
         busyUntilNanos =
                 nowNanos
                         + limits.scaleTimeout(
-                                Math.max(
-                                        MIN_BUSY_TIMEOUT_NANOS,
-                                        BUSY_TIMEOUT_FACTOR * expectedNanos));
+                                Math.max(MIN_BUSY_TIMEOUT_NANOS, (long) (count * rowNanos)));
+    }
+
+    /** How much more a row may cost now than it did at this position. */
+    private double depthFactor(double cells) {
+        return Math.max(1, (ATTENTION_CELLS + kvReserved.get()) / (ATTENTION_CELLS + cells));
     }
 
     /** Records a batch that belongs to no session. */
@@ -130,8 +151,12 @@ public final class StageMetrics {
             }
         }
         rows.addAndGet(count);
+        int cells = slices.stream().mapToInt(BatchSlice::endPosition).max().orElse(lastCells);
+        lastRowNanos = (doneNanos - startNanos) / count;
+        lastCells = cells;
         if (count >= MIN_PREFILL_ROWS) {
             prefillRowNanos = (doneNanos - startNanos) / count;
+            prefillCells = cells;
         }
         lastBatchEndNanos = doneNanos;
         updateSlowest(doneNanos, doneNanos - startNanos);
@@ -187,11 +212,13 @@ public final class StageMetrics {
     }
 
     /**
-     * Returns the average decode batch time; 0 until there are enough samples. Engine's thread
-     * only.
+     * Returns the decode batch time to expect with the present sessions; 0 until there are enough
+     * samples. Engine's thread only.
      */
     public int averageDecodeMicros() {
-        return decodes < MIN_AVERAGE_SAMPLES ? 0 : (int) averageDecodeMicros;
+        return decodes < MIN_AVERAGE_SAMPLES
+                ? 0
+                : (int) (averageDecodeMicros * depthFactor(averageDecodeCells));
     }
 
     private void updateSlowest(long nowNanos, long nanos) {
@@ -244,6 +271,7 @@ public final class StageMetrics {
         lastDecodeMicros = (int) Math.min(Integer.MAX_VALUE, TimeUnit.NANOSECONDS.toMicros(nanos));
         decodes = Math.min(AVERAGE_WINDOW, decodes + 1);
         averageDecodeMicros += (lastDecodeMicros - averageDecodeMicros) / decodes;
+        averageDecodeCells += (kvReserved.get() - averageDecodeCells) / decodes;
         Interval running = interval;
         boolean startNew = running.batches == 0 || nowNanos >= running.endNanos;
         interval =

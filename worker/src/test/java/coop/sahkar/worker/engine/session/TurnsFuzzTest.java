@@ -377,11 +377,11 @@ class TurnsFuzzTest {
     }
 
     @Test
-    void cachedSessionsAreDroppedOnDrainAndOnExpiry() {
+    void cachedSessionsSurviveADrainAndAreDroppedOnExpiry() {
         RingSimulation ring = ring(4, 100_000).with(Routes.even(2), 200, 4);
         runTurn(ring, new Chat(1), Routes.even(2), Routes.prompt(50, 1));
         ring.worker("w0").core.drain();
-        assertThat(ring.worker("w0").stats().cachedSessions()).isZero();
+        assertThat(ring.worker("w0").stats().cachedSessions()).isEqualTo(1);
         assertThat(ring.worker("w1").stats().cachedSessions()).isEqualTo(1);
         ring.advance(CACHE_TTL_MILLIS + 1_000);
         GenerationRingTest.assertAllFree(ring);
@@ -533,8 +533,7 @@ class TurnsFuzzTest {
         EngineLimits limits =
                 EngineLimits.builder()
                         .mailboxMessages(100)
-                        .mailboxRows(1000)
-                        .replayBytes(1 + 2 * logBytes)
+                        .queueBytes(1 + 8 * logBytes)
                         .idleMillis(30_000)
                         .resendRetryMillis(200)
                         .retryAfterMillis(1)

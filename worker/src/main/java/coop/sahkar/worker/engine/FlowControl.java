@@ -1,0 +1,83 @@
+package coop.sahkar.worker.engine;
+
+import coop.sahkar.proto.HiddenCodec;
+import coop.sahkar.proto.HiddenStates;
+import coop.sahkar.proto.RouteStage;
+import coop.sahkar.worker.engine.session.CreditWindow;
+import coop.sahkar.worker.engine.session.SessionTable;
+import coop.sahkar.worker.engine.session.StageSession;
+import coop.sahkar.worker.stage.Links;
+import coop.sahkar.worker.stage.StageMessage.Credit;
+import coop.sahkar.worker.stage.StageShape;
+
+/**
+ * Divides a stage's queue budget among the sessions that prefill or replay. The share is both the
+ * credit that the stage grants upstream and the most that it sends ahead downstream, so mailboxes
+ * and link queues stay within the worker's heap budget, and links are always read.
+ */
+final class FlowControl {
+    /** The other half of the budget is for decode rows, and for windows that have yet to shrink. */
+    private static final int BUDGET_DIVISOR = 2;
+
+    /** A lone session leaves room for a second one. */
+    private static final int MIN_SHARES = 2;
+
+    private final SessionTable table;
+    private final Links links;
+    private final int width;
+    private long queueBytes;
+
+    FlowControl(SessionTable table, Links links, StageShape shape, long queueBytes) {
+        this.table = table;
+        this.links = links;
+        this.width = shape.width();
+        this.queueBytes = queueBytes;
+    }
+
+    void setQueueBytes(long bytes) {
+        queueBytes = bytes;
+    }
+
+    /** Returns one session's share of the budget. */
+    long windowBytes() {
+        long shares =
+                table.all().stream()
+                        .filter(s -> !s.isPastPrompt() || s.downstreamState().isResending())
+                        .count();
+        return queueBytes / BUDGET_DIVISOR / Math.max(MIN_SHARES, shares);
+    }
+
+    /** Returns the credit for a session that has taken the rows below {@code position}. */
+    Credit credit(StageSession session, int position) {
+        return new Credit(session.id(), session.epoch(), position, windowBytes());
+    }
+
+    /** Updates the send windows of the sessions that have prefill rows waiting. */
+    void refreshWindows() {
+        for (StageSession session : table.all()) {
+            if (session.waitingRows() > 0 && !session.isDecoding()) {
+                refresh(session);
+            }
+        }
+    }
+
+    /** Updates a session's send window. With an older peer, only the link's queue limits it. */
+    void refresh(StageSession session) {
+        RouteStage next = session.downstream();
+        if (next == null) {
+            return;
+        }
+        CreditWindow window = session.downstreamState().window();
+        boolean congested = links.isCongested(next);
+        if (!congested && !links.supportsCredit(next)) {
+            window.clear();
+        }
+        window.limit(windowBytes(), rowBytes(next), congested);
+    }
+
+    /** Returns the size of a row on the link to a peer. */
+    int rowBytes(RouteStage to) {
+        HiddenCodec codec = links.codec(to);
+        return HiddenStates.bytes(codec.supportsWidth(width) ? codec : HiddenCodec.F16, 1, width);
+    }
+}
