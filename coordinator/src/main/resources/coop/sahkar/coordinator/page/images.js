@@ -5,9 +5,8 @@ import { h, useEffect, useRef, useState } from "./lib.js";
 
 const MAX_IMAGES_PER_MESSAGE = 10;
 
-/** The coordinator would scale an image of more than `MAX_PIXELS` down to `SCALED_PIXELS`. */
+/** The coordinator would scale a larger image down to this. */
 const MAX_PIXELS = 2048 * 1024;
-const SCALED_PIXELS = 1_100_000;
 
 /** A lossless copy is sent if its data URL is no longer than this, as most screenshots are. */
 const MAX_PNG_CHARS = 600_000;
@@ -25,7 +24,7 @@ const CAMERA_ICON = "M3 8h4l2-3h6l2 3h4v11H3zM12 10a3 3 0 1 0 0 6 3 3 0 0 0 0-6"
 async function toDataUrl(file) {
   const bitmap = await createImageBitmap(file);
   const pixels = bitmap.width * bitmap.height;
-  const scale = pixels > MAX_PIXELS ? Math.sqrt(SCALED_PIXELS / pixels) : 1;
+  const scale = Math.min(1, Math.sqrt(MAX_PIXELS / pixels));
   const canvas = document.createElement("canvas");
   canvas.width = Math.max(1, Math.floor(bitmap.width * scale));
   canvas.height = Math.max(1, Math.floor(bitmap.height * scale));

@@ -196,7 +196,7 @@ class ImageInputIT {
                                     .evaluate(
                                             "image => image.decode().then(() => image.naturalWidth)"))
                     .as("scaled down, and saved in the browser")
-                    .isEqualTo(1211);
+                    .isEqualTo(1672);
             desktop.screenshot("images-sent");
             desktop.assertNoProblems();
 

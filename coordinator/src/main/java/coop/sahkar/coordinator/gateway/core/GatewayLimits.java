@@ -17,11 +17,17 @@ public final class GatewayLimits {
     /** Temporary memory that a request may use without waiting. */
     public static final int SMALL_WORKING_BYTES = 5 * 1024 * 1024;
 
-    /** Pixels of an image file: a little more than a 50-megapixel phone camera has. */
+    /** Pixels of a PNG or GIF file. */
     public static final int MAX_IMAGE_PIXELS = 65_000_000;
 
-    /** Pixels of a progressive JPEG, whose decoder holds all coefficients in native memory. */
-    public static final int MAX_PROGRESSIVE_JPEG_PIXELS = 25_000_000;
+    /** Pixels of a JPEG with one scan: a little more than a 200-megapixel phone camera has. */
+    public static final int MAX_JPEG_PIXELS = 210_000_000;
+
+    /**
+     * Samples of a progressive JPEG, whose decoder holds two bytes for each in native memory: 52
+     * megapixels with the usual chroma subsampling, and 26 without.
+     */
+    public static final int MAX_PROGRESSIVE_JPEG_SAMPLES = 78_000_000;
 
     /** Pixels of a WebP file, whose decoder may hold the whole image twice. */
     public static final int MAX_WEBP_PIXELS = 16_000_000;
@@ -37,9 +43,6 @@ public final class GatewayLimits {
 
     /** The size of a decoded image before it is scaled down; a larger one is subsampled. */
     public static final int MAX_RASTER_BYTES = 64 * 1024 * 1024;
-
-    /** Pixels of an image that had to be scaled down: about 1,024 rows of 32 × 32 pixels. */
-    public static final int SCALED_IMAGE_PIXELS = 1_100_000;
 
     /** The longer side of an image with low detail. */
     public static final int LOW_DETAIL_SIDE = 512;

@@ -3,7 +3,7 @@ package coop.sahkar.coordinator.gateway.core;
 import com.google.protobuf.ByteString;
 import coop.sahkar.proto.v1.ChatImage;
 import coop.sahkar.proto.v1.ChatMessage;
-import java.util.function.Function;
+import java.util.function.BiConsumer;
 import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.JsonNode;
@@ -17,6 +17,9 @@ import tools.jackson.databind.node.POJONode;
 public final class MessageContent {
     /** Replaces audio, or an image or file that the model cannot read. */
     public static final String PLACEHOLDER = "[An attachment in a format that you cannot read.]";
+
+    /** Replaces an image of a chat that has more than a request may hold. */
+    public static final String DROPPED_IMAGE = "[An older image, removed to save space.]";
 
     private final ArrayNode parts = Json.array();
 
@@ -35,12 +38,12 @@ public final class MessageContent {
     /**
      * Rewrites each text between a message's images, and each image in order.
      *
-     * @param images returns null to put the {@link #PLACEHOLDER} in an image's place
+     * @param images adds an image, or what replaces it, to the new content
      */
     public static void map(
             ChatMessage.Builder message,
             UnaryOperator<String> texts,
-            Function<ChatImage, @Nullable ChatImage> images) {
+            BiConsumer<MessageContent, ChatImage> images) {
         ByteString text = message.getContentBytes();
         MessageContent content = new MessageContent();
         int start = 0;
@@ -48,12 +51,7 @@ public final class MessageContent {
             content.addUnlessEmpty(
                     texts.apply(text.substring(start, image.getOffset()).toStringUtf8()));
             start = image.getOffset();
-            ChatImage mapped = images.apply(image);
-            if (mapped != null) {
-                content.add(mapped);
-            } else {
-                content.add(PLACEHOLDER);
-            }
+            images.accept(content, image);
         }
         content.addUnlessEmpty(texts.apply(text.substring(start).toStringUtf8()));
         content.writeTo(message);

@@ -17,7 +17,6 @@ import coop.sahkar.proto.v1.ChatImage;
 import coop.sahkar.proto.v1.ChatMessage;
 import coop.sahkar.proto.v1.ImagePixels;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -30,6 +29,7 @@ import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.Lock;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -37,13 +37,13 @@ import org.slf4j.LoggerFactory;
 /**
  * Replaces the image files of a chat with pixels, for every API. Thread-safe.
  *
- * <p>Each request waits on a virtual thread. It first checks all headers, and then passes its
- * images one by one to the single decoder thread, which leaves the other processors to Raft and the
- * streams. An account's requests take turns, so accounts share the decoder equally.
+ * <p>Each request waits on a virtual thread. It passes its images, newest first, one by one to the
+ * single decoder thread, which leaves the other processors to Raft and the streams. An account's
+ * requests take turns, so accounts share the decoder equally.
  *
  * <p>HTTP clients resend refused messages, and cannot correct what a tool returned. So over HTTP,
  * only an image in the user's latest turn is refused; any other that cannot be read becomes a
- * placeholder.
+ * placeholder, and those before the {@link ImageWindow} become notes.
  */
 public final class ChatImages {
     private static final Logger LOG = LoggerFactory.getLogger(ChatImages.class);
@@ -137,7 +137,7 @@ public final class ChatImages {
         private final String field;
         private final int firstStrictMessage;
         private final Map<Integer, ImagePixels> decoded = new HashMap<>();
-        private long wireBytes;
+        private int dropped;
 
         Decoding(
                 ServiceRequestContext context,
@@ -161,11 +161,6 @@ public final class ChatImages {
                                     .formatted(model.replaceFirst("@.*", "")));
                 }
                 return result();
-            }
-            if (slots.size() > Limits.MAX_IMAGES) {
-                throw refusal(
-                        "The request has %d images; send at most %d."
-                                .formatted(slots.size(), Limits.MAX_IMAGES));
             }
             if (!pending.tryAcquire()) {
                 throw new InvalidRequestException(Problems.tooManyLargeRequests());
@@ -211,24 +206,70 @@ public final class ChatImages {
         }
 
         private void decodeAll(List<Slot> slots) {
-            int[] pixels = slots.stream().mapToInt(this::countPixels).toArray();
-            long total = Arrays.stream(pixels).asLongStream().sum();
+            List<Slot> strict = slots.subList(countBefore(slots, firstStrictMessage), slots.size());
+            checkLimits(strict);
+            Map<Integer, Long> imagesByTurn =
+                    slots.stream()
+                            .collect(Collectors.groupingBy(this::turn, Collectors.counting()));
+            ImageWindow window = new ImageWindow(slots.size());
+            for (Slot slot : slots.reversed()) {
+                if (context.log().isComplete()) {
+                    throw refusal("The client has disconnected.");
+                }
+                int pixels = countPixels(slot);
+                if (!window.admits(pixels)) {
+                    break;
+                }
+                // The images of one turn share the limit, so that they are never too large.
+                long sharing =
+                        Math.min(Limits.MAX_IMAGES, imagesByTurn.getOrDefault(turn(slot), 1L));
+                int maxBytes = (int) (GatewayLimits.MAX_DECODED_IMAGE_BYTES / sharing);
+                ImagePixels image = pixels == 0 ? null : findOrDecode(slot, pixels, maxBytes);
+                if (!window.add(pixels, image == null ? 0 : image.getSerializedSize())) {
+                    break;
+                }
+                if (image != null) {
+                    RequestMemory.of(context).reserve(image.getSerializedSize());
+                    decoded.put(slot.number(), image);
+                }
+            }
+            dropped =
+                    window.start(
+                            countBefore(slots, Math.min(firstStrictMessage, afterLastReply())));
+        }
+
+        /** Each message is a turn, except that all which may be refused are one. */
+        private int turn(Slot slot) {
+            return Math.min(slot.message(), firstStrictMessage);
+        }
+
+        /** Returns the index of the first message that the model has not responded to. */
+        private int afterLastReply() {
+            return chat.getMessagesList().stream()
+                            .map(ChatMessage::getRole)
+                            .toList()
+                            .lastIndexOf("assistant")
+                    + 1;
+        }
+
+        private static int countBefore(List<Slot> slots, int message) {
+            return (int) slots.stream().filter(slot -> slot.message() < message).count();
+        }
+
+        /** Checks the headers of the images that must all be kept. */
+        private void checkLimits(List<Slot> strict) {
+            if (strict.size() > Limits.MAX_IMAGES) {
+                throw refusal(
+                        "The request has %d images; send at most %d."
+                                .formatted(strict.size(), Limits.MAX_IMAGES));
+            }
+            long total = strict.stream().mapToLong(this::countPixels).sum();
             if (total > GatewayLimits.MAX_REQUEST_PIXELS) {
                 throw refusal(
                         "The images have %d megapixels in total, but at most %d are allowed; scale them down."
                                 .formatted(
                                         total / 1_000_000,
                                         GatewayLimits.MAX_REQUEST_PIXELS / 1_000_000));
-            }
-            for (Slot slot : slots) {
-                if (context.log().isComplete()) {
-                    throw refusal("The client has disconnected.");
-                }
-                int count = pixels[slot.number() - 1];
-                ImagePixels image = count == 0 ? null : findOrDecode(slot, count);
-                if (image != null) {
-                    add(slot, image);
-                }
             }
         }
 
@@ -242,8 +283,9 @@ public final class ChatImages {
             }
         }
 
-        private @Nullable ImagePixels findOrDecode(Slot slot, int pixels) {
-            ImageCache.Key key = ImageCache.Key.of(Callers.of(context).cacheOwner(), slot.image());
+        private @Nullable ImagePixels findOrDecode(Slot slot, int pixels, int maxBytes) {
+            ImageCache.Key key =
+                    ImageCache.Key.of(Callers.of(context).cacheOwner(), slot.image(), maxBytes);
             ImagePixels cached = cache.find(key);
             if (cached != null) {
                 return cached;
@@ -262,26 +304,14 @@ public final class ChatImages {
         private Optional<ImagePixels> decode(Slot slot, ImageCache.Key key) {
             try {
                 ImagePixels pixels =
-                        ImageDecoder.decode(slot.image().getFile(), key.lowDetail()).toWire();
+                        ImageDecoder.decode(
+                                slot.image().getFile(), key.lowDetail(), key.maxBytes());
                 cache.put(key, pixels);
                 return Optional.of(pixels);
             } catch (UnreadableImageException unreadable) {
                 refuseIfStrict(slot, unreadable);
                 return Optional.empty();
             }
-        }
-
-        private void add(Slot slot, ImagePixels pixels) {
-            wireBytes += pixels.getSerializedSize();
-            if (wireBytes > GatewayLimits.MAX_DECODED_IMAGE_BYTES) {
-                throw refusal(
-                        "The first %d images exceed %d MiB when decoded; send fewer or smaller images, or set their detail to low."
-                                .formatted(
-                                        slot.number(),
-                                        GatewayLimits.MAX_DECODED_IMAGE_BYTES >> 20));
-            }
-            RequestMemory.of(context).reserve(pixels.getSerializedSize());
-            decoded.put(slot.number(), pixels);
         }
 
         private void refuseIfStrict(Slot slot, UnreadableImageException unreadable) {
@@ -294,7 +324,7 @@ public final class ChatImages {
             return new InvalidRequestException(Problem.inField(field, message));
         }
 
-        /** Returns the chat with pixels or a placeholder for each file. */
+        /** Returns the chat with pixels, a placeholder or a note for each file. */
         private Chat result() {
             Chat.Builder result = chat.toBuilder();
             AtomicInteger number = new AtomicInteger();
@@ -302,11 +332,15 @@ public final class ChatImages {
                 MessageContent.map(
                         message,
                         text -> text,
-                        image -> {
+                        (content, image) -> {
                             ImagePixels pixels = decoded.get(number.incrementAndGet());
-                            return pixels == null
-                                    ? null
-                                    : image.toBuilder().setPixels(pixels).build();
+                            if (number.get() <= dropped) {
+                                content.add(MessageContent.DROPPED_IMAGE);
+                            } else if (pixels == null) {
+                                content.add(MessageContent.PLACEHOLDER);
+                            } else {
+                                content.add(image.toBuilder().setPixels(pixels).build());
+                            }
                         });
             }
             return result.build();

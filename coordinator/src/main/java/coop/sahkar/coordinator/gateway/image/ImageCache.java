@@ -21,12 +21,13 @@ final class ImageCache {
     private static final int ENTRY_BYTES = 512;
 
     /** Includes the account, so that response times do not reveal what others have sent. */
-    record Key(String account, HashCode digest, boolean lowDetail) {
-        static Key of(String account, ChatImage image) {
+    record Key(String account, HashCode digest, boolean lowDetail, int maxBytes) {
+        static Key of(String account, ChatImage image, int maxBytes) {
             return new Key(
                     account,
                     Hashing.sha256().hashBytes(image.getFile().asReadOnlyByteBuffer()),
-                    image.getLowDetail());
+                    image.getLowDetail(),
+                    maxBytes);
         }
     }
 

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.image;
 
+import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
@@ -12,35 +13,31 @@ import java.nio.charset.StandardCharsets;
  * @param format the format's name in ImageIO
  * @param orientation the EXIF orientation, from 1 (upright) to 8
  * @param maxPixels the limit for this kind of file
+ * @param data what the decoder reads
  */
-record ImageContainer(String format, int orientation, int maxPixels) {
-    private static final int UPRIGHT = 1;
+record ImageContainer(String format, int orientation, int maxPixels, ByteString data) {
+    static final int UPRIGHT = 1;
     private static final int MAX_ORIENTATION = 8;
     private static final int ORIENTATION_TAG = 0x0112;
     private static final int TIFF_ENTRY_BYTES = 12;
     private static final String EXIF_PREFIX = "Exif\0\0";
-
-    private static final int JPEG_FIRST_RESTART = 0xD0;
-    private static final int JPEG_START = 0xD8;
-    private static final int JPEG_END = 0xD9;
-    private static final int JPEG_SCAN = 0xDA;
-    private static final int JPEG_APP1 = 0xE1;
 
     /** The bytes of an animation frame before its own chunks. */
     private static final int WEBP_FRAME_HEADER_BYTES = 16;
 
     private static final int WEBP_SIZE_MASK = 0x3FFF;
 
-    static ImageContainer read(ByteBuffer file) throws UnreadableImageException {
+    static ImageContainer read(ByteString data) throws UnreadableImageException {
+        ByteBuffer file = data.asReadOnlyByteBuffer().slice();
         try {
             if (hasText(file, 0, "\u0089PNG")) {
-                return readPng(file);
+                return readPng(data, file);
             } else if (hasText(file, 0, "\u00FF\u00D8\u00FF")) {
-                return readJpeg(file);
+                return JpegSegments.read(data, file);
             } else if (hasText(file, 0, "RIFF") && hasText(file, 8, "WEBP")) {
-                return readWebp(file.duplicate().order(ByteOrder.LITTLE_ENDIAN));
+                return readWebp(data, file.duplicate().order(ByteOrder.LITTLE_ENDIAN));
             } else if (hasText(file, 0, "GIF8")) {
-                return new ImageContainer("gif", UPRIGHT, GatewayLimits.MAX_IMAGE_PIXELS);
+                return new ImageContainer("gif", UPRIGHT, GatewayLimits.MAX_IMAGE_PIXELS, data);
             }
         } catch (IndexOutOfBoundsException _) {
             throw UnreadableImageException.damaged();
@@ -67,7 +64,7 @@ record ImageContainer(String format, int orientation, int maxPixels) {
         }
     }
 
-    private static ImageContainer readPng(ByteBuffer file) {
+    private static ImageContainer readPng(ByteString data, ByteBuffer file) {
         int orientation = UPRIGHT;
         for (int at = 8; !hasText(file, at + 4, "IEND"); ) {
             ByteBuffer chunk = file.slice(at + 8, file.getInt(at));
@@ -76,45 +73,12 @@ record ImageContainer(String format, int orientation, int maxPixels) {
             }
             at += 12 + chunk.limit(); // the length, the type and the checksum
         }
-        return new ImageContainer("png", orientation, GatewayLimits.MAX_IMAGE_PIXELS);
-    }
-
-    /** Stops at the end of the first image: phones append gain maps and videos. */
-    private static ImageContainer readJpeg(ByteBuffer file) throws UnreadableImageException {
-        int orientation = UPRIGHT;
-        int scans = 0;
-        int at = 2;
-        while (true) {
-            int marker = file.get(at) == (byte) 0xFF ? Byte.toUnsignedInt(file.get(at + 1)) : 0;
-            if (marker == JPEG_END) {
-                break;
-            }
-            if (marker <= 1
-                    || marker == 0xFF
-                    || (marker >= JPEG_FIRST_RESTART && marker <= JPEG_START)) {
-                at++; // compressed data, padding, or a marker without a segment
-                continue;
-            }
-            ByteBuffer segment = file.slice(at + 4, file.getChar(at + 2) - 2);
-            if (marker == JPEG_APP1 && orientation == UPRIGHT && hasText(segment, 0, EXIF_PREFIX)) {
-                orientation = orientation(segment);
-            }
-            scans += marker == JPEG_SCAN ? 1 : 0;
-            at += 4 + segment.limit();
-        }
-        if (scans == 0 || scans > GatewayLimits.MAX_JPEG_SCANS) {
-            throw UnreadableImageException.damaged();
-        }
-        return new ImageContainer(
-                "jpeg",
-                orientation,
-                scans == 1
-                        ? GatewayLimits.MAX_IMAGE_PIXELS
-                        : GatewayLimits.MAX_PROGRESSIVE_JPEG_PIXELS);
+        return new ImageContainer("png", orientation, GatewayLimits.MAX_IMAGE_PIXELS, data);
     }
 
     /** The decoder would decode every bitstream, whatever size the file's header declares. */
-    private static ImageContainer readWebp(ByteBuffer file) throws UnreadableImageException {
+    private static ImageContainer readWebp(ByteString data, ByteBuffer file)
+            throws UnreadableImageException {
         int orientation = UPRIGHT;
         int bitstreams = 0;
         int alphaPlanes = 0;
@@ -141,11 +105,11 @@ record ImageContainer(String format, int orientation, int maxPixels) {
         if (bitstreams != 1 || alphaPlanes > 1) {
             throw UnreadableImageException.damaged();
         }
-        return new ImageContainer("webp", orientation, GatewayLimits.MAX_WEBP_PIXELS);
+        return new ImageContainer("webp", orientation, GatewayLimits.MAX_WEBP_PIXELS, data);
     }
 
     /** Damaged EXIF data leaves the image as it is stored, as viewers do. */
-    private static int orientation(ByteBuffer exif) {
+    static int orientation(ByteBuffer exif) {
         int start = hasText(exif, 0, EXIF_PREFIX) ? EXIF_PREFIX.length() : 0;
         ByteBuffer tiff = exif.slice(start, exif.limit() - start);
         tiff.order(hasText(tiff, 0, "II") ? ByteOrder.LITTLE_ENDIAN : ByteOrder.BIG_ENDIAN);
@@ -164,7 +128,7 @@ record ImageContainer(String format, int orientation, int maxPixels) {
         }
     }
 
-    private static boolean hasText(ByteBuffer bytes, int at, String text) {
+    static boolean hasText(ByteBuffer bytes, int at, String text) {
         return at + text.length() <= bytes.limit()
                 && bytes.slice(at, text.length())
                         .equals(ByteBuffer.wrap(text.getBytes(StandardCharsets.ISO_8859_1)));

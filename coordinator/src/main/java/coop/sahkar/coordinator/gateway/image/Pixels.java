@@ -108,6 +108,20 @@ final class Pixels {
         return (int) (((full - (long) (max - value) * alpha) * WHITE + full / 2) / full);
     }
 
+    /** Extends an image to the right and downwards with white. */
+    static RgbImage pad(RgbImage image, int width, int height) {
+        if (width == image.width() && height == image.height()) {
+            return image;
+        }
+        byte[] rgb = new byte[width * height * CHANNELS];
+        Arrays.fill(rgb, (byte) WHITE);
+        int rowBytes = image.width() * CHANNELS;
+        for (int y = 0; y < image.height(); y++) {
+            System.arraycopy(image.rgb(), y * rowBytes, rgb, y * width * CHANNELS, rowBytes);
+        }
+        return new RgbImage(width, height, rgb);
+    }
+
     /** Applies an EXIF orientation. */
     static RgbImage upright(RgbImage image, int orientation) {
         if (orientation == 1) {

@@ -170,7 +170,7 @@ final class Truncation {
     private static Chat cut(Chat chat, int chars) {
         Chat.Builder shorter = chat.toBuilder();
         for (ChatMessage.Builder message : shorter.getMessagesBuilderList()) {
-            MessageContent.map(message, text -> cut(text, chars), image -> image);
+            MessageContent.map(message, text -> cut(text, chars), MessageContent::add);
             message.setThought(cut(message.getThought(), chars));
             for (ChatCall.Builder call : message.getCallsBuilderList()) {
                 call.setArguments(cut(call.getArguments(), chars));

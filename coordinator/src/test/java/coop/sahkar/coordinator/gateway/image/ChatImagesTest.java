@@ -49,6 +49,10 @@ class ChatImagesTest {
     private static final String CHAT = "/v1/chat/completions";
     private static final byte[] FILE = TestImages.resource("orientation-6.jpg");
 
+    /** A JPEG of noise is far smaller than its compressed pixels. */
+    private static final String NOISE =
+            part(base64(TestImages.encode(TestImages.noise(1000, 1000), "jpeg")));
+
     private final GatewayFixture fixture = new GatewayFixture();
     private final ScriptedHead head = fixture.head("a", ScriptedHead.replying("A flag."));
 
@@ -112,6 +116,7 @@ class ChatImagesTest {
         }
         return String.join("/", contents)
                 .replace(MessageContent.PLACEHOLDER, "NONE")
+                .replace(MessageContent.DROPPED_IMAGE, "OLD")
                 .replace('\n', '+');
     }
 
@@ -257,10 +262,54 @@ class ChatImagesTest {
     }
 
     @Test
-    void pixelsThatAHeadCouldNotReceiveAreRefused() {
-        // A JPEG of noise is far smaller than its compressed pixels.
-        String noise = part(base64(TestImages.encode(TestImages.noise(1000, 1000), "jpeg")));
-        assertRefused(post(CHAT, userMessage(noise, 12)), "exceed 24 MiB when decoded");
+    void theImagesOfOneMessageAreScaledToWhatAHeadCanReceive() {
+        // Noise takes three bytes per pixel, so a twelfth of the limit holds 836 × 836.
+        assertThat(counted(userMessage(NOISE, 12))).matches("(<(79|8[0-2])\\dx\\d{3}>){12}");
+    }
+
+    @Test
+    void theOldestScreenshotsBecomeNotesWhenTheirPixelsAreTooLarge() {
+        String step =
+                "{'role':'user','content':[" + NOISE + "]},{'role':'assistant','content':'A'},";
+        assertThat(counted("'messages':[" + step.repeat(10) + "{'role':'user','content':'B'}]"))
+                .isEqualTo("OLD/A/".repeat(4) + "<1000x1000>/A/".repeat(6) + "B");
+    }
+
+    /** Like {@link #received}, for more pixels than the scripted head takes. */
+    private String counted(String fields) {
+        Caller.Reply reply = post(CHAT + "/input_tokens", fields);
+        assertThat(reply.status()).as(reply.body()).isEqualTo(200);
+        return render(head.tokenized.getLast().getChat());
+    }
+
+    @ParameterizedTest
+    @CsvSource(
+            delimiter = '|',
+            quoteCharacter = '"',
+            textBlock =
+                    """
+                    /v1/chat/completions | messages | {'role':'tool','content':\
+                    [{'type':'image_url','image_url':'DATA_URL'}]}
+                    /v1/responses | input | {'type':'function_call_output','output':\
+                    [{'type':'input_image','image_url':'DATA_URL'}]}
+                    /v1/messages | messages | {'role':'user','content':[{'type':'tool_result','content':\
+                    [{'type':'image','source':{'data':'FILE_DATA'}}]}]}
+                    /api/chat | messages | {'role':'tool','images':['FILE_DATA']}
+                    """)
+    void toolResultsAreNeverRefused(String path, String field, String result) {
+        List<String> history = new ArrayList<>();
+        for (int i = 0; i < 101; i++) {
+            history.addAll(List.of("{'role':'assistant','content':'A'}", result));
+        }
+        for (byte[] file : List.of(TestImages.blankPng(1093, 5), Arrays.copyOf(FILE, 50))) {
+            history.add(result.replaceAll("DATA_URL|FILE_DATA", base64(file)));
+        }
+        Caller.Reply reply = post(path, "'%s':[%s]".formatted(field, String.join(",", history)));
+
+        // Ollama's API also truncates the chat to the context, which removes some of the notes.
+        assertThat(received(reply).replaceAll("[A/+]", ""))
+                .matches("(OLD){1,32}(<64x32>){69}<1093x11>NONE");
+        assertThat(reply.header(CompletionHeaders.ADJUSTED)).contains(field);
     }
 
     @Test

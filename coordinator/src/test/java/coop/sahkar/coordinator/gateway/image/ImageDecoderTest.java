@@ -1,12 +1,15 @@
 package coop.sahkar.coordinator.gateway.image;
 
 import static coop.sahkar.coordinator.gateway.image.TestImages.encode;
+import static coop.sahkar.coordinator.gateway.image.TestImages.hex;
 import static coop.sahkar.coordinator.gateway.image.TestImages.resource;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.within;
 
 import com.google.protobuf.ByteString;
+import coop.sahkar.coordinator.gateway.image.ImageDecoder.Size;
+import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.RgbImage;
 import java.awt.image.BufferedImage;
 import java.awt.image.DataBuffer;
@@ -14,6 +17,7 @@ import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
+import java.util.List;
 import java.util.Random;
 import java.util.stream.IntStream;
 import javax.imageio.ImageTypeSpecifier;
@@ -28,7 +32,12 @@ class ImageDecoderTest {
     };
 
     private static RgbImage decode(byte[] file) throws UnreadableImageException {
-        return ImageDecoder.decode(ByteString.copyFrom(file), false);
+        return decode(file, false);
+    }
+
+    private static RgbImage decode(byte[] file, boolean lowDetail) throws UnreadableImageException {
+        return RgbImage.fromWire(
+                ImageDecoder.decode(ByteString.copyFrom(file), lowDetail, Integer.MAX_VALUE));
     }
 
     private static int[] samples(RgbImage image) {
@@ -103,19 +112,98 @@ class ImageDecoderTest {
     @ParameterizedTest
     @CsvSource({
         "2048, 1024, false, 2048, 1024",
-        "2400, 1200, false, 1483, 741",
+        "2400, 1200, false, 2048, 1024",
+        "1920, 1200, false, 1831, 1144",
+        "1093, 5, false, 1093, 11",
+        "32000, 80, false, 14400, 144",
         "1000, 333, true, 512, 170",
         "100, 50, true, 100, 50",
-        "1, 30000, true, 1, 512"
+        "1, 30000, true, 6, 512"
     })
-    void onlyLargeImagesAreScaledDown(
+    void largeImagesAreScaledDownAndNarrowOnesPadded(
             int width, int height, boolean lowDetail, int scaledWidth, int scaledHeight)
             throws Exception {
-        RgbImage image =
-                ImageDecoder.decode(
-                        ByteString.copyFrom(TestImages.blankPng(width, height)), lowDetail);
+        RgbImage image = decode(TestImages.blankPng(width, height), lowDetail);
         assertThat(image.width()).isEqualTo(scaledWidth);
         assertThat(image.height()).isEqualTo(scaledHeight);
+    }
+
+    @Test
+    void aLargerImageNeverGetsLessDetail() {
+        Random random = new Random(1);
+        for (int i = 0; i < 100_000; i++) {
+            int width = (int) Math.pow(2, random.nextDouble(14));
+            int height = (int) Math.pow(2, random.nextDouble(14));
+            Size small = new Size(width, height).fitted(false).padded();
+            Size large =
+                    new Size(width + random.nextInt(width), height + random.nextInt(height))
+                            .fitted(false)
+                            .padded();
+            // Sides are whole numbers, so the limit itself is missed by up to a row and a column.
+            assertThat(large.width() * large.height())
+                    .as("%d x %d", width, height)
+                    .isBetween(
+                            Math.min(small.width() * small.height(), 1920 * 1080),
+                            Limits.MAX_DECODED_IMAGE_PIXELS);
+            assertThat(Math.max(large.width(), large.height()))
+                    .isLessThanOrEqualTo(100 * Math.min(large.width(), large.height()));
+        }
+    }
+
+    @Test
+    void paddingIsWhiteAndKeepsThePixels() throws Exception {
+        int[] samples = samples(decode(TestImages.blankPng(1, 150)));
+        assertThat(samples).hasSize(2 * 150 * 3).startsWith(0, 0, 0, 255, 255, 255, 0, 0, 0);
+    }
+
+    /** Each is a segment or padding, in hex, that follows the start marker. */
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "ffffff", // fill bytes
+                "fffe0002 000000", // stray bytes after an empty comment
+                "ffe00007 4a46494600", // JFIF without its fields
+                "ffe0000c 4a46585800 10 ffd8ffd9", // a thumbnail with its own end marker
+                "ffe1000c 457869660000 4d4d002a", // EXIF without a directory
+                "ffe20014 4943435f50524f46494c4500 0103 00000000", // one of three ICC chunks
+                "ffe20014 4943435f50524f46494c4500 0101 7fffffff", // a damaged ICC profile
+                "ffe2000a 4d504600 4d4d002a" // the index of a multi-picture file
+            })
+    void aCamerasMetadataDoesNotChangeAJpeg(String inserted) throws Exception {
+        for (String name : List.of("orientation-6.jpg", "progressive.jpg")) {
+            ByteString photo = ByteString.copyFrom(resource(name));
+            ByteString largest = ByteString.copyFrom(Arrays.copyOf(hex("ffe5ffff"), 0x10001));
+            ByteString file =
+                    photo.substring(0, 2)
+                            .concat(ByteString.copyFrom(hex(inserted)))
+                            .concat(largest)
+                            .concat(photo.substring(2))
+                            .concat(photo); // where a gain map is
+            assertThat(decode(file.toByteArray()).rgb()).isEqualTo(decode(resource(name)).rgb());
+        }
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "orientation-6.jpg, ''",
+        "progressive.jpg, ''",
+        "orientation-6.jpg, 00ffe1ffff53454654"
+    })
+    void aJpegNeedsNoEndMarker(String name, String trailer) throws Exception {
+        byte[] photo = resource(name);
+        ByteString file =
+                ByteString.copyFrom(photo, 0, photo.length - 2)
+                        .concat(ByteString.copyFrom(hex(trailer)));
+        assertThat(decode(file.toByteArray()).rgb()).isEqualTo(decode(photo).rgb());
+    }
+
+    @Test
+    void aPhotoOf200MegapixelsIsDecoded() throws Exception {
+        RgbImage image = decode(TestImages.greyJpeg(16_320, 12_240));
+        assertThat(new Size(image.width(), image.height())).isEqualTo(new Size(1672, 1254));
+        assertThat(image.rgb()[image.rgb().length - 1]).isEqualTo((byte) 128);
+        assertThatThrownBy(() -> decode(TestImages.greyJpeg(16_320, 16_320)))
+                .hasMessageContaining("may have 210 megapixels");
     }
 
     @Test
