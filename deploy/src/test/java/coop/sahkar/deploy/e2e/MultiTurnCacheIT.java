@@ -169,7 +169,7 @@ class MultiTurnCacheIT {
                                 > 1);
     }
 
-    private static List<ChatMessage> nextTurn(MultiTurnBench.Turn turn) {
+    static List<ChatMessage> nextTurn(MultiTurnBench.Turn turn) {
         List<ChatMessage> chat = new ArrayList<>(turn.chat());
         chat.add(ChatMessage.assistant(turn.text()));
         chat.add(ChatMessage.user("And after that?"));

@@ -2,6 +2,7 @@ package coop.sahkar.worker.agent;
 
 import coop.sahkar.worker.agent.config.WorkerDescriptor;
 import coop.sahkar.worker.agent.reconcile.ShardStatus;
+import coop.sahkar.worker.diskcache.DiskCache;
 import coop.sahkar.worker.engine.session.StageStats;
 import coop.sahkar.worker.ring.RingCounters;
 import io.micrometer.prometheusmetrics.PrometheusConfig;
@@ -42,6 +43,8 @@ final class WorkerMetrics {
             long storeLimitBytes,
             int sessions,
             RingCounters ring,
+            DiskCache.Stats diskCache,
+            int unloadedSessions,
             List<ShardStatus> shards) {}
 
     private WorkerMetrics(View view) {
@@ -62,6 +65,7 @@ final class WorkerMetrics {
     static MetricSnapshots of(View view) {
         WorkerMetrics collector = new WorkerMetrics(view);
         collector.addWorkerMetrics();
+        collector.addDiskCacheMetrics();
         collector.addRingMetrics();
         collector.addShardMetrics();
         return collector.metrics.build();
@@ -88,6 +92,26 @@ final class WorkerMetrics {
         gauge("sahkar_store_bytes", "Disk space used by shards", view.storedBytes());
         gauge("sahkar_store_limit_bytes", "Disk space lent", view.storeLimitBytes());
         gauge("sahkar_sessions", "Sessions routed through this worker", view.sessions());
+    }
+
+    private void addDiskCacheMetrics() {
+        DiskCache.Stats disk = view.diskCache();
+        gauge("sahkar_disk_cache_bytes", "Disk space used by cached chats", disk.usedBytes());
+        gauge(
+                "sahkar_disk_cache_limit_bytes",
+                "Disk space for cached chats; 0 if the disk cache is off",
+                disk.limitBytes());
+        gauge(
+                "sahkar_disk_cache_unloaded_sessions",
+                "Cached chats that wait for their shard to be loaded again",
+                view.unloadedSessions());
+        counter("sahkar_disk_cache_written_bytes", "KV state written to disk", disk.writtenBytes());
+        counter("sahkar_disk_cache_read_bytes", "KV state read from disk", disk.readBytes());
+        counter("sahkar_disk_cache_evictions", "Files deleted for lack of space", disk.evictions());
+        counter(
+                "sahkar_disk_cache_failures",
+                "Files lost to an I/O error or damage",
+                disk.failures());
     }
 
     private void addRingMetrics() {

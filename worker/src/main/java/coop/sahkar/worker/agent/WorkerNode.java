@@ -44,9 +44,9 @@ import coop.sahkar.worker.agent.host.ShardFetcher;
 import coop.sahkar.worker.agent.host.ShardHost;
 import coop.sahkar.worker.agent.host.SharedManifests;
 import coop.sahkar.worker.agent.host.SpeedProbe;
+import coop.sahkar.worker.agent.host.WorkerCache;
 import coop.sahkar.worker.agent.reconcile.DesiredState;
 import coop.sahkar.worker.agent.reconcile.ShardStatus;
-import coop.sahkar.worker.boundarylog.LogStorage;
 import coop.sahkar.worker.headservice.HeadService;
 import coop.sahkar.worker.llama.LlamaEncoder;
 import coop.sahkar.worker.llama.LlamaLibrary;
@@ -72,7 +72,6 @@ import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.URI;
 import java.net.UnknownHostException;
-import java.nio.file.Path;
 import java.security.SecureRandom;
 import java.util.ArrayList;
 import java.util.List;
@@ -112,6 +111,7 @@ public final class WorkerNode implements AutoCloseable {
     private final TicketKeys keys = new TicketKeys();
     private final TensorStore store;
     private final ShardHost host;
+    private final WorkerCache cache;
     private final ControlLinks links;
     private final KnownCoordinators coordinators;
     private final @Nullable URI metricsUrl;
@@ -123,6 +123,7 @@ public final class WorkerNode implements AutoCloseable {
     private final RecordMonitor recordMonitor;
     private final Ring ring;
     private final WorkerDrain drain;
+    private volatile boolean suspended;
     private volatile long stopsInSeconds;
     private volatile DonorTerms terms = DonorTerms.getDefaultInstance();
     private volatile PoolNotice notice = PoolNotice.getDefaultInstance();
@@ -140,27 +141,44 @@ public final class WorkerNode implements AutoCloseable {
             throws WorkerException {
         WorkerIdentity identity =
                 WorkerIdentity.open(options.data(), options.name(), new SecureRandom());
+        WorkerCache cache =
+                new WorkerCache(
+                        options.data(), options.logDiskBytes(), options.cacheDiskBytes(), time);
         return start(
-                options, identity.workerId(), listener, time, new ArrayList<>(List.of(identity)));
+                options,
+                identity.workerId(),
+                cache,
+                listener,
+                time,
+                new ArrayList<>(List.of(identity, cache)));
     }
 
-    /** Starts a worker in a data directory that the caller has locked, and keeps locked. */
+    /**
+     * Starts a worker in a data directory that the caller has locked, and keeps locked.
+     *
+     * @param cache closed by the caller; it keeps the cached chats after {@link #suspend}
+     */
     public static WorkerNode start(
-            WorkerOptions options, WorkerIdentity identity, WorkerListener listener, Time time)
+            WorkerOptions options,
+            WorkerIdentity identity,
+            WorkerCache cache,
+            WorkerListener listener,
+            Time time)
             throws WorkerException {
-        return start(options, identity.workerId(), listener, time, new ArrayList<>());
+        return start(options, identity.workerId(), cache, listener, time, new ArrayList<>());
     }
 
     private static WorkerNode start(
             WorkerOptions options,
             String workerId,
+            WorkerCache cache,
             WorkerListener listener,
             Time time,
             List<AutoCloseable> opened)
             throws WorkerException {
         JitWarmUp.startOnce();
         try {
-            return new WorkerNode(options, workerId, listener, new PoolTime(time), opened);
+            return new WorkerNode(options, workerId, cache, listener, new PoolTime(time), opened);
         } catch (StageException | IOException e) {
             closeAll(opened);
             throw new WorkerException(String.valueOf(e.getMessage()), e);
@@ -173,12 +191,14 @@ public final class WorkerNode implements AutoCloseable {
     private WorkerNode(
             WorkerOptions options,
             String workerId,
+            WorkerCache cache,
             WorkerListener listener,
             PoolTime time,
             List<AutoCloseable> resources)
             throws WorkerException, StageException, IOException {
         RandomGenerator random = new SecureRandom();
         this.options = options;
+        this.cache = cache;
         this.listener = listener;
         this.time = time;
         this.traffic = new Traffic(options.uploadBytesPerSecond(), time);
@@ -217,7 +237,7 @@ public final class WorkerNode implements AutoCloseable {
                 new HostPorts(
                         new LlamaLoader(library, gpus),
                         ring.links(),
-                        openLogStorage(resources),
+                        cache,
                         ring.directory(),
                         heads,
                         repairs,
@@ -292,6 +312,8 @@ public final class WorkerNode implements AutoCloseable {
                                 options.diskBytes(),
                                 ring.directory().sessionCount(),
                                 ring.counters(),
+                                cache.stats(),
+                                cache.unloadedSessions(),
                                 host.shards()));
         resources.add(registry::close);
         MetricsServer server = MetricsServer.start(address, registry::scrape);
@@ -361,14 +383,6 @@ public final class WorkerNode implements AutoCloseable {
                 options.threads(),
                 options.relayMode(),
                 options.owner());
-    }
-
-    private LogStorage openLogStorage(List<AutoCloseable> resources) {
-        Path folder = options.data().resolve("hidden-states");
-        LogStorage storage =
-                LogStorage.open(folder, LogStorage.MEMORY_BYTES, options.logDiskBytes());
-        resources.add(storage);
-        return storage;
     }
 
     private HostOptions hostOptions(LlamaLibrary library) {
@@ -499,6 +513,9 @@ public final class WorkerNode implements AutoCloseable {
                 DesiredState desired = AssignmentAdapter.read(assignment);
                 store.setLastCopies(AssignmentAdapter.lastCopies(assignment));
                 keys.replace(coordinator, assignment.getTicketKeysList());
+                if (desired.generation() >= host.generation()) {
+                    cache.allowDisk(assignment.getCacheOnDisk());
+                }
                 host.assign(desired);
             } catch (IllegalArgumentException e) {
                 LOG.warn("{} sent an invalid assignment: {}", coordinator, e.getMessage());
@@ -566,7 +583,7 @@ public final class WorkerNode implements AutoCloseable {
     public boolean leave(
             long timeoutMillis, long maxMillis, Consumer<WorkerDrain.Progress> onProgress)
             throws InterruptedException {
-        links.announceLeaving(farewell);
+        announceLeaving();
         return drain.drain(timeoutMillis, maxMillis, onProgress);
     }
 
@@ -579,6 +596,19 @@ public final class WorkerNode implements AutoCloseable {
     /** Estimates how long other workers need to take over the running and cached sessions. */
     public int handoverSeconds() {
         return WorkerDrain.handoverSeconds(host.shards());
+    }
+
+    /** Like {@link #leave}, but saves the cached chats for the next start in this process. */
+    public void suspend(long timeoutMillis) throws InterruptedException {
+        suspended = true;
+        var _ = leave(timeoutMillis, timeoutMillis, _ -> {});
+    }
+
+    private void announceLeaving() {
+        if (!suspended) {
+            cache.stopSaving();
+        }
+        links.announceLeaving(farewell);
     }
 
     /** Makes {@link #drain} and {@link #close} stop waiting for sessions. */
@@ -598,7 +628,7 @@ public final class WorkerNode implements AutoCloseable {
                 stopped.await();
                 return;
             }
-            links.announceLeaving(farewell);
+            announceLeaving();
             if (!drain.drainImmediately(CLOSING_DRAIN_MILLIS)) {
                 LOG.info("aborting the sessions that are still running");
             }

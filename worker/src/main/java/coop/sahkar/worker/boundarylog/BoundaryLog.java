@@ -1,5 +1,6 @@
 package coop.sahkar.worker.boundarylog;
 
+import coop.sahkar.proto.SessionId;
 import coop.sahkar.worker.stage.FrameSlicer;
 import coop.sahkar.worker.stage.StageMessage.Frame;
 import java.util.ArrayDeque;
@@ -11,7 +12,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * The hidden states that one stage has sent for one session, kept for replay: consecutive positions
  * {@code [start, end)}. Bounded: when memory runs out the oldest positions spill to disk, if there
- * is one, and when the disk is full the oldest are discarded.
+ * is one, and a full disk {@linkplain LogDisk#allocatePage evicts} the cheapest log.
  *
  * <p>Rows are kept exactly as the next stage received them, in their frame's codec, so an F16 frame
  * takes half the memory and replays bit for bit.
@@ -21,26 +22,40 @@ import org.jspecify.annotations.Nullable;
  * that of a prefill.
  */
 public final class BoundaryLog {
+    /** A prefix is copied in frames of at most this many rows, and in steps of about this size. */
+    private static final int COPY_ROWS = 64;
+
+    private static final long COPY_BYTES = 1 << 20;
+
     private final ArrayDeque<Frame> frames = new ArrayDeque<>();
-    private final LogBudget budget;
+    private final Object lock;
+    private LogBudget budget;
     private final @Nullable LogFile file;
     private int end;
     private long bytes;
     private boolean idle;
 
+    /** Positions below this are retained, but not replayed. */
+    private int withheldEnd;
+
     public BoundaryLog(LogBudget budget) {
         this.budget = budget;
-        this.file = budget.newFile();
+        this.lock = budget.lock();
+        synchronized (lock) {
+            this.file = budget.newFile();
+        }
         budget.register(this);
     }
 
     /** Appends an outgoing frame, first truncating the log at the frame's first position. */
     public void append(Frame frame) {
-        truncate(frame.firstPosition());
-        frames.addLast(frame);
-        end = frame.endPosition();
-        addBytes(frame.hidden().remaining());
-        budget.evictToFit();
+        synchronized (lock) {
+            truncate(frame.firstPosition());
+            frames.addLast(frame);
+            end = frame.endPosition();
+            addBytes(frame.hidden().remaining());
+            budget.evictToFit();
+        }
     }
 
     /** Makes an unused log start at {@code position}; earlier positions will never be sent. */
@@ -51,27 +66,95 @@ public final class BoundaryLog {
         end = position;
     }
 
+    /**
+     * Fills an unused log with the first positions of another session's log. If some are missing
+     * there, it {@linkplain #beginAt begins after them} instead.
+     *
+     * @param onProgress called after each step, since a long prefix takes seconds
+     */
+    public void copyPrefix(
+            BoundaryLog source, int positions, SessionId session, Runnable onProgress) {
+        while (end < positions) {
+            List<Frame> step;
+            synchronized (lock) {
+                step = end < source.end ? source.read(end, 0, COPY_ROWS, COPY_BYTES) : List.of();
+            }
+            if (step.isEmpty()) {
+                truncate(0);
+                beginAt(positions);
+            }
+            for (Frame frame : step) {
+                if (frame.firstPosition() < positions) {
+                    int last = Math.min(positions, frame.endPosition());
+                    append(
+                            forSession(
+                                    session,
+                                    FrameSlicer.slice(frame, frame.firstPosition(), last)));
+                }
+            }
+            onProgress.run();
+        }
+    }
+
+    private static Frame forSession(SessionId session, Frame rows) {
+        return new Frame(
+                session,
+                rows.epoch(),
+                rows.firstPosition(),
+                rows.tokens(),
+                false,
+                rows.codec(),
+                rows.hidden());
+    }
+
+    /** Refuses to replay the positions below {@code position}; 0 allows all again. */
+    public void withholdBefore(int position) {
+        withheldEnd = position;
+    }
+
+    /** Moves all rows out of memory and leaves the stage's budget, as the stage is unloaded. */
+    public void detach() {
+        synchronized (lock) {
+            while (!frames.isEmpty()) {
+                evict();
+            }
+            budget.unregister(this);
+        }
+    }
+
+    /** Adds a {@linkplain #detach detached} log to the budget of a stage with the same storage. */
+    public void attach(LogBudget stageBudget) {
+        budget = stageBudget;
+        budget.register(this);
+    }
+
     /** Discards the positions from {@code position} on. */
     public void truncate(int position) {
-        while (!frames.isEmpty() && frames.getLast().endPosition() > position) {
-            Frame last = countRemoved(frames.removeLast());
-            if (last.firstPosition() < position) {
-                addAndCount(
-                        frames::addLast, FrameSlicer.slice(last, last.firstPosition(), position));
+        synchronized (lock) {
+            while (!frames.isEmpty() && frames.getLast().endPosition() > position) {
+                Frame last = countRemoved(frames.removeLast());
+                if (last.firstPosition() < position) {
+                    addAndCount(
+                            frames::addLast,
+                            FrameSlicer.slice(last, last.firstPosition(), position));
+                }
             }
+            if (file != null && frames.isEmpty()) {
+                file.truncate(position);
+            }
+            end = Math.min(end, position);
+            withheldEnd = Math.min(withheldEnd, position);
         }
-        if (file != null && frames.isEmpty()) {
-            file.truncate(position);
-        }
-        end = Math.min(end, position);
     }
 
     /** Returns the first retained position; equals {@link #end} if the log is empty. */
     int start() {
-        if (file != null && !file.isEmpty()) {
-            return file.start();
+        synchronized (lock) {
+            if (file != null && !file.isEmpty()) {
+                return file.start();
+            }
+            return frames.isEmpty() ? end : frames.getFirst().firstPosition();
         }
-        return frames.isEmpty() ? end : frames.getFirst().firstPosition();
     }
 
     /** One past the last position sent. */
@@ -90,7 +173,12 @@ public final class BoundaryLog {
     }
 
     public void setIdle(boolean idle) {
-        this.idle = idle;
+        synchronized (lock) {
+            this.idle = idle;
+            if (file != null) {
+                file.setIdle(idle);
+            }
+        }
     }
 
     /**
@@ -105,6 +193,12 @@ public final class BoundaryLog {
      * @return empty if the position is no longer retained
      */
     public List<Frame> replayFrom(int requested, int epoch, int maxRows, long maxBytes) {
+        synchronized (lock) {
+            return requested < withheldEnd ? List.of() : read(requested, epoch, maxRows, maxBytes);
+        }
+    }
+
+    private List<Frame> read(int requested, int epoch, int maxRows, long maxBytes) {
         int position =
                 requested < end ? Math.min(requested, end - 1 - lastDraftCount()) : requested;
         if (position < start()) {
@@ -121,8 +215,14 @@ public final class BoundaryLog {
                 }
                 replay.add(rows);
             }
+            if (!replay.isFull()) {
+                file.endRead();
+            }
         }
         for (Frame frame : frames) {
+            if (replay.isFull()) {
+                break;
+            }
             if (frame.endPosition() > position) {
                 int first = Math.max(position, frame.firstPosition());
                 replay.add(FrameSlicer.slice(frame, first, frame.endPosition()));
@@ -148,11 +248,13 @@ public final class BoundaryLog {
 
     /** Releases all memory and disk space. */
     public void close() {
-        frames.clear();
-        addBytes(-bytes);
-        budget.unregister(this);
-        if (file != null) {
-            file.close();
+        synchronized (lock) {
+            frames.clear();
+            addBytes(-bytes);
+            budget.unregister(this);
+            if (file != null) {
+                file.close();
+            }
         }
     }
 

@@ -21,6 +21,11 @@ public final class LogBudget {
         this.storage = storage;
     }
 
+    /** Returns the lock of all logs of the worker. */
+    Object lock() {
+        return storage;
+    }
+
     void register(BoundaryLog log) {
         if (logs.isEmpty()) {
             storage.registerStage();

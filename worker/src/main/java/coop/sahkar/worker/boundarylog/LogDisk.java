@@ -1,6 +1,9 @@
 package coop.sahkar.worker.boundarylog;
 
 import java.io.IOException;
+import java.util.Comparator;
+import java.util.LinkedHashSet;
+import java.util.Set;
 import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -11,7 +14,11 @@ import org.slf4j.LoggerFactory;
 /**
  * The disk space shared by a worker's boundary logs: a fixed number of pages and one writer thread.
  * Its queue holds at most {@link #MAX_PENDING_WRITES} pages, plus at most one file close per
- * session.
+ * session. When the queue is full, the engine writes the page itself.
+ *
+ * <p>A replay needs a session's rows from position 0, so a log that has lost one page is nearly
+ * worthless. A full disk therefore takes as much as it can from one log before it touches the next:
+ * see {@link #allocatePage}.
  *
  * <p>After the first failure nothing is written until the worker restarts; positions evicted from
  * then on are requested from upstream stages.
@@ -21,6 +28,14 @@ public final class LogDisk {
     static final int MAX_PENDING_WRITES = 16;
 
     private static final Logger LOG = LoggerFactory.getLogger(LogDisk.class);
+
+    private static final Comparator<LogFile> CHEAPEST_FIRST =
+            Comparator.comparing((LogFile file) -> !file.isIdle())
+                    .thenComparing(file -> file.start() == 0)
+                    .thenComparingInt(LogFile::pageCount);
+
+    /** Guarded by the lock of the logs. */
+    private final Set<LogFile> openFiles = new LinkedHashSet<>();
 
     private final PageFile.Factory files;
     private final Executor writer;
@@ -45,8 +60,28 @@ public final class LogDisk {
         return files.create();
     }
 
-    /** Reserves one page; false if the disk is full. */
-    boolean tryAllocatePage() {
+    void register(LogFile file) {
+        openFiles.add(file);
+    }
+
+    void unregister(LogFile file) {
+        openFiles.remove(file);
+    }
+
+    /**
+     * Reserves one page. On a full disk, the cheapest log of an idle session is evicted whole. If
+     * there is none, the cheapest log of a running session loses its oldest page. Logs without
+     * position 0 are the cheapest, and then the shortest.
+     *
+     * @return false if the disk has no pages at all
+     */
+    boolean allocatePage() {
+        if (freePages.get() == 0) {
+            openFiles.stream()
+                    .filter(file -> !file.isEmpty())
+                    .min(CHEAPEST_FIRST)
+                    .ifPresent(LogFile::evict);
+        }
         return freePages.getAndUpdate(free -> Math.max(0, free - 1)) > 0;
     }
 
@@ -59,11 +94,15 @@ public final class LogDisk {
     }
 
     boolean canWrite() {
-        return !failed.get() && pendingWrites.get() < MAX_PENDING_WRITES;
+        return !failed.get();
     }
 
-    /** Queues a page write; false if the writer rejects it. */
+    /** Queues a page write, or runs it if the queue is full; false if the writer has stopped. */
     boolean write(Runnable task) {
+        if (pendingWrites.get() >= MAX_PENDING_WRITES) {
+            task.run();
+            return true;
+        }
         pendingWrites.incrementAndGet();
         boolean accepted =
                 trySubmit(() -> {

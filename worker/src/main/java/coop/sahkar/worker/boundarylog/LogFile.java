@@ -4,30 +4,53 @@ import coop.sahkar.worker.stage.StageMessage.Frame;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
-import java.util.ArrayDeque;
 import java.util.BitSet;
-import java.util.Iterator;
+import java.util.Collection;
 import java.util.List;
+import java.util.Map;
+import java.util.NavigableMap;
+import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The oldest positions of one boundary log, spilled to disk as pages of consecutive positions; the
- * oldest page is discarded first. Confined to the engine's thread, except {@link #write} and {@link
- * #delete}, which run on the disk's writer thread. Reusing a slot is safe because that thread
- * writes in order.
+ * The oldest positions of one boundary log, spilled to disk as pages of consecutive positions.
+ * Guarded by the lock of the logs, except for {@link Output}, which the disk's writer thread uses.
  */
 final class LogFile {
     private final LogDisk disk;
-    private final ArrayDeque<LogPage> pages = new ArrayDeque<>();
+
+    /** By first position. */
+    private final NavigableMap<Integer, LogPage> pages = new TreeMap<>();
+
     private final BitSet slots = new BitSet();
 
-    private boolean used;
+    /** Null while there are no pages. */
+    private @Nullable Output output;
 
-    /** Created by the writer thread with the first page. */
-    private volatile @Nullable PageFile file;
+    private boolean idle;
+    private volatile boolean hasLostPages;
+
+    /** The page that was read last, so that a replay in small steps reads it only once. */
+    private @Nullable ReadPage lastRead;
+
+    private record ReadPage(LogPage page, ByteBuffer bytes) {}
 
     LogFile(LogDisk disk) {
         this.disk = disk;
+        disk.register(this);
+    }
+
+    boolean isIdle() {
+        return idle;
+    }
+
+    void setIdle(boolean idle) {
+        this.idle = idle;
+        lastRead = null;
+    }
+
+    int pageCount() {
+        return pages.size();
     }
 
     int pageBytes() {
@@ -41,19 +64,19 @@ final class LogFile {
 
     /** Returns the first position. The file must not be empty. */
     int start() {
-        return pages.getFirst().firstPosition();
+        return pages.firstKey();
     }
 
     /**
      * True if the last position ends a frame that requested a token. The file must not be empty.
      */
     boolean wantsToken() {
-        return pages.getLast().wantsToken();
+        return lastPage().wantsToken();
     }
 
     /** Returns how many of the last positions were draft tokens of that frame. */
     int draftCount() {
-        return pages.getLast().draftCount();
+        return lastPage().draftCount();
     }
 
     /**
@@ -61,91 +84,105 @@ final class LogFile {
      * whole file is cleared, because older positions are useless after a gap.
      */
     void add(List<Frame> frames) {
-        if (!disk.canWrite() || !allocatePage()) {
-            clear();
+        if (!disk.canWrite() || !disk.allocatePage()) {
+            truncate(0);
             return;
         }
         LogPage page = new LogPage(frames, slots.nextClearBit(0));
         slots.set(page.slot());
-        pages.addLast(page);
-        used = true;
-        if (!disk.write(() -> write(page))) {
-            clear();
+        pages.put(page.firstPosition(), page);
+        Output target = output == null ? new Output() : output;
+        output = target;
+        if (!disk.write(() -> target.write(page))) {
+            truncate(0);
         }
     }
 
     /** Discards the positions from {@code position} on. */
     void truncate(int position) {
-        while (!pages.isEmpty() && pages.getLast().firstPosition() >= position) {
-            release(pages.removeLast());
-        }
+        release(pages.tailMap(position, true));
         if (!pages.isEmpty()) {
-            pages.getLast().truncate(position);
+            lastPage().truncate(position);
         }
     }
 
-    /** Returns the pages that hold {@code position} and later positions, oldest first. */
-    List<LogPage> pagesFrom(int position) {
-        return pages.stream().filter(page -> page.endPosition() > position).toList();
+    /** Frees all pages of an idle session, or the oldest page of a running one. */
+    void evict() {
+        release(idle ? pages : pages.headMap(start(), true));
+    }
+
+    /** Returns a view of the pages that hold {@code position} and later positions, oldest first. */
+    Collection<LogPage> pagesFrom(int position) {
+        Map.Entry<Integer, LogPage> first = pages.floorEntry(position);
+        boolean inside = first != null && position < first.getValue().endPosition();
+        return pages.tailMap(first != null && inside ? first.getKey() : position, true).values();
     }
 
     /** Reads a page from {@code position} on; null if the page is lost. */
     @Nullable Frame read(LogPage page, int position) {
-        ByteBuffer bytes = page.pendingBytes();
+        ByteBuffer bytes =
+                lastRead != null && lastRead.page() == page
+                        ? lastRead.bytes()
+                        : page.pendingBytes();
         if (bytes == null) {
             bytes = readBack(page);
         }
+        lastRead = bytes == null ? null : new ReadPage(page, bytes);
         return bytes == null ? null : page.frame(position, bytes);
+    }
+
+    /** Frees the memory of the page that was read last. */
+    void endRead() {
+        lastRead = null;
     }
 
     /** Releases all pages and deletes the file. */
     void close() {
-        clear();
-        if (used) {
-            disk.close(this::delete);
-        }
+        truncate(0);
+        disk.unregister(this);
     }
 
-    private boolean allocatePage() {
-        if (disk.tryAllocatePage()) {
-            return true;
-        }
-        if (pages.isEmpty()) {
-            return false;
-        }
-        LogPage oldest = pages.removeFirst();
-        oldest.discard();
-        slots.clear(oldest.slot());
-        return true;
+    private LogPage lastPage() {
+        return pages.lastEntry().getValue();
     }
 
-    private void clear() {
-        while (!pages.isEmpty()) {
-            release(pages.removeLast());
+    /** Removes a view of the pages, and deletes the file if none is left. */
+    private void release(Map<Integer, LogPage> removed) {
+        if (removed.isEmpty()) {
+            return;
         }
-    }
-
-    private void release(LogPage page) {
-        page.discard();
-        slots.clear(page.slot());
-        disk.releasePages(1);
+        for (LogPage page : removed.values()) {
+            page.discard();
+            slots.clear(page.slot());
+            disk.releasePages(1);
+        }
+        removed.clear();
+        lastRead = null;
+        if (pages.isEmpty() && output != null) {
+            disk.close(output::delete);
+            output = null;
+        }
     }
 
     /** Drops lost pages and all older ones. */
     private void dropLost() {
-        boolean lost = false;
-        for (Iterator<LogPage> newest = pages.descendingIterator(); newest.hasNext(); ) {
-            LogPage page = newest.next();
-            lost |= page.isLost();
-            if (lost) {
-                newest.remove();
-                release(page);
-            }
+        if (hasLostPages) {
+            hasLostPages = false;
+            pages.descendingMap().values().stream()
+                    .filter(LogPage::isLost)
+                    .findFirst()
+                    .ifPresent(newest -> release(pages.headMap(newest.firstPosition(), true)));
         }
     }
 
+    private void markLost(LogPage page, String reason) {
+        page.markLost();
+        hasLostPages = true;
+        disk.markFailed(reason);
+    }
+
     private @Nullable ByteBuffer readBack(LogPage page) {
-        PageFile source = file;
+        PageFile source = output == null ? null : output.file;
         if (page.isLost() || source == null) {
             return null;
         }
@@ -156,11 +193,10 @@ final class LogFile {
             if (page.matches(bytes)) {
                 return bytes.asReadOnlyBuffer().order(ByteOrder.LITTLE_ENDIAN);
             }
-            disk.markFailed("checksum mismatch in a page");
+            markLost(page, "checksum mismatch in a page");
         } catch (IOException e) {
-            disk.markFailed(e.toString());
+            markLost(page, e.toString());
         }
-        page.markLost();
         return null;
     }
 
@@ -168,31 +204,38 @@ final class LogFile {
         return (long) page.slot() * disk.pageBytes();
     }
 
-    private void write(LogPage page) {
-        ByteBuffer bytes = page.pendingBytes();
-        if (bytes == null) {
-            return; // discarded in the meantime
-        }
-        try {
-            PageFile target = file;
-            if (target == null) {
-                target = disk.newFile();
-                file = target;
-            }
-            long checksum = LogPage.checksum(bytes);
-            target.write(bytes, offsetOf(page));
-            page.markWritten(checksum);
-        } catch (IOException e) {
-            page.markLost();
-            disk.markFailed(e.toString());
-        }
-    }
+    /**
+     * A file that is created with its first page. Writes are serialized and skip discarded pages,
+     * so a slot can be reused whichever thread writes it.
+     */
+    private final class Output {
+        private volatile @Nullable PageFile file;
 
-    private void delete() {
-        PageFile openFile = file;
-        if (openFile != null) {
+        synchronized void write(LogPage page) {
+            ByteBuffer bytes = page.pendingBytes();
+            if (bytes == null) {
+                return;
+            }
             try {
-                openFile.close();
+                PageFile target = file;
+                if (target == null) {
+                    target = disk.newFile();
+                    file = target;
+                }
+                long checksum = LogPage.checksum(bytes);
+                target.write(bytes, offsetOf(page));
+                page.markWritten(checksum);
+            } catch (IOException e) {
+                markLost(page, e.toString());
+            }
+        }
+
+        synchronized void delete() {
+            PageFile openFile = file;
+            try {
+                if (openFile != null) {
+                    openFile.close();
+                }
             } catch (IOException e) {
                 disk.markFailed(e.toString());
             }

@@ -1,6 +1,7 @@
 package coop.sahkar.worker.boundarylog;
 
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
@@ -16,13 +17,13 @@ import org.slf4j.LoggerFactory;
  *
  * <p>Stages with sessions share the memory evenly. When another stage registers, existing stages
  * shrink to their share as they append; until then the new stage uses what is left.
+ *
+ * <p>A log that needs disk space takes it from the logs of other stages too, so all logs of a
+ * storage use it as their lock.
  */
 public final class LogStorage implements AutoCloseable {
     /** Sized for a heap that should stay below 60 MB; pending page writes take another 4 MB. */
     public static final long MEMORY_BYTES = 14L << 20;
-
-    /** Size of one disk write; large enough for a row of the widest model. */
-    private static final int PAGE_BYTES = 256 * 1024;
 
     private static final long CLOSE_TIMEOUT_MILLIS = 2_000;
     private static final Logger LOG = LoggerFactory.getLogger(LogStorage.class);
@@ -53,18 +54,21 @@ public final class LogStorage implements AutoCloseable {
      * Creates storage that spills to a dedicated directory, deleting leftover files there. Logs a
      * warning and uses only memory if the directory is unusable.
      *
-     * @param diskBytes limit for all files together; 0 for memory only
+     * @param diskBytes limit for all files together, which never take more than half of the space
+     *     that is free now; 0 for memory only
      */
     public static LogStorage open(Path directory, long memoryBytes, long diskBytes) {
+        long capacityBytes;
         try {
             PrivateFile.prepare(directory);
+            capacityBytes = Math.min(diskBytes, Files.getFileStore(directory).getUsableSpace() / 2);
         } catch (IOException e) {
             if (diskBytes > 0) {
                 LOG.warn("Hidden states are kept in memory only: {}", e.toString());
             }
             return inMemory(memoryBytes);
         }
-        if (diskBytes < PAGE_BYTES) {
+        if (capacityBytes < PrivateFile.PAGE_BYTES) {
             return inMemory(memoryBytes);
         }
         ExecutorService writer =
@@ -72,7 +76,9 @@ public final class LogStorage implements AutoCloseable {
                         Thread.ofPlatform().daemon().name("log-writer").factory());
         PageFile.Factory files = () -> PrivateFile.create(directory);
         return new LogStorage(
-                memoryBytes, new LogDisk(files, writer, PAGE_BYTES, diskBytes), writer);
+                memoryBytes,
+                new LogDisk(files, writer, PrivateFile.PAGE_BYTES, capacityBytes),
+                writer);
     }
 
     /** Returns the memory currently used by all logs. */

@@ -4,6 +4,7 @@ import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.boundarylog.LogStorage;
 import coop.sahkar.worker.engine.batch.BatchPolicy;
+import coop.sahkar.worker.engine.session.ShardCache;
 import coop.sahkar.worker.engine.session.StageMetrics;
 import coop.sahkar.worker.engine.session.StageStats;
 import coop.sahkar.worker.head.GenerationStart;
@@ -64,6 +65,7 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
     /** Events taken from the mailbox but not yet handled. Confined to the engine's thread. */
     private final ArrayDeque<EngineEvent> pending = new ArrayDeque<>();
 
+    private @Nullable ShardCache cache;
     private volatile EngineState state = EngineState.LOADING;
 
     /**
@@ -98,6 +100,13 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
         this.policy = policy;
         this.listener = listener;
         this.thread = Thread.ofPlatform().name("stage-" + name).daemon(true).unstarted(this::run);
+    }
+
+    /**
+     * Gives the engine a disk tier, and the sessions that wait there. Call it before the launch.
+     */
+    public void useCache(ShardCache shardCache) {
+        cache = shardCache;
     }
 
     /** Starts the thread, which loads the shard and then serves it. Call only once. */
@@ -221,6 +230,9 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
             BatchExecutor executor =
                     new BatchExecutor(
                             core, loaded.stage(), links, meter, time::nanoTime, HARDWARE::nanoTime);
+            if (cache != null) {
+                core.table().attachDisk(cache, time::nanoTime);
+            }
             transitionTo(EngineState.SERVING, "");
             Problem stopped =
                     Problem.of(
@@ -228,6 +240,9 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
                             "The worker has stopped serving " + name + ". Try again.");
             try {
                 loop(core, executor);
+            } catch (RuntimeException | Error e) {
+                core.table().detachDisk();
+                throw e;
             } finally {
                 failAll(core, stopped);
             }
@@ -254,6 +269,7 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
             if (now - lastTickNanos >= TICK_NANOS) {
                 lastTickNanos = now;
                 core.tick();
+                meter.markIdle(); // an eviction to disk marks the engine busy
             }
             core.speculate();
             computed = core.hasWork();

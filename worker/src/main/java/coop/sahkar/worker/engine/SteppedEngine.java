@@ -7,6 +7,7 @@ import coop.sahkar.worker.boundarylog.LogStorage;
 import coop.sahkar.worker.engine.batch.BatchPolicy;
 import coop.sahkar.worker.engine.batch.ScheduledBatch;
 import coop.sahkar.worker.engine.session.SessionKv;
+import coop.sahkar.worker.engine.session.ShardCache;
 import coop.sahkar.worker.engine.session.StageMetrics;
 import coop.sahkar.worker.engine.session.StageSession;
 import coop.sahkar.worker.engine.session.StageStats;
@@ -107,6 +108,11 @@ public final class SteppedEngine extends EngineInbox {
                         nanoClock,
                         this::requestRoute);
         this.executor = new BatchExecutor(core, loaded.stage(), links, meter, nanoClock, nanoClock);
+    }
+
+    /** Gives the engine a disk tier, and the sessions that wait there. Call it before any event. */
+    public void useCache(ShardCache cache) {
+        core.table().attachDisk(cache, nanoClock);
     }
 
     @Override

@@ -181,17 +181,6 @@ final class AbiB4916 extends LlamaAbi {
     }
 
     @Override
-    int[] stateHeader() {
-        return new int[0];
-    }
-
-    /** A cell's position and its sequence count, which is 0. */
-    @Override
-    long cellBytes() {
-        return 2L * Integer.BYTES;
-    }
-
-    @Override
     void copy(MemorySegment context, int from, int to, int first, int end) {
         try {
             copy.invokeExact(context, from, to, first, end);

@@ -35,8 +35,6 @@ final class AbiVersioned extends LlamaAbi {
 
     private static final LlamaVersion POOLING_OMITS_OUTPUT_HEAD = new LlamaVersion(0, 9, 0);
 
-    private static final int STATE_MAGIC = 0xaf143cd8;
-
     private static final int MAX_SEQUENCES = 256;
 
     private final MethodHandle isRecurrent;
@@ -208,24 +206,6 @@ final class AbiVersioned extends LlamaAbi {
         } catch (Throwable t) {
             throw Symbols.unchecked(t);
         }
-    }
-
-    /** The magic number, the sequence id (zeroed) and the stream count (1). */
-    @Override
-    int[] stateHeader() {
-        return new int[] {STATE_MAGIC, 0, 1};
-    }
-
-    /** Zeroes the sequence id; the caller that restores the state chooses the sequence. */
-    @Override
-    void clearSequenceId(MemorySegment state) {
-        state.set(STATE_INT, Integer.BYTES, 0);
-    }
-
-    /** A cell's position, its sequence count (1) and the sequence id. */
-    @Override
-    long cellBytes() {
-        return 3L * Integer.BYTES;
     }
 
     @Override

@@ -1,138 +1,116 @@
 package coop.sahkar.worker.llama;
 
-import static java.lang.foreign.ValueLayout.JAVA_LONG_UNALIGNED;
-
 import java.lang.foreign.MemorySegment;
-import java.util.ArrayList;
-import java.util.List;
-import java.util.function.IntToLongFunction;
+import java.util.function.BooleanSupplier;
 
 /**
- * Saves and restores the KV of a context's sequences.
+ * Saves and restores the KV of a context's sequences, in parts of consecutive positions.
  *
- * <p>llama.cpp omits positions before the {@link SlidingWindow} from a sequence's state. A sequence
- * longer than the window is therefore saved as one length-prefixed state per window; any other as a
- * single state.
+ * <p>llama.cpp serializes a whole sequence into one buffer, which would be a second copy of a long
+ * chat's KV cache, and omits the positions before the {@link SlidingWindow}. So a scratch sequence
+ * takes over all cells, and the sequence itself holds one part at a time. It cannot be the other
+ * way round, since llama.cpp serializes only sequences within the context's limit. A recurrent
+ * state cannot be split, so the sequence of a hybrid model is one part.
  */
 final class KvSerializer {
+    /** Makes parts of about 10 MB for a stage whose chat of 40,000 tokens has 1.5 GB. */
+    static final int MAX_PART_POSITIONS = 256;
+
     private final LlamaAbi abi;
     private final ContextBindings calls;
     private final MemorySegment context;
     private final SlidingWindow window;
+    private final int partPositions;
 
-    /** The state of the positions {@code [first, end)}. */
-    private record Part(int first, int end, MemorySegment state) {}
-
-    KvSerializer(LlamaLibrary library, MemorySegment context, SlidingWindow window) {
+    KvSerializer(
+            LlamaLibrary library, MemorySegment context, SlidingWindow window, boolean splittable) {
         this.abi = library.abi();
         this.calls = library.contexts();
         this.context = context;
         this.window = window;
+        this.partPositions =
+                splittable ? Math.min(MAX_PART_POSITIONS, window.positions()) : Integer.MAX_VALUE;
     }
 
-    /** The serialized size of a sequence. */
-    long bytes(int sequence, int positions) {
-        if (positions <= window.positions()) {
-            return calls.stateBytes(context, sequence);
-        }
-        long bytes = 0;
-        for (int first = 0; first < positions; first += window.positions()) {
-            bytes +=
-                    Long.BYTES
-                            + withWindow(sequence, first, part -> calls.stateBytes(context, part));
-        }
-        return bytes;
+    int partPositions() {
+        return partPositions;
     }
 
     /**
-     * Serializes a sequence into {@code target}, which must have exactly that size; false on
-     * failure.
+     * Returns the serialized size of a sequence whose positions in llama.cpp end at {@code end}.
      */
-    boolean save(int sequence, int positions, MemorySegment target) {
-        if (positions <= window.positions()) {
-            return read(sequence, target) == target.byteSize();
-        }
-        long offset = 0;
-        for (int first = 0; first < positions; first += window.positions()) {
-            MemorySegment remaining = target.asSlice(offset + Long.BYTES);
-            long bytes = withWindow(sequence, first, part -> read(part, remaining));
-            target.set(JAVA_LONG_UNALIGNED, offset, bytes);
-            offset += Long.BYTES + bytes;
-        }
-        return offset == target.byteSize();
+    long bytes(int sequence, int end) {
+        long[] total = {0};
+        forEachPart(
+                sequence,
+                end,
+                () -> {
+                    total[0] += calls.stateBytes(context, sequence);
+                    return true;
+                });
+        return total[0];
     }
 
-    /** Checks that bytes from another worker are a saved sequence with this many positions. */
-    boolean isValid(MemorySegment saved, int positions) {
-        List<Part> parts = parts(saved, positions);
-        return !parts.isEmpty()
-                && parts.stream()
-                        .allMatch(part ->
-                                abi.isValidState(part.state, part.first, part.end - part.first));
+    /** Adds a sequence's parts to {@code target}, and leaves it unchanged; false on failure. */
+    boolean save(int sequence, int end, StateParts target) {
+        return forEachPart(
+                sequence,
+                end,
+                () ->
+                        target.add(
+                                calls.stateBytes(context, sequence),
+                                state ->
+                                        calls.readState(context, state, sequence)
+                                                == state.byteSize()));
     }
 
     /**
-     * Restores into an empty sequence; returns false and leaves it empty if the KV cache is full.
+     * Restores the parts below {@code end} into an empty sequence; returns false and leaves it
+     * empty if the KV cache is full or a part is lost.
      */
-    boolean restore(MemorySegment saved, int positions, int sequence) {
-        for (Part part : parts(saved, positions)) {
-            // llama.cpp clears a sequence before restoring into it, so later parts go through
-            // scratch.
-            boolean written = part.first == 0 ? write(part, sequence) : append(part, sequence);
-            if (!written) {
-                window.truncate(sequence, 0);
-                return false;
+    boolean restore(StateParts saved, int end, int sequence) {
+        boolean restored = true;
+        boolean split = end > partPositions;
+        for (int part = 0; restored && part < Math.ceilDiv(end, partPositions); part++) {
+            restored =
+                    saved.read(
+                            part,
+                            state ->
+                                    calls.writeState(context, state, sequence) == state.byteSize());
+            if (restored) {
+                window.pin(sequence);
             }
-            window.onGrown(sequence, part.first, part.end);
-        }
-        return true;
-    }
-
-    /** Splits a saved sequence into its parts; empty if the lengths are inconsistent. */
-    private List<Part> parts(MemorySegment saved, int positions) {
-        if (positions <= window.positions()) {
-            return List.of(new Part(0, positions, saved));
-        }
-        List<Part> parts = new ArrayList<>();
-        MemorySegment remaining = saved;
-        for (int first = 0; first < positions; first += window.positions()) {
-            long available = remaining.byteSize() - Long.BYTES;
-            long bytes = available > 0 ? remaining.get(JAVA_LONG_UNALIGNED, 0) : 0;
-            if (bytes < 1 || bytes > available) {
-                return List.of();
+            if (split) {
+                move(sequence, window.scratch());
             }
-            int end = Math.min(positions, first + window.positions());
-            parts.add(new Part(first, end, remaining.asSlice(Long.BYTES, bytes)));
-            remaining = remaining.asSlice(Long.BYTES + bytes);
         }
-        return remaining.byteSize() == 0 ? parts : List.of();
+        if (split) {
+            move(window.scratch(), sequence);
+        }
+        if (!restored) {
+            window.truncate(sequence, 0);
+        }
+        return restored;
     }
 
-    /**
-     * Calls {@code action} with a scratch sequence that holds only the window starting at {@code
-     * first}.
-     */
-    private long withWindow(int sequence, int first, IntToLongFunction action) {
-        abi.copy(context, sequence, window.scratch(), first, first + window.positions());
-        long result = action.applyAsLong(window.scratch());
-        abi.truncate(context, window.scratch(), 0);
-        return result;
+    /** Makes the sequence hold each part in turn, until {@code action} returns false. */
+    private boolean forEachPart(int sequence, int end, BooleanSupplier action) {
+        if (end <= partPositions) {
+            return action.getAsBoolean();
+        }
+        move(sequence, window.scratch());
+        boolean succeeded = true;
+        for (int first = 0; succeeded && first < end; first += partPositions) {
+            abi.copy(context, window.scratch(), sequence, first, first + partPositions);
+            succeeded = action.getAsBoolean();
+            abi.truncate(context, sequence, 0);
+        }
+        move(window.scratch(), sequence);
+        return succeeded;
     }
 
-    private long read(int sequence, MemorySegment target) {
-        long bytes = calls.readState(context, target, sequence);
-        abi.clearSequenceId(target);
-        return bytes;
-    }
-
-    private boolean write(Part part, int sequence) {
-        return calls.writeState(context, part.state, sequence) == part.state.byteSize();
-    }
-
-    private boolean append(Part part, int sequence) {
-        boolean written = write(part, window.scratch());
-        abi.copy(context, window.scratch(), sequence, part.first, part.end);
-        abi.truncate(context, window.scratch(), 0);
-        return written;
+    private void move(int from, int to) {
+        abi.copyAll(context, from, to);
+        abi.truncate(context, from, 0);
     }
 }

@@ -7,9 +7,7 @@ import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.SegmentAllocator;
 import java.lang.foreign.StructLayout;
-import java.lang.foreign.ValueLayout;
 import java.lang.invoke.MethodHandle;
-import java.util.BitSet;
 import java.util.OptionalInt;
 
 /**
@@ -25,8 +23,6 @@ abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
      * Larger than any expected struct, so that a mismatch is detected instead of corrupting memory.
      */
     private static final int PROBE_BYTES = 4096;
-
-    static final ValueLayout.OfInt STATE_INT = ValueLayout.JAVA_INT_UNALIGNED;
 
     private static final byte CANARY = (byte) 0xA5;
 
@@ -246,48 +242,10 @@ abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
     /** Removes the positions of a sequence from {@code position} on. */
     abstract void truncate(MemorySegment context, int sequence, int position);
 
-    /**
-     * Validates the header of a state from {@code llama_state_seq_get_data}: it must list exactly
-     * {@code positions} positions starting at {@code first}, each once. llama.cpp validates the
-     * size of the keys and values that follow when it reads them.
-     */
-    final boolean isValidState(MemorySegment state, int first, int positions) {
-        int[] header = stateHeader();
-        long cellCountOffset = (long) header.length * Integer.BYTES;
-        long end = cellCountOffset + Integer.BYTES + positions * cellBytes();
-        if (state.byteSize() < end || state.get(STATE_INT, cellCountOffset) != positions) {
-            return false;
-        }
-        for (int i = 0; i < header.length; i++) {
-            if (state.get(STATE_INT, (long) i * Integer.BYTES) != header[i]) {
-                return false;
-            }
-        }
-        BitSet seen = new BitSet(positions);
-        for (int i = 0; i < positions; i++) {
-            int position =
-                    state.get(STATE_INT, cellCountOffset + Integer.BYTES + i * cellBytes()) - first;
-            if (position < 0 || position >= positions || seen.get(position)) {
-                return false;
-            }
-            seen.set(position);
-        }
-        return true;
-    }
-
     /** Copies a whole sequence. For some hybrid models, llama.cpp aborts if a copy has an end. */
     final void copyAll(MemorySegment context, int from, int to) {
         copy(context, from, to, 0, -1);
     }
-
-    /** The header of a sequence's state, before the cell count. */
-    abstract int[] stateHeader();
-
-    /** Clears the sequence id in a serialized state, if the format has one. */
-    void clearSequenceId(MemorySegment state) {}
-
-    /** The size of one cell's metadata after the cell count; it starts with the position. */
-    abstract long cellBytes();
 
     /**
      * Makes sequence {@code to} share the positions {@code [first, end)} of sequence {@code from}.

@@ -179,11 +179,6 @@ public final class LlamaModel implements AutoCloseable {
                 .isPresent();
     }
 
-    /** True if an indexer's keys are cached beside the KV. */
-    boolean hasIndexer() {
-        return metadata(architectureId() + ".attention.indexer.key_length").isPresent();
-    }
-
     /** True if a shard's multi-token prediction block is loaded. */
     boolean hasMtp() {
         return mtpLoaded

@@ -1,79 +1,60 @@
 package coop.sahkar.worker.llama;
 
 import coop.sahkar.worker.stage.ImageSpans;
+import coop.sahkar.worker.stage.KvDisk;
 import coop.sahkar.worker.stage.OffloadedKv;
-import java.lang.foreign.Arena;
-import java.lang.foreign.MemorySegment;
-import java.lang.foreign.ValueLayout;
-import java.nio.ByteBuffer;
 import org.jspecify.annotations.Nullable;
 
-/** A sequence's KV, serialized by {@link KvSerializer}. Only its own stage can restore it. */
-final class LlamaOffloadedKv implements OffloadedKv {
-    private static final int ALIGNMENT = 64;
+/**
+ * A sequence's KV, serialized by {@link KvSerializer}, or a checkpoint of its recurrent state.
+ *
+ * @param format names the layers and the KV type; only a stage with the same can restore it
+ * @param partPositions the positions in each part but the last
+ * @param parts the sequence's states, followed by the one that {@code mtp} refers to
+ * @param mtp the sequence in the multi-token prediction block; null if it was not saved
+ */
+record LlamaOffloadedKv(
+        String format,
+        int positions,
+        ImageSpans images,
+        int partPositions,
+        StateParts parts,
+        MtpDrafter.@Nullable Saved mtp)
+        implements OffloadedKv {
 
-    private final Arena arena = Arena.ofConfined();
-    private final LlamaStage stage;
-    private final int positions;
-    private final ImageSpans images;
-    private final MemorySegment state;
-    private MtpDrafter.@Nullable Saved mtp;
-
-    /** Allocates a buffer of {@code bytes}, for the caller to fill. */
-    LlamaOffloadedKv(LlamaStage stage, int positions, ImageSpans images, long bytes) {
-        this.images = images;
-        this.stage = stage;
-        this.positions = positions;
-        state = arena.allocate(bytes, ALIGNMENT);
+    /** With images, llama.cpp's positions differ from ours, so all parts are restored. */
+    @Override
+    public int positionsToRestore(int wanted) {
+        long wholeParts = (long) Math.ceilDiv(wanted, partPositions) * partPositions;
+        return images.isEmpty() ? (int) Math.min(positions, wholeParts) : positions;
     }
 
-    LlamaStage stage() {
-        return stage;
-    }
-
-    ImageSpans images() {
-        return images;
-    }
-
-    MemorySegment state() {
-        return state;
-    }
-
-    /**
-     * Adds the sequence's state in the multi-token prediction block, which is never transferred.
-     */
-    void saveMtp(MtpDrafter drafter, int sequence) {
-        mtp = drafter.save(sequence, arena);
-    }
-
-    MtpDrafter.@Nullable Saved mtp() {
-        return mtp;
-    }
-
+    /** The few hidden states of {@link #mtp} always stay in memory, and are not counted. */
     @Override
     public long memoryBytes() {
-        return bytes() + (mtp == null ? 0 : mtp.bytes());
+        return parts.memoryBytes();
     }
 
     @Override
-    public int positions() {
-        return positions;
+    public boolean moveTo(KvDisk disk) {
+        return parts.moveTo(disk);
     }
 
     @Override
-    public long bytes() {
-        return state.byteSize();
+    public void setPinned(boolean pinned) {
+        parts.setPinned(pinned);
     }
 
     @Override
-    public ByteBuffer read(long offset, int length) {
-        byte[] copy = new byte[length];
-        MemorySegment.copy(state, ValueLayout.JAVA_BYTE, offset, copy, 0, length);
-        return ByteBuffer.wrap(copy).asReadOnlyBuffer();
+    public boolean isLost() {
+        return parts.isLost();
     }
 
     @Override
     public void close() {
-        arena.close();
+        parts.close();
+        if (mtp != null) {
+            mtp.arena().close();
+        }
     }
 }

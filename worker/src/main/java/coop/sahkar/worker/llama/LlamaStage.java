@@ -7,6 +7,7 @@ import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.ImageSpan;
 import coop.sahkar.worker.stage.ImageSpans;
 import coop.sahkar.worker.stage.KvCacheFullException;
+import coop.sahkar.worker.stage.KvDisk;
 import coop.sahkar.worker.stage.MtpDrafts;
 import coop.sahkar.worker.stage.OffloadedKv;
 import coop.sahkar.worker.stage.Sampling;
@@ -17,9 +18,7 @@ import coop.sahkar.worker.stage.StageShape;
 import coop.sahkar.worker.stage.TokenSampler;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
-import java.nio.ByteBuffer;
 import java.util.Arrays;
-import java.util.List;
 import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
@@ -93,7 +92,8 @@ public final class LlamaStage implements Stage {
         window =
                 new SlidingWindow(
                         library.abi(), context, model.slidingWindow(), options.maxSequences());
-        serializer = new KvSerializer(library, context, window);
+        serializer =
+                new KvSerializer(library, context, window, checkpoints == null && !separateCaches);
         shape =
                 new StageShape(
                         span,
@@ -105,8 +105,9 @@ public final class LlamaStage implements Stage {
                         options.maxSequences(),
                         options.maxRows());
         kvFormat =
-                "llama.cpp %s %s%s"
+                "layers %s, llama.cpp %s %s%s"
                         .formatted(
+                                span,
                                 library.release(),
                                 options.kvType(),
                                 library.abi().flashAttention(options) ? " flash" : "");
@@ -430,7 +431,8 @@ public final class LlamaStage implements Stage {
                 || checkpoints.rollbackLength(sequence, position) >= length) {
             return truncate(sequence, position);
         }
-        if (!states.restore(context, own(checkpoint).state(), sequence)) {
+        if (!(checkpoint instanceof LlamaOffloadedKv saved)
+                || !saved.parts().read(0, state -> states.restore(context, state, sequence))) {
             return truncate(sequence, 0);
         }
         // The recurrent state now ends there, so llama.cpp can remove the later KV cells.
@@ -454,25 +456,28 @@ public final class LlamaStage implements Stage {
         if (bytes <= 0 || bytes > maxBytes) {
             return null;
         }
-        LlamaOffloadedKv saved =
-                new LlamaOffloadedKv(this, lengths[sequence], images[sequence], bytes);
-        if (!states.save(context, saved.state(), sequence)) {
-            saved.close();
+        StateParts parts = new StateParts(null);
+        if (!parts.add(bytes, state -> states.save(context, state, sequence))) {
+            parts.close();
             return null;
         }
-        return saved;
+        return describe(sequence, parts, null);
+    }
+
+    private LlamaOffloadedKv describe(
+            int sequence, StateParts parts, MtpDrafter.@Nullable Saved block) {
+        return new LlamaOffloadedKv(
+                kvFormat,
+                lengths[sequence],
+                images[sequence],
+                serializer.partPositions(),
+                parts,
+                block);
     }
 
     /** A sliding window is saved in parts, and a recurrent state cannot be split. */
     private boolean canSerialize() {
         return checkpoints == null || window.positions() == SlidingWindow.NONE;
-    }
-
-    private LlamaOffloadedKv own(OffloadedKv kv) {
-        if (kv instanceof LlamaOffloadedKv offloaded && offloaded.stage() == this) {
-            return offloaded;
-        }
-        throw new IllegalArgumentException("the KV is not from this stage");
     }
 
     private void truncateTo(int sequence, int position) {
@@ -521,8 +526,8 @@ public final class LlamaStage implements Stage {
 
     /** Between separate caches, llama.cpp would defer a copy until the next batch. */
     private boolean copyThroughHost(int from, int to) {
-        try (LlamaOffloadedKv copy = save(from, Long.MAX_VALUE)) {
-            return copy != null && restore(copy, to);
+        try (LlamaOffloadedKv copy = save(from, _ -> new StateParts(null))) {
+            return copy != null && restore(copy, to, copy.positions());
         }
     }
 
@@ -563,89 +568,79 @@ public final class LlamaStage implements Stage {
     /** {@inheritDoc} A hybrid model loses its {@link RecurrentCheckpoints}. */
     @Override
     public @Nullable OffloadedKv offload(int sequence, long maxBytes) {
+        return offloadTo(sequence, bytes -> bytes > maxBytes ? null : new StateParts(null));
+    }
+
+    @Override
+    public @Nullable OffloadedKv offload(int sequence, KvDisk disk) {
+        return offloadTo(
+                sequence,
+                bytes -> {
+                    KvDisk.KvFile file = disk.create(bytes);
+                    return file == null ? null : new StateParts(file);
+                });
+    }
+
+    private @Nullable OffloadedKv offloadTo(int sequence, Allocator allocator) {
         requireOwner();
         requireSequence(sequence);
-        LlamaOffloadedKv offloaded = save(sequence, maxBytes);
+        LlamaOffloadedKv offloaded = save(sequence, allocator);
         if (offloaded != null) {
             truncate(sequence, 0);
         }
         return offloaded;
     }
 
-    private @Nullable LlamaOffloadedKv save(int sequence, long maxBytes) {
+    /** Finds space for a serialized sequence. */
+    private interface Allocator {
+        @Nullable StateParts allocate(long bytes);
+    }
+
+    private @Nullable LlamaOffloadedKv save(int sequence, Allocator allocator) {
         if (lengths[sequence] == 0 || !canSerialize()) {
             return null;
         }
-        long bytes = serializer.bytes(sequence, lengths[sequence]);
-        if (bytes <= 0 || bytes > maxBytes) {
+        int end = images[sequence].ropeEnd(lengths[sequence]);
+        long bytes = serializer.bytes(sequence, end);
+        long mtpBytes = mtp == null ? 0 : mtp.savedBytes(sequence);
+        StateParts parts = bytes > 0 ? allocator.allocate(bytes + mtpBytes) : null;
+        if (parts == null) {
             return null;
         }
-        LlamaOffloadedKv offloaded =
-                new LlamaOffloadedKv(this, lengths[sequence], images[sequence], bytes);
-        if (!serializer.save(sequence, lengths[sequence], offloaded.state())) {
+        boolean saved = serializer.save(sequence, end, parts);
+        MtpDrafter.Saved block = saved && mtp != null ? mtp.save(sequence, parts) : null;
+        LlamaOffloadedKv offloaded = describe(sequence, parts, block);
+        if (!saved || offloaded.isLost()) {
             offloaded.close();
             return null;
-        }
-        if (mtp != null && mtp.savedBytes(sequence) <= maxBytes - bytes) {
-            offloaded.saveMtp(mtp, sequence);
         }
         return offloaded;
     }
 
     @Override
-    public boolean restore(OffloadedKv kv, int sequence) {
+    public boolean restore(OffloadedKv kv, int sequence, int positions) {
         requireOwner();
         requireSequence(sequence);
-        LlamaOffloadedKv offloaded = own(kv);
         if (lengths[sequence] != 0) {
             throw new IllegalArgumentException("sequence %d is not empty".formatted(sequence));
         }
-        if (!tryRestore(offloaded, sequence)
-                && !(library.abi().compact(context) && tryRestore(offloaded, sequence))) {
+        if (!(kv instanceof LlamaOffloadedKv offloaded) || !offloaded.format().equals(kvFormat)) {
             return false;
         }
-        lengths[sequence] = offloaded.positions();
+        int length = offloaded.positionsToRestore(positions);
+        int end = offloaded.images().ropeEnd(length);
+        StateParts parts = offloaded.parts();
+        if (!serializer.restore(parts, end, sequence)
+                && !(library.abi().compact(context) && serializer.restore(parts, end, sequence))) {
+            return false;
+        }
         images[sequence] = offloaded.images();
         MtpDrafter.Saved saved = offloaded.mtp();
         if (mtp != null && saved != null) {
-            mtp.restore(saved, sequence);
+            mtp.restore(saved, parts, sequence);
         }
+        setLength(sequence, length);
         return true;
-    }
-
-    @Override
-    public String kvFormat() {
-        return kvFormat;
-    }
-
-    @Override
-    public @Nullable OffloadedKv importKv(int positions, List<ByteBuffer> pieces) {
-        requireOwner();
-        long bytes = pieces.stream().mapToLong(ByteBuffer::remaining).sum();
-        // The positions in an indexer's cache are not validated, so its sessions are replayed.
-        if (checkpoints != null
-                || model.hasIndexer()
-                || positions < 1
-                || positions > shape.kvCells()
-                || bytes == 0) {
-            return null;
-        }
-        LlamaOffloadedKv adopted = new LlamaOffloadedKv(this, positions, ImageSpans.NONE, bytes);
-        long offset = 0;
-        for (ByteBuffer piece : pieces) {
-            MemorySegment from = MemorySegment.ofBuffer(piece);
-            MemorySegment.copy(from, 0, adopted.state(), offset, from.byteSize());
-            offset += from.byteSize();
-        }
-        if (serializer.isValid(adopted.state(), positions)) {
-            return adopted;
-        }
-        adopted.close();
-        return null;
-    }
-
-    private boolean tryRestore(LlamaOffloadedKv offloaded, int sequence) {
-        return serializer.restore(offloaded.state(), offloaded.positions(), sequence);
     }
 
     @Override

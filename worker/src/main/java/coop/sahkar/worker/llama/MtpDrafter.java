@@ -64,12 +64,10 @@ final class MtpDrafter implements AutoCloseable {
 
     private boolean active = true;
 
-    /** A sequence's KV and hidden states, offloaded together with the trunk's. */
-    record Saved(MemorySegment kv, RecentHiddenStates history) {
-        long bytes() {
-            return kv.byteSize() + history.bytesPerSequence();
-        }
-    }
+    /**
+     * A sequence outside the context: the index of its KV among the parts, and its hidden states.
+     */
+    record Saved(int part, RecentHiddenStates history, Arena arena) {}
 
     private MtpDrafter(
             LlamaModel model,
@@ -237,27 +235,30 @@ final class MtpDrafter implements AutoCloseable {
         history.copy(from, end, history, to);
     }
 
-    /** The memory that {@link #save} allocates. */
+    /** The size of the part that {@link #save} adds. */
     long savedBytes(int sequence) {
-        return active ? calls.stateBytes(context, sequence) + history.bytesPerSequence() : 0;
+        return active ? calls.stateBytes(context, sequence) : 0;
     }
 
-    /** Copies a sequence into memory from {@code arena}; null on failure. */
-    @Nullable Saved save(int sequence, Arena arena) {
-        if (!active) {
+    /** Adds a sequence's KV to {@code parts}; null on failure. The caller closes the arena. */
+    @SuppressWarnings("MustBeClosedChecker")
+    @Nullable Saved save(int sequence, StateParts parts) {
+        if (!active
+                || !parts.add(
+                        savedBytes(sequence),
+                        kv -> calls.readState(context, kv, sequence) == kv.byteSize())) {
             return null;
         }
-        MemorySegment kv = arena.allocate(calls.stateBytes(context, sequence), Long.BYTES);
+        Arena arena = Arena.ofShared(); // may outlive the stage and its thread
         RecentHiddenStates states = new RecentHiddenStates(1, rowBytes, arena);
         history.copy(sequence, Integer.MAX_VALUE, states, 0);
-        return calls.readState(context, kv, sequence) == kv.byteSize()
-                ? new Saved(kv, states)
-                : null;
+        return new Saved(parts.count() - 1, states, arena);
     }
 
     /** Restores into an empty sequence; if its KV does not fit, the sequence continues without. */
-    void restore(Saved saved, int sequence) {
-        if (calls.writeState(context, saved.kv(), sequence) != saved.kv().byteSize()) {
+    void restore(Saved saved, StateParts parts, int sequence) {
+        if (!parts.read(
+                saved.part(), kv -> calls.writeState(context, kv, sequence) == kv.byteSize())) {
             abi.truncate(context, sequence, 0);
         }
         saved.history().copy(0, Integer.MAX_VALUE, history, sequence);

@@ -52,11 +52,6 @@ final class RecentHiddenStates {
         }
     }
 
-    /** The memory of one sequence's states. */
-    long bytesPerSequence() {
-        return SLOTS * rowBytes;
-    }
-
     private MemorySegment slot(int sequence, int position) {
         return states.asSlice(((long) sequence * SLOTS + position % SLOTS) * rowBytes, rowBytes);
     }

@@ -38,9 +38,16 @@ final class SlidingWindow {
         return positions;
     }
 
-    /** A scratch sequence, empty between uses; only models with a sliding window have it. */
+    /** A scratch sequence, empty between uses. Hybrid models have none. */
     int scratch() {
         return sequenceCount;
+    }
+
+    /** Makes the shadow share all cells that the sequence has now. */
+    void pin(int sequence) {
+        if (positions != NONE) {
+            abi.copyAll(context, sequence, shadow(sequence));
+        }
     }
 
     /** Updates the shadow after a sequence has grown past a window boundary. */

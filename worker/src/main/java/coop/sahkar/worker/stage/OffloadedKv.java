@@ -1,27 +1,32 @@
 package coop.sahkar.worker.stage;
 
-import java.nio.ByteBuffer;
-
 /**
- * The KV state of one sequence, moved out of the KV cache into separate memory. Owned by the stage
- * that created it and confined to that stage's thread.
+ * The KV state of one sequence, moved out of the KV cache into separate memory or onto disk. In
+ * memory it is confined to its stage's thread. On disk it can outlive the stage, and be handed to
+ * the next stage of the same shard.
  */
 public interface OffloadedKv extends AutoCloseable {
     /** Returns the number of positions, starting at position 0. */
     int positions();
 
-    /** Returns the size of the serialized state. */
-    long bytes();
-
-    /** Returns the memory that it occupies, including parts that stay on this worker. */
-    default long memoryBytes() {
-        return bytes();
+    /** Returns how many positions {@link Stage#restore} loads if {@code wanted} are needed. */
+    default int positionsToRestore(int wanted) {
+        return positions();
     }
 
-    /** Copies a range of the serialized state. The range must lie within {@link #bytes}. */
-    ByteBuffer read(long offset, int length);
+    /** Returns the memory that it occupies; 0 on disk. */
+    long memoryBytes();
 
-    /** Frees the memory. */
+    /** Moves the state to disk, unless it is there; false if it stays in memory. */
+    boolean moveTo(KvDisk disk);
+
+    /** While it is pinned, the disk does not evict the state to make space for others. */
+    void setPinned(boolean pinned);
+
+    /** True if the disk has deleted the state. */
+    boolean isLost();
+
+    /** Frees the memory or the file. */
     @Override
     void close();
 }

@@ -1,8 +1,6 @@
 package coop.sahkar.worker.stage;
 
 import java.lang.foreign.MemorySegment;
-import java.nio.ByteBuffer;
-import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -121,29 +119,20 @@ public interface Stage extends AutoCloseable {
      */
     @Nullable OffloadedKv offload(int sequence, long maxBytes);
 
-    /**
-     * Copies KV state offloaded by this stage into {@code sequence}, which must be empty. The
-     * offloaded state is unchanged and may be closed afterwards.
-     *
-     * @return false if the cache has no contiguous space for it; the sequence then stays empty
-     */
-    boolean restore(OffloadedKv offloaded, int sequence);
+    /** Like {@link #offload(int, long)}, but writes the state to disk. */
+    default @Nullable OffloadedKv offload(int sequence, KvDisk disk) {
+        return null;
+    }
 
     /**
-     * Identifies the serialization format of offloaded KV state. Stages with the same model, span
-     * and format can read each other's state.
-     */
-    String kvFormat();
-
-    /**
-     * Imports KV state offloaded by another stage with the same model, span and format, so that it
-     * can be restored here. Data that such a stage cannot have written is rejected.
+     * Copies KV state offloaded by a stage of this shard into {@code sequence}, which must be
+     * empty. The offloaded state is unchanged and may be closed afterwards.
      *
-     * @param positions the number of positions that the sender claims
-     * @param chunks the complete serialized state, in order
-     * @return null if the data is invalid
+     * @param positions how many are needed; see {@link OffloadedKv#positionsToRestore}
+     * @return false if the cache has no space for the state, or it is lost or has another KV type;
+     *     the sequence then stays empty
      */
-    @Nullable OffloadedKv importKv(int positions, List<ByteBuffer> chunks);
+    boolean restore(OffloadedKv offloaded, int sequence, int positions);
 
     /** True for a tail that has its model's multi-token prediction block. */
     default boolean hasMtp() {

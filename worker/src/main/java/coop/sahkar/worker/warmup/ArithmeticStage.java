@@ -2,6 +2,8 @@ package coop.sahkar.worker.warmup;
 
 import coop.sahkar.proto.Span;
 import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.KvDisk;
+import coop.sahkar.worker.stage.KvDisk.KvFile;
 import coop.sahkar.worker.stage.OffloadedKv;
 import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.Stage;
@@ -11,13 +13,13 @@ import coop.sahkar.worker.stage.TokenSampler;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;
-import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collections;
 import java.util.IdentityHashMap;
 import java.util.List;
 import java.util.Set;
+import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -240,7 +242,10 @@ public class ArithmeticStage implements Stage {
 
     @Override
     public int truncate(int sequence, int position, OffloadedKv checkpoint) {
-        List<long[]> saved = ((Offloaded) checkpoint).cells;
+        List<long[]> saved = ((Offloaded) checkpoint).load();
+        if (saved.isEmpty()) {
+            return truncate(sequence, position);
+        }
         if (!Arrays.equals(saved.getLast(), kv.get(sequence).get(saved.size() - 1))) {
             throw new IllegalStateException("the checkpoint belongs to other tokens");
         }
@@ -287,15 +292,27 @@ public class ArithmeticStage implements Stage {
     }
 
     @Override
-    public boolean restore(OffloadedKv offloaded, int sequence) {
+    public @Nullable OffloadedKv offload(int sequence, KvDisk disk) {
+        Offloaded offloaded = new Offloaded(kv.get(sequence), 0);
+        if (offloaded.positions() == 0 || !offloaded.moveTo(disk)) {
+            return null;
+        }
+        offloadedCount++;
+        kv.get(sequence).clear();
+        return offloaded;
+    }
+
+    @Override
+    public boolean restore(OffloadedKv offloaded, int sequence, int positions) {
         List<long[]> cells = kv.get(sequence);
         if (!cells.isEmpty()) {
             throw new IllegalStateException("cannot restore KV state into a non-empty sequence");
         }
-        if (distinctCells() + offloaded.positions() > shape.kvCells()) {
+        List<long[]> saved = ((Offloaded) offloaded).load();
+        if (saved.isEmpty() || distinctCells() + saved.size() > shape.kvCells()) {
             return false;
         }
-        cells.addAll(((Offloaded) offloaded).cells);
+        cells.addAll(saved);
         lastBatchStart[sequence] = 0;
         return true;
     }
@@ -305,70 +322,73 @@ public class ArithmeticStage implements Stage {
         return shape.span().length() * Long.BYTES;
     }
 
-    @Override
-    public String kvFormat() {
-        return "arithmetic";
-    }
-
-    @Override
-    public @Nullable OffloadedKv importKv(int positions, List<ByteBuffer> chunks) {
-        long bytes = chunks.stream().mapToLong(ByteBuffer::remaining).sum();
-        if (positions < 1 || bytes != positions * Math.max(bytesPerPosition(), stateBytes())) {
-            return null;
-        }
-        ByteBuffer all = ByteBuffer.allocate((int) bytes);
-        chunks.forEach(chunk -> all.put(chunk.duplicate()));
-        all.flip();
-        List<long[]> cells = new ArrayList<>();
-        for (int position = 0; position < positions; position++) {
-            long[] cell = new long[shape.span().length()];
-            for (int block = 0; block < cell.length; block++) {
-                cell[block] = all.getLong();
-            }
-            cells.add(cell);
-        }
-        offloadedCount++;
-        return new Offloaded(cells, bytes);
-    }
-
     /** Returns the memory that one offloaded position takes. */
     protected long bytesPerPosition() {
         return (long) shape.span().length() * Long.BYTES;
     }
 
     private final class Offloaded implements OffloadedKv {
-        private final List<long[]> cells;
+        private final int positions;
+        private final int blocks = shape.span().length();
         private final long bytes;
+        private long[] values;
+        private @Nullable KvFile file;
 
         Offloaded(List<long[]> cells, long bytes) {
-            this.cells = cells;
+            this.positions = cells.size();
+            this.values = cells.stream().flatMapToLong(Arrays::stream).toArray();
             this.bytes = bytes;
+        }
+
+        /** Returns new cells; none if they are lost. */
+        List<long[]> load() {
+            long[] all = file == null ? values : new long[positions * blocks];
+            if (file != null && !file.read(0, MemorySegment.ofArray(all))) {
+                return List.of();
+            }
+            return IntStream.range(0, positions)
+                    .mapToObj(i -> Arrays.copyOfRange(all, i * blocks, (i + 1) * blocks))
+                    .toList();
         }
 
         @Override
         public int positions() {
-            return cells.size();
+            return positions;
         }
 
         @Override
-        public long bytes() {
-            return bytes;
+        public long memoryBytes() {
+            return file == null ? bytes : 0;
         }
 
         @Override
-        public ByteBuffer read(long offset, int length) {
-            ByteBuffer all = ByteBuffer.allocate((int) bytes);
-            for (long[] cell : cells) {
-                for (long block : cell) {
-                    all.putLong(block);
-                }
+        public boolean moveTo(KvDisk disk) {
+            KvFile created = file == null ? disk.create((long) values.length * Long.BYTES) : null;
+            if (created != null && created.append(MemorySegment.ofArray(values))) {
+                file = created;
+                values = new long[0];
             }
-            return all.clear().slice((int) offset, length).asReadOnlyBuffer();
+            return file != null;
+        }
+
+        @Override
+        public void setPinned(boolean pinned) {
+            if (file != null) {
+                file.setPinned(pinned);
+            }
+        }
+
+        @Override
+        public boolean isLost() {
+            return file != null && file.isDeleted();
         }
 
         @Override
         public void close() {
             offloadedCount--;
+            if (file != null) {
+                file.close();
+            }
         }
     }
 

@@ -1,5 +1,8 @@
 package coop.sahkar.worker.boundarylog;
 
+import coop.sahkar.worker.diskcache.DiskCache;
+import coop.sahkar.worker.engine.session.ShardCache;
+import coop.sahkar.worker.stage.KvDisk;
 import java.io.EOFException;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -19,12 +22,29 @@ public final class FakeDisk {
     public final List<FakeFile> files = new ArrayList<>();
     public final int pages;
     public final LogDisk disk;
-    boolean full;
+    public boolean full;
     public int reads;
 
     public FakeDisk(int pages, int pageBytes) {
         this.pages = pages;
         this.disk = new LogDisk(this::createFile, tasks::add, pageBytes, (long) pages * pageBytes);
+    }
+
+    /** Returns an enabled disk cache with its files on this disk. */
+    public DiskCache cache(long budgetBytes) {
+        DiskCache cache = new DiskCache(this::createFile, () -> Long.MAX_VALUE / 2, budgetBytes);
+        cache.setEnabled(true);
+        return cache;
+    }
+
+    /** Returns ample space for offloaded KV state on this disk. */
+    public KvDisk kvDisk() {
+        return new ShardCache(cache(1L << 30));
+    }
+
+    /** Cuts off the last byte of every file. */
+    public void truncateFiles() {
+        files.forEach(file -> file.bytes = Arrays.copyOf(file.bytes, file.bytes.length - 1));
     }
 
     /** Runs the next pending task. */
@@ -33,18 +53,18 @@ public final class FakeDisk {
     }
 
     /** Runs all pending tasks. */
-    void settle() {
+    public void settle() {
         while (!tasks.isEmpty()) {
             step();
         }
     }
 
     /** Returns the total size of the files in bytes. */
-    int size() {
+    public int size() {
         return files.stream().mapToInt(file -> file.bytes.length).sum();
     }
 
-    private FakeFile createFile() {
+    public FakeFile createFile() {
         FakeFile file = new FakeFile();
         files.add(file);
         return file;

@@ -119,6 +119,7 @@ class LogOnDiskTest {
                 .as("the failed write and all earlier positions are dropped")
                 .isGreaterThanOrEqualTo(9);
         assertRetained(start, 15);
+        disk.settle();
         disk.full = false;
         append(log, 15, 40);
         assertThat(disk.tasks).isEmpty();
@@ -131,38 +132,61 @@ class LogOnDiskTest {
     }
 
     @Test
-    void pendingWritesToASlowDiskAreBounded() {
+    void aSlowDiskBoundsPendingWritesAndLosesNoPage() {
         FakeDisk slow = new FakeDisk(1000, ROW_BYTES);
         BoundaryLog many = new BoundaryLog(new LogBudget(LogStorage.withDisk(0, slow.disk)));
-        append(many, 0, LogDisk.MAX_PENDING_WRITES);
-        assertThat(many.start()).isZero();
-        append(many, LogDisk.MAX_PENDING_WRITES, LogDisk.MAX_PENDING_WRITES + 1);
+        int rows = 5 * LogDisk.MAX_PENDING_WRITES;
+        many.append(frame(0, rows, true));
         assertThat(slow.tasks).hasSize(LogDisk.MAX_PENDING_WRITES);
-        assertThat(many.start()).as("all positions are dropped").isEqualTo(many.end());
         slow.settle();
-        append(many, many.end(), many.end() + 3);
-        slow.settle();
-        assertThat(many.end() - many.start()).isEqualTo(3);
+        List<Frame> replayed = many.replayFrom(0, 1, rows, ALL);
+        assertThat(spans(replayed)).containsExactly("0-" + rows);
+        assertFramesIntact(replayed);
+    }
+
+    /** Returns a log of its own stage with this many full pages. */
+    private static BoundaryLog onDisk(LogStorage shared, int pages, boolean idle) {
+        BoundaryLog created = new BoundaryLog(new LogBudget(shared));
+        created.append(frame(0, pages * PAGE_ROWS, true));
+        created.setIdle(idle);
+        return created;
     }
 
     @Test
-    void aSessionUsesOnlyMemoryWhileOthersHoldAllPages() {
-        append(log, 0, 30);
+    void aFullDiskEvictsWholeIdleLogsShortestFirstAndThenOneRunningLog() {
+        FakeDisk ten = new FakeDisk(10, PAGE_ROWS * ROW_BYTES);
+        LogStorage shared = LogStorage.withDisk(0, ten.disk);
+        BoundaryLog longIdle = onDisk(shared, 3, true);
+        BoundaryLog shortIdle = onDisk(shared, 2, true);
+        BoundaryLog shortRunning = onDisk(shared, 2, false);
+        BoundaryLog growing = onDisk(shared, 4, false);
+        List<BoundaryLog> logs = List.of(longIdle, shortIdle, shortRunning, growing);
+        assertThat(logs).extracting(BoundaryLog::start).containsExactly(0, 6, 0, 0);
+        ten.settle();
+        assertThat(ten.files).hasSize(3);
+
+        growing.append(frame(12, 24, true));
+        assertThat(logs).extracting(BoundaryLog::start).containsExactly(9, 6, 0, 0);
+        growing.append(frame(24, 27, true));
+        assertThat(logs).extracting(BoundaryLog::start).containsExactly(9, 6, 3, 0);
+        assertFramesIntact(growing.replayFrom(0, 1, 4, ALL));
+
+        logs.forEach(BoundaryLog::close);
+        ten.settle();
+        assertThat(ten.files).isEmpty();
+        assertThat(ten.disk.freePages()).isEqualTo(10);
+    }
+
+    @Test
+    void aReplayInSmallStepsReadsEachPageOnce() {
+        append(log, 0, 12);
         disk.settle();
-        BoundaryLog other = new BoundaryLog(budget);
-        append(other, 0, 30);
-        disk.settle();
-        assertThat(other.start()).isEqualTo(other.end() - (int) (other.bytes() / ROW_BYTES));
-        log.close();
-        disk.settle();
-        append(other, 30, 60);
-        disk.settle();
-        assertThat(other.end() - other.start()).isGreaterThan(4 * PAGE_ROWS);
-        other.close();
-        disk.settle();
-        assertThat(disk.files).isEmpty();
-        assertThat(disk.disk.freePages()).isEqualTo(4);
-        assertThat(storage.usedBytes()).isZero();
+        for (int position = 0; position < 12; position++) {
+            List<Frame> step = log.replayFrom(position, 1, 1, 1);
+            assertThat(spans(step)).containsExactly(position + "-" + (position + 1));
+            assertFramesIntact(step);
+        }
+        assertThat(disk.reads).isEqualTo(3);
     }
 
     @Test

@@ -10,12 +10,14 @@ import coop.sahkar.worker.stage.StageMessage.Frame;
 import java.io.EOFException;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledOnOs;
@@ -66,27 +68,58 @@ class LogStorageTest {
         assertThat(PosixFilePermissions.toString(Files.getPosixFilePermissions(folder)))
                 .isEqualTo("rwx------");
         PrivateFile file = PrivateFile.create(folder);
-        file.write(ByteBuffer.wrap(new byte[10]), 3);
+        file.write(ByteBuffer.wrap(new byte[10]), 0);
         assertThat(folder).as("the file is unlinked").isEmptyDirectory();
         assertThat(modesOfOpenFiles()).containsExactly("rw-------");
-        assertThatThrownBy(() -> file.read(ByteBuffer.allocate(10), 4))
+        assertThatThrownBy(() -> file.read(ByteBuffer.allocate(11), 0))
                 .isInstanceOf(EOFException.class);
         file.close();
         assertThat(modesOfOpenFiles()).isEmpty();
     }
 
-    /** Returns the permissions of the unlinked files in the folder that this process has open. */
+    @Test
+    @EnabledOnOs(OS.LINUX)
+    void pagesAreEncryptedAndAuthenticated() throws IOException {
+        byte[] secret = "a member's secret".getBytes(StandardCharsets.US_ASCII);
+        PrivateFile file = PrivateFile.create(folder.resolve("removed"));
+        file.write(ByteBuffer.wrap(secret), 0);
+        file.write(ByteBuffer.wrap(secret), PrivateFile.PAGE_BYTES);
+        Path raw = openFiles().getFirst();
+        byte[] stored = Files.readAllBytes(raw);
+        assertThat(new String(stored, StandardCharsets.ISO_8859_1)).doesNotContain("secret");
+        ByteBuffer read = ByteBuffer.allocate(secret.length);
+        file.read(read, 0);
+        assertThat(read.array()).isEqualTo(secret);
+
+        int sealedBytes = (stored.length - PrivateFile.PAGE_BYTES + secret.length) / 2;
+        byte[] secondPage = Arrays.copyOfRange(stored, stored.length - sealedBytes, stored.length);
+        assertThat(secondPage).isNotEqualTo(Arrays.copyOf(stored, sealedBytes));
+        stored[sealedBytes / 2] ^= 1;
+        for (byte[] damaged : List.of(stored, secondPage)) {
+            Files.write(raw, damaged);
+            assertThatThrownBy(() -> file.read(read.clear(), 0)).hasMessageContaining("damaged");
+        }
+        file.close();
+    }
+
     private List<String> modesOfOpenFiles() throws IOException {
+        List<String> modes = new ArrayList<>();
+        for (Path file : openFiles()) {
+            modes.add(PosixFilePermissions.toString(Files.getPosixFilePermissions(file)));
+        }
+        return modes;
+    }
+
+    /** Returns the descriptors of the unlinked files in the folder that this process has open. */
+    private List<Path> openFiles() throws IOException {
         try (DirectoryStream<Path> open = Files.newDirectoryStream(Path.of("/proc/self/fd"))) {
-            List<String> modes = new ArrayList<>();
+            List<Path> files = new ArrayList<>();
             for (Path descriptor : open) {
                 if (pointsIntoFolder(descriptor)) {
-                    modes.add(
-                            PosixFilePermissions.toString(
-                                    Files.getPosixFilePermissions(descriptor)));
+                    files.add(descriptor);
                 }
             }
-            return modes;
+            return files;
         }
     }
 

@@ -6,7 +6,9 @@ import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.worker.boundarylog.FakeDisk;
 import coop.sahkar.worker.boundarylog.LogStorage;
+import coop.sahkar.worker.diskcache.DiskCache;
 import coop.sahkar.worker.engine.batch.BatchPolicy;
+import coop.sahkar.worker.engine.session.ShardCache;
 import coop.sahkar.worker.engine.session.StageMetrics;
 import coop.sahkar.worker.engine.session.StageStats;
 import coop.sahkar.worker.head.GenerationStart;
@@ -78,6 +80,9 @@ public final class RingSimulation {
     /** Whether workers that are added later have a KV cache for each sequence. */
     boolean separateCaches;
 
+    /** The budget of the disk cache of workers that are added later. */
+    public long cacheDiskBytes;
+
     /** Whether half of the generations have a draft model. */
     boolean drafting;
 
@@ -99,6 +104,9 @@ public final class RingSimulation {
         public FakeStage stage;
         public FakeDisk disk;
         public LogStorage logs;
+        public final FakeDisk cacheDisk = new FakeDisk(0, 1);
+        public final DiskCache diskCache = cacheDisk.cache(cacheDiskBytes);
+        public ShardCache shardCache = new ShardCache(diskCache);
         public StageCore core;
         public int largestBatch;
         private final BatchInput rows =
@@ -147,10 +155,25 @@ public final class RingSimulation {
 
         /** Restarts with an empty KV cache and no sessions. */
         public void restart() {
+            diskCache.setEnabled(false);
+            diskCache.setEnabled(true);
+            shardCache = new ShardCache(diskCache);
             metrics = new StageMetrics(limits);
             stage = newStage();
             disk = new FakeDisk(diskPages, pageBytes);
             logs = newLogStorage();
+            core = newCore();
+        }
+
+        /** Unloads the shard, as for a pause or a model swap. */
+        public void unload() {
+            core.failAll(Problem.of(Problem.Kind.WORKER_LOST, "The shard is unloaded."));
+        }
+
+        /** Loads the shard again in the same process. */
+        public void load() {
+            metrics = new StageMetrics(limits);
+            stage = newStage();
             core = newCore();
         }
 
@@ -175,16 +198,19 @@ public final class RingSimulation {
 
         private StageCore newCore() {
             LoadedStage loaded = new LoadedStage(stage, new LetterVocabulary());
-            return new StageCore(
-                    loaded,
-                    rows,
-                    out,
-                    limits,
-                    logs,
-                    policy,
-                    metrics,
-                    () -> nowNanos,
-                    this::requestRoute);
+            StageCore created =
+                    new StageCore(
+                            loaded,
+                            rows,
+                            out,
+                            limits,
+                            logs,
+                            policy,
+                            metrics,
+                            () -> nowNanos,
+                            this::requestRoute);
+            created.table().attachDisk(shardCache, () -> nowNanos);
+            return created;
         }
     }
 

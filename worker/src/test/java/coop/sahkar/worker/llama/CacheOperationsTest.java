@@ -90,7 +90,7 @@ class CacheOperationsTest {
                         .as("a copy of the next turn")
                         .containsExactly(expected, within(ROUNDING));
                 stage.truncate(1, 0);
-                assertThat(stage.restore(offloaded, 1)).isTrue();
+                assertThat(stage.restore(offloaded, 1, offloaded.positions())).isTrue();
                 assertThat(decode(stage, rows, 1))
                         .as("restored")
                         .containsExactly(expected, within(ROUNDING));
@@ -114,8 +114,8 @@ class CacheOperationsTest {
             for (int i = 0; i < saved.length; i++) {
                 prefill(stage, rows, i * step, (i + 1) * step);
                 try (OffloadedKv kv = Objects.requireNonNull(stage.offload(0, Long.MAX_VALUE))) {
-                    saved[i] = kv.bytes();
-                    stage.restore(kv, 0);
+                    saved[i] = kv.memoryBytes();
+                    stage.restore(kv, 0, kv.positions());
                 }
             }
             MemoryProfile plan = ModelSizes.of(file).footprint().profile();

@@ -6,11 +6,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.within;
 
 import coop.sahkar.testing.StricterInCampaign;
+import coop.sahkar.worker.boundarylog.FakeDisk;
 import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.gguf.TensorType;
 import coop.sahkar.worker.gguf.synthetic.RandomModel;
 import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.KvDisk;
 import coop.sahkar.worker.stage.OffloadedKv;
 import coop.sahkar.worker.stage.StageException;
 import java.io.IOException;
@@ -82,6 +84,7 @@ class HybridStageTest {
             BatchInput rows = new BatchInput(arena, ROWS, stage.shape().width());
             feed(stage, rows, 0, 0, 10);
             assertThat(stage.checkpoint(0, 1)).isNull();
+            KvDisk disk = new FakeDisk(0, 1).kvDisk();
             try (OffloadedKv checkpoint =
                     Objects.requireNonNull(stage.checkpoint(0, Long.MAX_VALUE))) {
                 float[] expected = feed(stage, rows, 0, 10, 20);
@@ -94,9 +97,9 @@ class HybridStageTest {
                 assertThat(stage.truncate(0, 25, checkpoint)).isEqualTo(20);
                 float[] later = feed(stage, rows, 0, 20, 30);
                 assertClose(feed(stage, rows, 1, 20, 30), later);
-                try (OffloadedKv offloaded =
-                        Objects.requireNonNull(stage.offload(0, Long.MAX_VALUE))) {
-                    assertThat(stage.restore(offloaded, 2)).isTrue();
+                try (OffloadedKv offloaded = Objects.requireNonNull(stage.offload(0, disk))) {
+                    assertThat(checkpoint.moveTo(disk)).isTrue();
+                    assertThat(stage.restore(offloaded, 2, offloaded.positions())).isTrue();
                 }
                 assertClose(feed(stage, rows, 2, 30, 31), feed(stage, rows, 1, 30, 31));
                 assertThat(stage.truncate(2, 19, checkpoint)).isEqualTo(10);

@@ -112,7 +112,7 @@ class ImageShardsTest {
         feed(0, 0, image.end(), ROWS);
         for (LlamaStage stage : chain) {
             OffloadedKv kv = Objects.requireNonNull(stage.offload(0, Long.MAX_VALUE));
-            assertThat(stage.restore(kv, 1)).isTrue();
+            assertThat(stage.restore(kv, 1, kv.positions())).isTrue();
             kv.close();
             assertThat(stage.copyPrefix(1, 0, image.end())).isTrue();
             stage.truncate(1, 0);

@@ -3,9 +3,11 @@ package coop.sahkar.worker.llama;
 import static coop.sahkar.worker.llama.TestModels.feed;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.within;
+import static org.junit.jupiter.api.Assumptions.assumeFalse;
 
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.testing.StricterInCampaign;
+import coop.sahkar.worker.boundarylog.FakeDisk;
 import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.gguf.TensorType;
@@ -15,11 +17,10 @@ import coop.sahkar.worker.stage.OffloadedKv;
 import coop.sahkar.worker.stage.StageException;
 import java.io.IOException;
 import java.lang.foreign.Arena;
-import java.nio.ByteBuffer;
 import java.nio.file.Path;
-import java.util.List;
 import java.util.Objects;
 import java.util.Random;
+import java.util.Set;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Order;
 import org.junit.jupiter.api.io.TempDir;
@@ -73,14 +74,7 @@ class KvRollbackTest {
                         switch (step % 4) {
                             case 0 -> stage.truncate(one, wanted);
                             case 1 -> copySharedPrefix(stage, one, wanted);
-                            default ->
-                                    offloadAndRestore(
-                                            stage,
-                                            one,
-                                            wanted,
-                                            random.nextBoolean()
-                                                    && supportsKvTransfer(architecture)
-                                                    && !model.hasIndexer());
+                            default -> offloadAndRestore(stage, one, wanted, random.nextBoolean());
                         };
                 assertThat(held).isBetween(stage.recurrent() ? 0 : wanted, wanted);
                 assertThat(feed(stage, rows, one, held, POSITIONS))
@@ -90,28 +84,62 @@ class KvRollbackTest {
         }
     }
 
+    /** One model with each kind of KV cache that is saved in parts; the campaign takes all. */
+    static Stream<Arguments> longSequences() {
+        Set<String> kinds = Set.of("llama", "gpt-oss", "deepseek2", "glm-dsa", "qwen3vl");
+        return architectures()
+                .filter(one ->
+                        Boolean.getBoolean("sahkar.campaign")
+                                || kinds.contains(((Architecture) one.get()[1]).id()));
+    }
+
     @ParameterizedTest(allowZeroInvocations = true)
-    @MethodSource("coop.sahkar.worker.llama.TestModels#currentLibraries")
-    void aSlidingWindowCacheIsImportedOnlyIfComplete(LlamaLibrary library) throws Exception {
+    @MethodSource("longSequences")
+    void aLongSequenceGoesToDiskInParts(LlamaLibrary library, Architecture architecture)
+            throws Exception {
+        int part = KvSerializer.MAX_PART_POSITIONS;
+        int length = part + POSITIONS;
+        FakeDisk disk = new FakeDisk(0, 1);
         try (Arena arena = Arena.ofConfined();
-                LlamaModel model = load(library, Architecture.GPT_OSS);
-                LlamaStage stage = open(model)) {
-            feed(stage, new BatchInput(arena, POSITIONS, model.width()), 0, 0, 40);
-            try (OffloadedKv kv = Objects.requireNonNull(stage.offload(0, Long.MAX_VALUE))) {
-                ByteBuffer all = kv.read(0, (int) kv.bytes());
-                for (int positions : new int[] {16, 32, 39, 41, 64}) {
-                    assertThat(stage.importKv(positions, List.of(all))).isNull();
+                LlamaModel model = load(library, architecture);
+                LlamaStage stage =
+                        model.openUnsplit(TestModels.options(2 * length, 2, POSITIONS))) {
+            assumeFalse(stage.recurrent());
+            BatchInput rows = new BatchInput(arena, POSITIONS, model.width());
+            float[] expected = feedInBatches(stage, rows, 0, 0, length);
+            stage.truncate(0, length - 1);
+            disk.full = true;
+            assertThat(stage.offload(0, disk.kvDisk())).isNull();
+            assertThat(feed(stage, rows, 0, length - 1, length))
+                    .containsExactly(expected, within(0.02f));
+            disk.full = false;
+            try (OffloadedKv kv = Objects.requireNonNull(stage.offload(0, disk.kvDisk()))) {
+                for (int wanted : new int[] {length - 1, part - 3}) {
+                    assertThat(stage.restore(kv, 1, wanted)).isTrue();
+                    assertThat(stage.truncate(1, length)).isBetween(wanted, wanted + 3);
+                    stage.truncate(1, wanted);
+                    assertThat(feedInBatches(stage, rows, 1, wanted, length))
+                            .containsExactly(expected, within(0.02f));
+                    stage.truncate(1, 0);
                 }
-                assertThat(stage.importKv(40, List.of(all.slice(0, all.limit() - 1)))).isNull();
-                assertThat(stage.importKv(40, List.of(all.slice(8, all.limit() - 8)))).isNull();
-                assertThat(stage.importKv(40, List.of(all, all))).isNull();
+                disk.truncateFiles();
+                assertThat(stage.restore(kv, 1, length)).isFalse();
             }
+            // No cell has leaked: the whole cache is free.
+            feedInBatches(stage, rows, 0, 0, length);
+            assertThat(feedInBatches(stage, rows, 1, 0, length))
+                    .containsExactly(expected, within(0.02f));
         }
     }
 
-    /** The KV cells of vision models carry extra data that the receiving stage cannot validate. */
-    private static boolean supportsKvTransfer(Architecture architecture) {
-        return !architecture.id().matches("qwen[23]vl.*");
+    private static float[] feedInBatches(
+            LlamaStage stage, BatchInput rows, int sequence, int from, int to)
+            throws StageException {
+        float[] logits = {};
+        for (int first = from; first < to; first += POSITIONS) {
+            logits = feed(stage, rows, sequence, first, Math.min(to, first + POSITIONS));
+        }
+        return logits;
     }
 
     private static int copySharedPrefix(LlamaStage stage, int sequence, int wanted) {
@@ -120,13 +148,11 @@ class KvRollbackTest {
     }
 
     private static int offloadAndRestore(
-            LlamaStage stage, int sequence, int wanted, boolean transferred) {
+            LlamaStage stage, int sequence, int wanted, boolean viaDisk) {
         if (!stage.recurrent()) {
-            try (OffloadedKv kv = Objects.requireNonNull(stage.offload(sequence, Long.MAX_VALUE));
-                    OffloadedKv sent =
-                            stage.importKv(POSITIONS, List.of(kv.read(0, (int) kv.bytes())))) {
-                assertThat(stage.restore(transferred ? Objects.requireNonNull(sent) : kv, sequence))
-                        .isTrue();
+            try (OffloadedKv kv = Objects.requireNonNull(stage.offload(sequence, Long.MAX_VALUE))) {
+                assertThat(!viaDisk || kv.moveTo(new FakeDisk(0, 1).kvDisk())).isTrue();
+                assertThat(stage.restore(kv, sequence, wanted)).isTrue();
             }
         }
         return stage.truncate(sequence, wanted);

@@ -4,21 +4,21 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.within;
 
+import coop.sahkar.worker.boundarylog.PrivateFile;
+import coop.sahkar.worker.diskcache.DiskCache;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.KvCacheFullException;
 import coop.sahkar.worker.stage.OffloadedKv;
 import coop.sahkar.worker.stage.StageException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.ValueLayout;
-import java.nio.ByteBuffer;
-import java.util.Arrays;
-import java.util.List;
+import java.nio.file.Path;
 import java.util.Objects;
-import java.util.Random;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
@@ -142,10 +142,10 @@ class LlamaStageTest {
                 assertThat(offloaded.positions()).isEqualTo(30);
                 assertThat(feed(stage, rows, 1, 0, 40)).doesNotContain(Float.NaN);
                 stage.truncate(1, 0);
-                assertThat(stage.restore(offloaded, 2)).isTrue();
+                assertThat(stage.restore(offloaded, 2, offloaded.positions())).isTrue();
                 assertThat(feed(stage, rows, 2, 30, 31)).isEqualTo(own);
                 stage.truncate(2, 20);
-                assertThat(stage.restore(offloaded, 0)).isTrue();
+                assertThat(stage.restore(offloaded, 0, offloaded.positions())).isTrue();
             }
             assertThat(feed(stage, rows, 0, 30, 31)).containsExactly(own, within(0.01f));
         }
@@ -165,75 +165,49 @@ class LlamaStageTest {
             assertThat(stage.offload(0, 1000)).as("with too little memory").isNull();
             try (OffloadedKv offloaded = offload(stage, 0)) {
                 feed(stage, rows, 1, 0, cells);
-                assertThat(stage.restore(offloaded, 0)).isFalse();
+                assertThat(stage.restore(offloaded, 0, offloaded.positions())).isFalse();
                 stage.truncate(1, cells - 20);
-                assertThat(stage.restore(offloaded, 0)).isFalse();
+                assertThat(stage.restore(offloaded, 0, offloaded.positions())).isFalse();
                 assertThat(feed(stage, rows, 0, 0, 20)).doesNotContain(Float.NaN);
-                assertThatThrownBy(() -> stage.restore(offloaded, 0))
+                assertThatThrownBy(() -> stage.restore(offloaded, 0, offloaded.positions()))
                         .isInstanceOf(IllegalArgumentException.class);
                 stage.truncate(0, 0);
                 stage.truncate(1, 0);
-                assertThat(stage.restore(offloaded, 0)).isTrue();
+                assertThat(stage.restore(offloaded, 0, offloaded.positions())).isTrue();
             }
         }
     }
 
-    /** This is how a leaving worker transfers its KV cache to its replacement. */
+    /** The cache outlives its stage when a shard is reloaded, possibly with another KV size. */
     @ParameterizedTest
     @MethodSource("libraries")
-    void transferredKvIsImportedExactlyAndCorruptKvIsRejected(LlamaLibrary library)
+    void aSequenceOnDiskIsRestoredExactlyByALaterStage(LlamaLibrary library, @TempDir Path folder)
             throws StageException {
+        DiskCache cache = new DiskCache(() -> PrivateFile.create(folder), () -> 1L << 40, 1L << 30);
+        cache.setEnabled(true);
         try (Arena arena = Arena.ofConfined();
-                LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
-                LlamaStage from = model.openUnsplit(TestModels.options(128, 2, ROWS));
-                LlamaStage to = model.openUnsplit(TestModels.options(256, 3, ROWS))) {
-            BatchInput rows = rows(arena, from);
-            feed(from, rows, 0, 0, 12);
-            feed(from, rows, 1, 0, 30);
-            float[] own = feed(from, rows, 1, 30, 31);
-            from.truncate(1, 30);
-            assertThat(to.kvFormat()).isEqualTo(from.kvFormat()).contains(library.release());
-            byte[] state;
-            try (OffloadedKv offloaded = offload(from, 1)) {
-                state = new byte[(int) offloaded.bytes()];
-                int half = state.length / 2;
-                offloaded.read(0, half).get(state, 0, half);
-                offloaded.read(half, state.length - half).get(state, half, state.length - half);
+                LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0)) {
+            float[] uninterrupted;
+            OffloadedKv saved;
+            try (LlamaStage stage = model.openUnsplit(TestModels.options(128, 2, ROWS))) {
+                feed(stage, rows(arena, stage), 1, 0, 30);
+                uninterrupted = feed(stage, rows(arena, stage), 1, 30, 31);
+                stage.truncate(1, 30);
+                saved =
+                        Objects.requireNonNull(
+                                stage.offload(1, bytes -> cache.create(bytes, () -> {})));
             }
-            for (int cut : new int[] {1, 1000, state.length - 1}) {
-                assertRefused(to, 30, Arrays.copyOf(state, cut));
-            }
-            assertRefused(to, 30, Arrays.copyOf(state, state.length + 1));
-            assertRefused(to, 29, state);
-            assertRefused(to, 31, state);
-            Random random = new Random(6);
-            for (int at = 0; at < 3 * Integer.BYTES; at++) {
-                byte[] corrupted = state.clone();
-                corrupted[at] ^= (byte) (1 + random.nextInt(255));
-                assertRefused(to, 30, corrupted);
-            }
-            try (OffloadedKv imported = importState(to, 30, state)) {
-                assertThat(to.restore(imported, 2)).isTrue();
-            }
-            assertThat(feed(to, rows(arena, to), 2, 30, 31)).isEqualTo(own);
-        }
-    }
+            try (saved;
+                    LlamaStage stage = model.openUnsplit(TestModels.options(256, 3, ROWS))) {
+                assertThat(saved.memoryBytes()).isZero();
+                assertThat(stage.restore(saved, 2, 30)).isTrue();
+                assertThat(feed(stage, rows(arena, stage), 2, 30, 31)).isEqualTo(uninterrupted);
 
-    /**
-     * Asserts that the state is rejected, on import or by llama.cpp on restore, and that the
-     * sequence stays empty.
-     */
-    private static void assertRefused(LlamaStage stage, int positions, byte[] state) {
-        try (OffloadedKv imported = stage.importKv(positions, List.of(ByteBuffer.wrap(state)))) {
-            assertThat(imported != null && stage.restore(imported, 2)).isFalse();
+                cache.setEnabled(false);
+                assertThat(stage.restore(saved, 0, 30)).isFalse();
+                assertThat(stage.truncate(0, 30)).isZero();
+            }
         }
-        assertThat(stage.offload(2, Long.MAX_VALUE)).isNull();
-    }
-
-    private static OffloadedKv importState(LlamaStage stage, int positions, byte[] state) {
-        ByteBuffer one = ByteBuffer.wrap(state, 0, 100).slice();
-        ByteBuffer two = ByteBuffer.wrap(state, 100, state.length - 100).slice();
-        return Objects.requireNonNull(stage.importKv(positions, List.of(one, two)));
     }
 
     private static OffloadedKv offload(LlamaStage stage, int sequence) {

@@ -9,6 +9,7 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.Span;
+import coop.sahkar.worker.boundarylog.FakeDisk;
 import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.gguf.GgufFile;
 import coop.sahkar.worker.gguf.ManifestBuilder;
@@ -149,8 +150,8 @@ class MtpTest {
         for (LlamaStage stage : chain.stages) {
             assertThat(stage.copyPrefix(0, 1, PROMPT)).isTrue();
             try (OffloadedKv kv = Objects.requireNonNull(stage.offload(0, Long.MAX_VALUE))) {
-                assertThat(kv.memoryBytes() > kv.bytes()).isEqualTo(stage.hasMtp());
-                assertThat(stage.restore(kv, 2)).isTrue();
+                assertThat(kv.moveTo(new FakeDisk(0, 1).kvDisk())).isTrue();
+                assertThat(stage.restore(kv, 2, kv.positions())).isTrue();
             }
         }
         assertClose(chain.feed(1, PROMPT, PROMPT + 1), expected, "a copy");
@@ -180,19 +181,13 @@ class MtpTest {
     }
 
     @Test
-    void aSequenceFromAnotherWorkerGetsDraftsToo() throws Exception {
+    void aSequenceThatWasSavedWithoutTheBlockGetsDraftsToo() throws Exception {
         Path model = write(Architecture.GLM4MOE);
         Chain older = new Chain(model, false, false);
         Chain chain = new Chain(model, false, true);
         older.feed(0, 0, PROMPT);
-        try (OffloadedKv sent = Objects.requireNonNull(older.tail().offload(0, Long.MAX_VALUE));
-                OffloadedKv received =
-                        Objects.requireNonNull(
-                                chain.tail()
-                                        .importKv(
-                                                PROMPT,
-                                                List.of(sent.read(0, (int) sent.bytes()))))) {
-            assertThat(chain.tail().restore(received, 0)).isTrue();
+        try (OffloadedKv saved = Objects.requireNonNull(older.tail().offload(0, Long.MAX_VALUE))) {
+            assertThat(chain.tail().restore(saved, 0, PROMPT)).isTrue();
         }
         assertThat(chain.feed(0, PROMPT, PROMPT + 1).tokens()).hasSize(DRAFTS);
 

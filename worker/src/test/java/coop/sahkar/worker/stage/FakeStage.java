@@ -124,8 +124,8 @@ public final class FakeStage extends ArithmeticStage {
     }
 
     @Override
-    public boolean restore(OffloadedKv offloaded, int sequence) {
-        return !failsRestore && super.restore(offloaded, sequence);
+    public boolean restore(OffloadedKv offloaded, int sequence, int positions) {
+        return !failsRestore && super.restore(offloaded, sequence, positions);
     }
 
     @Override

@@ -21,7 +21,8 @@ public enum Limit {
     GPU_CARDS("GPU cards", "all", "RTX 3060, Vulkan1"),
     THREADS("Threads", "one per core", "4"),
     DISK("Disk space for layers", "46.6 GiB", "100 GB"),
-    LOG_DISK("Disk space for hidden states", "1.0 GiB", "500 MB"),
+    LOG_DISK("Disk space for hidden states", "8.0 GiB", "500 MB"),
+    CACHE_DISK("Disk space for cached chats", "16.0 GiB", "5 GB"),
     UPLOAD("Upload rate", "no limit", "10 Mbit/s"),
     MONTHLY_TRAFFIC("Monthly traffic", "no limit", "200 GB"),
     HOURS("Hours", "always", "Mon-Fri 22:00-7:00; Sat, Sun"),
@@ -72,7 +73,8 @@ public enum Limit {
     /** True if a running worker must reload its layers to apply a change. */
     boolean needsRestart() {
         return switch (this) {
-            case MEMORY, VRAM, GPU, GPU_CARDS, THREADS, DISK, LOG_DISK, UPLOAD, NAME -> true;
+            case MEMORY, VRAM, GPU, GPU_CARDS, THREADS, DISK, LOG_DISK, CACHE_DISK, UPLOAD, NAME ->
+                    true;
             case MONTHLY_TRAFFIC, HOURS, WHEN_IDLE, ON_BATTERY, KEEP_AWAKE, UNLOAD_IDLE -> false;
         };
     }
@@ -103,7 +105,7 @@ public enum Limit {
         return isReset(text)
                 ? byDefault
                 : switch (this) {
-                    case MEMORY, VRAM, DISK, LOG_DISK, MONTHLY_TRAFFIC ->
+                    case MEMORY, VRAM, DISK, LOG_DISK, CACHE_DISK, MONTHLY_TRAFFIC ->
                             ByteSizes.format(number(text));
                     case THREADS -> Long.toString(number(text));
                     case UPLOAD ->
@@ -168,7 +170,7 @@ public enum Limit {
             return switch (this) {
                 case MEMORY, VRAM, DISK, MONTHLY_TRAFFIC ->
                         new MemorySize.Converter().convert(text).bytes();
-                case LOG_DISK -> new MemorySize.ZeroAllowedConverter().convert(text);
+                case LOG_DISK, CACHE_DISK -> new MemorySize.ZeroAllowedConverter().convert(text);
                 case THREADS -> threads(text);
                 case UPLOAD -> uploadRate(text);
                 case WHEN_IDLE, UNLOAD_IDLE -> Durations.parse(text.strip(), true).toMillis();

@@ -20,6 +20,7 @@ import org.jspecify.annotations.Nullable;
  * @param memoryBytes the memory lent for weights, KV cache and buffers
  * @param diskBytes the disk space lent
  * @param logDiskBytes disk space for the hidden states of running sessions; 0 keeps them in memory
+ * @param cacheDiskBytes disk space for cached chats, if the pool allows it; 0 for none
  * @param vramBytes the most GPU memory to use
  * @param uploadBytesPerSecond the upload limit; 0 for none
  * @param threads the number of compute threads
@@ -49,6 +50,7 @@ public record WorkerOptions(
         long memoryBytes,
         long diskBytes,
         long logDiskBytes,
+        long cacheDiskBytes,
         long vramBytes,
         long uploadBytesPerSecond,
         int threads,
@@ -67,7 +69,8 @@ public record WorkerOptions(
         @Nullable JoinToken joinToken) {
     private static final String LOOPBACK = "127.0.0.1";
     private static final long DEFAULT_DISK_BYTES = 50_000_000_000L;
-    private static final long DEFAULT_LOG_DISK_BYTES = 1L << 30;
+    private static final long DEFAULT_LOG_DISK_BYTES = 8L << 30;
+    private static final long DEFAULT_CACHE_DISK_BYTES = 16L << 30;
     private static final int MAX_PORT = 65_535;
     private static final int MAX_OWNER = 128;
 
@@ -84,6 +87,7 @@ public record WorkerOptions(
         require(memoryBytes > 0, "the memory to lend must be greater than zero");
         require(diskBytes > 0, "the disk space to lend must be greater than zero");
         require(logDiskBytes >= 0, "the disk space for hidden states cannot be negative");
+        require(cacheDiskBytes >= 0, "the disk space for cached chats cannot be negative");
         require(threads > 0, "threads must be at least 1, not " + threads);
         require(decodeBytesPerSecond >= 0, "the speed cannot be negative");
         require(
@@ -111,6 +115,7 @@ public record WorkerOptions(
         private long memoryBytes;
         private long diskBytes = DEFAULT_DISK_BYTES;
         private long logDiskBytes = DEFAULT_LOG_DISK_BYTES;
+        private long cacheDiskBytes = DEFAULT_CACHE_DISK_BYTES;
         private long vramBytes = Long.MAX_VALUE;
         private long uploadBytesPerSecond;
         private int threads;
@@ -164,6 +169,12 @@ public record WorkerOptions(
          */
         public Builder logDiskBytes(long value) {
             logDiskBytes = value;
+            return this;
+        }
+
+        /** Sets the disk space for cached chats; 0 for none. */
+        public Builder cacheDiskBytes(long value) {
+            cacheDiskBytes = value;
             return this;
         }
 
@@ -283,6 +294,7 @@ public record WorkerOptions(
                     memoryBytes,
                     diskBytes,
                     logDiskBytes,
+                    cacheDiskBytes,
                     vramBytes,
                     uploadBytesPerSecond,
                     threads,

@@ -1,6 +1,5 @@
 package coop.sahkar.worker.agent.host;
 
-import coop.sahkar.worker.boundarylog.LogStorage;
 import coop.sahkar.worker.head.RouteProvider;
 import coop.sahkar.worker.headservice.HeadHost;
 import coop.sahkar.worker.ring.SessionDirectory;
@@ -12,7 +11,7 @@ import coop.sahkar.worker.store.piece.ShardKey;
  *
  * @param loader loads shards into memory
  * @param links connections to other workers
- * @param logs storage for the stages' boundary logs
+ * @param cache the stages' boundary logs and disk tier
  * @param directory where other workers' links look up stages
  * @param heads where generations look up heads
  * @param rerouting requests replacement routes for heads
@@ -21,7 +20,7 @@ import coop.sahkar.worker.store.piece.ShardKey;
 public record HostPorts(
         StageLoader loader,
         Links links,
-        LogStorage logs,
+        WorkerCache cache,
         SessionDirectory directory,
         HeadRegistry heads,
         RouteProvider rerouting,

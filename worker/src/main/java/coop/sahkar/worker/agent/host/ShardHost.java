@@ -275,11 +275,12 @@ public final class ShardHost implements AutoCloseable {
                         () -> open(shard, fetched),
                         ports.links(),
                         EngineLimits.DEFAULT,
-                        ports.logs(),
+                        ports.cache().logs(),
                         BatchPolicy.DEFAULT,
                         (state, reason) -> onEngineStateChanged(shard, state, reason),
                         ports.rerouting(),
                         time);
+        engine.useCache(ports.cache().shard(shard.key()));
         shard.engine = engine;
         engine.launch();
     }

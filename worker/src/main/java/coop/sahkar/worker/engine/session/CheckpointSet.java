@@ -1,9 +1,12 @@
 package coop.sahkar.worker.engine.session;
 
+import coop.sahkar.worker.stage.KvDisk;
 import coop.sahkar.worker.stage.OffloadedKv;
+import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.TreeMap;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /** The saved recurrent states of one session of a hybrid model, by length. */
@@ -20,12 +23,13 @@ final class CheckpointSet {
         return byLength.size();
     }
 
-    long bytes() {
-        return byLength.values().stream().mapToLong(OffloadedKv::bytes).sum();
+    long memoryBytes() {
+        return byLength.values().stream().mapToLong(OffloadedKv::memoryBytes).sum();
     }
 
     /** Returns the longest state with at most this many positions; null if there is none. */
     @Nullable OffloadedKv floor(int positions) {
+        removeIf(OffloadedKv::isLost);
         Map.Entry<Integer, OffloadedKv> entry = byLength.floorEntry(positions);
         return entry == null ? null : entry.getValue();
     }
@@ -35,6 +39,20 @@ final class CheckpointSet {
         Map<Integer, OffloadedKv> later = byLength.tailMap(positions, false);
         later.values().forEach(OffloadedKv::close);
         later.clear();
+    }
+
+    /** Moves the states to disk, and frees those that do not fit there. */
+    void moveTo(KvDisk disk) {
+        removeIf(state -> !state.moveTo(disk));
+    }
+
+    private void removeIf(Predicate<OffloadedKv> condition) {
+        for (OffloadedKv state : List.copyOf(byLength.values())) {
+            if (condition.test(state)) {
+                byLength.remove(state.positions());
+                state.close();
+            }
+        }
     }
 
     /**

@@ -83,14 +83,6 @@ public final class DownstreamState {
         return isResending() ? 0 : window.freeRows();
     }
 
-    /**
-     * Returns how many of these positions the downstream stage also holds; all of them until it
-     * reports.
-     */
-    int commonPositions(int positions) {
-        return held == UNKNOWN ? positions : Math.min(held, positions);
-    }
-
     /** Records that the log must still be replayed from {@code position} on. */
     public void startResend(int position) {
         resendFrom = position;

@@ -6,17 +6,14 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.SequencedMap;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
  * One stage's prefix cache: sessions whose KV data is kept for a chat's next turn, a retry or the
- * end of a preemption. Bounded in count, memory, KV cells and time. The session that is evicted is
- * the cheapest to lose: short, long unused, or one of many of its account.
- *
- * <p>llama.cpp's cost per token grows with every cell in use, whichever sequence owns it. So a
- * cached session is offloaded from the KV cache, where it would slow the others; only a few that
- * are too large to offload stay resident.
+ * end of a preemption. Bounded in count, memory and time. The session that is evicted is the
+ * cheapest to lose: short, long unused, or one of many of its account.
  */
 public final class PrefixCache {
     /** Maximum cached sessions per stage. */
@@ -27,12 +24,6 @@ public final class PrefixCache {
      * part of a shard's memory estimate.
      */
     static final long MIN_BYTES = 32L << 20;
-
-    /** Several resident sessions may together fill the KV cells divided by this. */
-    static final int CELLS_DIVISOR = 16;
-
-    /** The divisor for a single resident session: a long chat gains the most from caching. */
-    static final int SINGLE_CELLS_DIVISOR = 2;
 
     /** Caps the time to live that a head requests. */
     public static final int MAX_TTL_MILLIS = 24 * 60 * 60 * 1000;
@@ -89,33 +80,21 @@ public final class PrefixCache {
         return sessions.values().stream().mapToInt(StageSession::held).sum();
     }
 
-    long offloadedBytes() {
-        return sessions.values().stream().mapToLong(session -> session.kv().offloadedBytes()).sum();
+    long memoryBytes() {
+        return sessions.values().stream().mapToLong(session -> session.kv().memoryBytes()).sum();
     }
 
-    /**
-     * Returns the session to evict if a limit is exceeded; otherwise null.
-     *
-     * @param runningBytes the part of the memory that running sessions use for checkpoints
-     */
-    @Nullable StageSession nextToEvict(int kvCells, long runningBytes) {
-        int divisor = residentCount() > 1 ? CELLS_DIVISOR : SINGLE_CELLS_DIVISOR;
-        if (residentCells() > kvCells / divisor) {
-            return cheapestResident();
-        }
-        if (offloadedBytes() + runningBytes > maxBytes) {
-            return cheapest(sessions.values().stream().filter(s -> s.kv().offloadedBytes() > 0));
-        }
-        return count() > MAX_SESSIONS ? cheapest(sessions.values().stream()) : null;
+    /** Returns the sessions in the order in which they are evicted. */
+    List<StageSession> cheapestFirst() {
+        return sessions.values().stream().sorted(Comparator.comparingDouble(this::value)).toList();
     }
 
-    /** Returns the resident session to evict first; null if there is none. */
-    @Nullable StageSession cheapestResident() {
-        return cheapest(resident());
-    }
-
-    private @Nullable StageSession cheapest(Stream<StageSession> candidates) {
-        return candidates.min(Comparator.comparingDouble(this::value)).orElse(null);
+    /** Returns the session to evict first among those that match; null if there is none. */
+    @Nullable StageSession cheapest(Predicate<StageSession> condition) {
+        return sessions.values().stream()
+                .filter(condition)
+                .min(Comparator.comparingDouble(this::value))
+                .orElse(null);
     }
 
     private double value(StageSession session) {
@@ -129,9 +108,10 @@ public final class PrefixCache {
         return sessions.values().stream().filter(session -> !session.kv().isOffloaded());
     }
 
+    /** Returns the sessions that have expired, or whose data the disk has deleted. */
     List<StageSession> expired(long nowNanos) {
         return sessions.values().stream()
-                .filter(s -> s.cachedUntilNanos() - nowNanos <= 0)
+                .filter(s -> s.cachedUntilNanos() - nowNanos <= 0 || s.kv().isLost())
                 .toList();
     }
 

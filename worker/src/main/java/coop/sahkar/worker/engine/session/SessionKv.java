@@ -1,13 +1,17 @@
 package coop.sahkar.worker.engine.session;
 
 import coop.sahkar.worker.stage.GenerationProfile;
+import coop.sahkar.worker.stage.KvDisk;
 import coop.sahkar.worker.stage.OffloadedKv;
 import coop.sahkar.worker.stage.Stage;
+import java.util.LinkedHashMap;
+import java.util.Map;
+import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /**
  * The location of one session's KV data: a sequence in the stage's KV cache, or offloaded to host
- * memory while the session is cached. Confined to the engine's thread.
+ * memory or disk while the session is cached. Confined to the engine's thread.
  */
 public final class SessionKv {
     public static final int NO_SEQUENCE = -1;
@@ -15,7 +19,21 @@ public final class SessionKv {
     private final Stage stage;
     private int sequence;
     private @Nullable OffloadedKv offloaded;
-    private final CheckpointSet checkpoints = new CheckpointSet();
+    private CheckpointSet checkpoints = new CheckpointSet();
+
+    /**
+     * The resident sessions with which this one shares its first cells, and how many. The relation
+     * is symmetric and has no cycles, so each pair saves that many cells.
+     */
+    private final Map<SessionKv, Integer> sharedCells = new LinkedHashMap<>();
+
+    /** The data of a session whose stage is unloaded; all of it is on disk. */
+    record Detached(OffloadedKv data, CheckpointSet checkpoints) {
+        void close() {
+            checkpoints.removeAfter(0);
+            data.close();
+        }
+    }
 
     /** Starts in an empty sequence. */
     SessionKv(Stage stage, int sequence) {
@@ -32,14 +50,31 @@ public final class SessionKv {
         return offloaded != null;
     }
 
-    /** Returns the offloaded data; null while it is in the KV cache. */
-    public @Nullable OffloadedKv offloaded() {
-        return offloaded;
+    /** Protects data on disk while other sessions are evicted to make room for it. */
+    void setPinned(boolean pinned) {
+        if (offloaded != null) {
+            offloaded.setPinned(pinned);
+        }
+    }
+
+    /** True if the disk has deleted the data. */
+    boolean isLost() {
+        return offloaded != null && offloaded.isLost();
+    }
+
+    /** Returns the sum of the cells that it shares with each other session. */
+    int sharedCells() {
+        return sharedCells.values().stream().mapToInt(Integer::intValue).sum();
+    }
+
+    /** Returns the free cells needed to restore or copy this many of the offloaded positions. */
+    int cellsToRestore(int positions) {
+        return offloaded == null || positions == 0 ? 0 : offloaded.positionsToRestore(positions);
     }
 
     /** Returns the memory used outside the KV cache, checkpoints included. */
-    public long offloadedBytes() {
-        return (offloaded == null ? 0 : offloaded.memoryBytes()) + checkpoints.bytes();
+    public long memoryBytes() {
+        return (offloaded == null ? 0 : offloaded.memoryBytes()) + checkpoints.memoryBytes();
     }
 
     /**
@@ -50,9 +85,9 @@ public final class SessionKv {
         if (checkpoints.size() >= GenerationProfile.MAX_CHECKPOINTS) {
             checkpoints.removeLeastUseful();
         }
-        OffloadedKv state = stage.checkpoint(sequence, maxBytes - checkpoints.bytes());
+        OffloadedKv state = stage.checkpoint(sequence, maxBytes - checkpoints.memoryBytes());
         while (state == null && checkpoints.removeLeastUseful()) {
-            state = stage.checkpoint(sequence, maxBytes - checkpoints.bytes());
+            state = stage.checkpoint(sequence, maxBytes - checkpoints.memoryBytes());
         }
         if (state != null) {
             checkpoints.add(state);
@@ -71,17 +106,73 @@ public final class SessionKv {
     }
 
     /**
-     * Offloads the data and gives up the sequence, unless that needs more than {@code maxBytes}. A
-     * recurrent state without a checkpoint stays, since only the stage could still roll it back.
+     * True if offloading loses nothing. Only the stage can roll back a recurrent state that has no
+     * checkpoint.
      */
-    void offload(long maxBytes) {
-        if (stage.recurrent() && checkpoints.size() == 0) {
-            return;
+    boolean canOffloadWithoutLoss() {
+        return !stage.recurrent() || checkpoints.size() > 0;
+    }
+
+    /**
+     * Offloads the data and gives up the sequence; false if that needs more than {@code maxBytes}.
+     */
+    boolean offload(long maxBytes) {
+        return setOffloaded(stage.offload(sequence, maxBytes - checkpoints.memoryBytes()));
+    }
+
+    /** Moves the data and the checkpoints to disk; false if the data stays where it is. */
+    boolean moveTo(KvDisk disk) {
+        boolean moved =
+                offloaded == null
+                        ? setOffloaded(stage.offload(sequence, disk))
+                        : offloaded.moveTo(disk);
+        if (moved) {
+            checkpoints.moveTo(disk);
         }
-        offloaded = stage.offload(sequence, maxBytes - checkpoints.bytes());
-        if (offloaded != null) {
+        return moved;
+    }
+
+    private boolean setOffloaded(@Nullable OffloadedKv data) {
+        if (data != null) {
+            offloaded = data;
             sequence = NO_SEQUENCE;
+            stopSharing();
         }
+        return data != null;
+    }
+
+    /** Frees the least useful checkpoint; false if there is none. */
+    boolean dropCheckpoint() {
+        return checkpoints.removeLeastUseful();
+    }
+
+    /** Gives up data that is {@linkplain #moveTo on disk}. This object must not be used again. */
+    Detached detach() {
+        return new Detached(Objects.requireNonNull(offloaded), checkpoints);
+    }
+
+    /** Takes over the data of an earlier stage, and gives up the empty sequence. */
+    void attach(Detached detached) {
+        setOffloaded(detached.data());
+        checkpoints = detached.checkpoints();
+    }
+
+    private void share(SessionKv other, int cells) {
+        sharedCells.put(other, cells);
+        other.sharedCells.put(this, cells);
+    }
+
+    /** Leaves the relation; the others still share their cells with the one that had the most. */
+    private void stopSharing() {
+        sharedCells.keySet().forEach(other -> other.sharedCells.remove(this));
+        sharedCells.entrySet().stream()
+                .max(Map.Entry.comparingByValue())
+                .map(Map.Entry::getKey)
+                .ifPresent(longest -> {
+                    sharedCells.remove(longest);
+                    sharedCells.forEach(longest::share);
+                });
+        sharedCells.clear();
     }
 
     /**
@@ -95,8 +186,15 @@ public final class SessionKv {
                 other.offloaded == null
                         ? stage.copyPrefix(
                                 other.sequence, sequence, stage.recurrent() ? held : positions)
-                        : stage.restore(other.offloaded, sequence);
-        return copied && truncateOrClear(positions, other.checkpoints);
+                        : stage.restore(other.offloaded, sequence, positions);
+        if (!copied || !truncateOrClear(positions, other.checkpoints)) {
+            return false;
+        }
+        // Other stages copy the cells, or cannot use all of those that sharing leaves free.
+        if (other.offloaded == null && stage.supportsDraftTrees()) {
+            share(other, positions);
+        }
+        return true;
     }
 
     /** Assigns a sequence again; it stays empty until {@link #restore}. */
@@ -118,7 +216,8 @@ public final class SessionKv {
         offloaded = null;
         try (data) {
             return positions == 0
-                    || (stage.restore(data, sequence) && truncateOrClear(positions, checkpoints));
+                    || (stage.restore(data, sequence, positions)
+                            && truncateOrClear(positions, checkpoints));
         }
     }
 
@@ -146,6 +245,8 @@ public final class SessionKv {
                         ? truncateResident(position, checkpoints)
                         : separablePrefix(position, offloaded.positions());
         checkpoints.removeAfter(kept);
+        sharedCells.replaceAll((_, cells) -> Math.min(cells, kept));
+        sharedCells.forEach((other, cells) -> other.sharedCells.put(this, cells));
         return kept;
     }
 
@@ -158,6 +259,7 @@ public final class SessionKv {
 
     /** Frees the data, wherever it is. */
     void close() {
+        stopSharing();
         checkpoints.removeAfter(0);
         if (offloaded != null) {
             offloaded.close();

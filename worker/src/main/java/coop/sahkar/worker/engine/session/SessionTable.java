@@ -19,6 +19,9 @@ import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
+import java.util.function.LongSupplier;
+import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -26,7 +29,12 @@ import org.jspecify.annotations.Nullable;
  * A stage's sessions and their KV cache reservations. On admission a session reserves one sequence,
  * and KV cells for its tokens and an allowance; the reservation then {@linkplain #grow grows}. A
  * route with an older worker reserves every position that its ticket allows. Cached sessions
- * reserve nothing and are evicted on demand.
+ * reserve nothing.
+ *
+ * <p>A cached session is in the KV cache (resident), in memory or on disk. llama.cpp's cost per
+ * token grows with the cells in use, so a finished session is offloaded at once if memory is free.
+ * Otherwise it stays until its cells, its sequence or its memory are needed. It then moves to
+ * whatever has space, and is dropped only if nothing has.
  */
 public final class SessionTable {
     private final Stage stage;
@@ -39,6 +47,12 @@ public final class SessionTable {
     private final SequencePool sequences;
     private int reserved;
 
+    /** The cells that sharing saved when cached sessions were last evicted to fit. */
+    private int sharedCells;
+
+    /** Null if this stage has no disk tier. */
+    private @Nullable ShardCache disk;
+
     public SessionTable(Stage stage, EngineLimits limits, LogStorage logs, StageMetrics meter) {
         this.stage = stage;
         this.shape = stage.shape();
@@ -46,6 +60,29 @@ public final class SessionTable {
         this.limits = limits;
         this.logBudget = new LogBudget(logs);
         this.meter = meter;
+    }
+
+    /**
+     * Gives a new table a disk tier, and caches the sessions that the shard's last stage has left
+     * there. That stage must have had the same log storage.
+     *
+     * @param nanoClock extends the engine's deadline while disk I/O advances
+     */
+    public void attachDisk(ShardCache shard, LongSupplier nanoClock) {
+        disk = shard;
+        shard.expire(nanoClock.getAsLong());
+        for (UnloadedSession saved : shard.attach(() -> meter.markBusy(0, nanoClock.getAsLong()))) {
+            if (saved.log() != null) {
+                saved.log().attach(logBudget);
+            }
+            prefixCache.add(StageSession.reload(saved, stage, sequences));
+        }
+        publishUsage();
+    }
+
+    /** Moves no more sessions to disk, for a stage whose KV cache can no longer be trusted. */
+    public void detachDisk() {
+        disk = null;
     }
 
     /** Returns the running session; null if there is none. */
@@ -98,14 +135,22 @@ public final class SessionTable {
     /** Opens a session that has passed {@link #checkCapacity}. */
     public StageSession open(StageMessage.Open open, long nowNanos) {
         Ticket ticket = open.ticket().ticket();
-        freeSequence();
+        SharedPrefix prefix = open.cachedPrefix().sharedPrefix();
+        StageSession source = prefix == null ? null : findIncludingCached(prefix.session());
+        if (source != null) {
+            source.kv().setPinned(true);
+        }
+        freeSequence(source);
         int cells = ticket.reservation(open.knownTokens());
         reclaimCells(cells);
         BoundaryLog log =
                 open.stage() + 1 < ticket.stages().size() ? new BoundaryLog(logBudget) : null;
         StageSession session = new StageSession(stage, sequences, log, open, nowNanos);
         sessions.put(ticket.session(), session);
-        copySharedPrefix(session);
+        copySharedPrefix(session, cells);
+        if (source != null) {
+            source.kv().setPinned(false);
+        }
         reserve(session, cells, false);
         return session;
     }
@@ -116,6 +161,9 @@ public final class SessionTable {
      * @return null on success; otherwise the session to preempt first, which may be this one
      */
     public @Nullable StageSession grow(StageSession session) {
+        if (sharedCells > 0 && countSharedCells() < sharedCells) {
+            updateCells(); // a rewind computes shared positions again, in cells of its own
+        }
         Ticket ticket = session.ticket();
         int margin = KvTerms.allowance(ticket.maxPositions()) / 2;
         int needed = Math.min(ticket.maxPositions(), session.end() + margin);
@@ -160,7 +208,7 @@ public final class SessionTable {
 
     /** Checkpoints share the prefix cache's memory, and those of running sessions come first. */
     private void checkpoint(StageSession session) {
-        long others = runningBytes() - session.kv().offloadedBytes();
+        long others = runningBytes() - session.kv().memoryBytes();
         session.kv().checkpoint(prefixCache.maxBytes() - others);
         trimCache();
     }
@@ -168,12 +216,23 @@ public final class SessionTable {
     private long runningBytes() {
         return sessions.values().stream()
                 .filter(session -> !session.kv().isOffloaded())
-                .mapToLong(session -> session.kv().offloadedBytes())
+                .mapToLong(session -> session.kv().memoryBytes())
                 .sum();
     }
 
+    private long freeMemoryBytes() {
+        return prefixCache.maxBytes() - runningBytes() - prefixCache.memoryBytes();
+    }
+
+    /** Enforces the limits on memory and on the number of cached sessions. */
     private void trimCache() {
-        while (evict(prefixCache.nextToEvict(shape.kvCells(), runningBytes()))) {}
+        while (freeMemoryBytes() < 0
+                && evictFromMemory(
+                        prefixCache.cheapest(cached -> cached.kv().memoryBytes() > 0))) {}
+        while (prefixCache.count() > PrefixCache.MAX_SESSIONS) {
+            remove(Objects.requireNonNull(prefixCache.cheapest(_ -> true)));
+        }
+        publishUsage();
     }
 
     /**
@@ -207,7 +266,7 @@ public final class SessionTable {
     }
 
     /** Copies a new session's shared prefix from its source session, if that is still here. */
-    private void copySharedPrefix(StageSession session) {
+    private void copySharedPrefix(StageSession session, int cells) {
         SharedPrefix prefix = session.retention().sharedPrefix();
         if (prefix == null || !session.isRenewedRoute()) {
             return;
@@ -219,10 +278,20 @@ public final class SessionTable {
             return;
         }
         int shared = other.kv().separablePrefix(prefix.positions(), other.committedEnd());
-        if (shared > 0 && session.kv().copyPrefix(other.kv(), other.held(), shared)) {
-            session.adoptPositions(shared, other.tokens(shared));
+        if (other.kv().isOffloaded()) {
+            freeCellsToRestore(Math.max(cells, other.kv().cellsToRestore(shared)));
+        }
+        if (shared > 0
+                && findIncludingCached(other.id()) == other // that may have evicted it
+                && session.copyPrefix(other, shared, this::reportProgress)) {
             meter.rowsReused.addAndGet(shared);
             checkpoint(session);
+        }
+    }
+
+    private void reportProgress() {
+        if (disk != null) {
+            disk.reportProgress();
         }
     }
 
@@ -231,10 +300,14 @@ public final class SessionTable {
         return !one.account().isEmpty() && one.account().equals(other.account());
     }
 
-    /** Frees a sequence for one more session, at the cost of a cached session or of drafts. */
-    private void freeSequence() {
+    /**
+     * Frees a sequence for one more session, at the cost of a cached session or of drafts.
+     *
+     * @param needed a session to evict only if there is no other
+     */
+    private void freeSequence(@Nullable StageSession needed) {
         while (sessions.size() + prefixCache.residentCount() >= shape.maxSequences()) {
-            if (!evict(prefixCache.cheapestResident())) {
+            if (!evictResident(cached -> cached != needed) && !evictResident(_ -> true)) {
                 throw new IllegalStateException("more sessions than sequences");
             }
         }
@@ -267,7 +340,7 @@ public final class SessionTable {
     }
 
     private int unreservedCells() {
-        return shape.kvCells() - reserved - prefixCache.residentCells();
+        return Math.max(0, shape.kvCells() - reserved - prefixCache.residentCells());
     }
 
     /** The most leaves that a session's draft tree may have here. */
@@ -301,7 +374,8 @@ public final class SessionTable {
         if (wasCached) {
             prefixCache.remove(session);
             if (session.kv().isOffloaded()) {
-                freeSequence();
+                session.kv().setPinned(true);
+                freeSequence(null);
                 session.kv().assignSequence(sequences.acquire());
             }
             sessions.put(session.id(), session);
@@ -313,6 +387,10 @@ public final class SessionTable {
             meter.reopened.incrementAndGet();
         }
         reserve(session, cells, keepsCells && session.hasGrown());
+        int beyondReservation = session.kv().cellsToRestore(session.held()) - cells;
+        if (beyondReservation > 0) {
+            freeCellsToRestore(beyondReservation);
+        }
         return true;
     }
 
@@ -321,7 +399,18 @@ public final class SessionTable {
         sessions.remove(session.id());
         session.touch(nowNanos);
         session.markCached(expiresAtNanos);
-        offload(session, prefixCache.maxBytes() - runningBytes());
+        // With a disk, a short session may displace others from memory, since they are not lost.
+        long maxBytes =
+                disk != null && disk.isEnabled()
+                        ? Math.max(
+                                freeMemoryBytes(),
+                                Math.min(
+                                        PrefixCache.MIN_BYTES,
+                                        prefixCache.maxBytes() - runningBytes()))
+                        : freeMemoryBytes();
+        if (session.kv().canOffloadWithoutLoss()) {
+            offload(session, kv -> kv.offload(maxBytes));
+        }
         prefixCache.add(session);
         reserve(session, 0, false);
         trimCache();
@@ -333,21 +422,68 @@ public final class SessionTable {
         trimCache();
     }
 
-    /** Offloads a session's KV data, unless that needs more than {@code maxBytes}. */
-    public void offload(StageSession session, long maxBytes) {
+    /** Moves a session's KV data and releases its sequence, if it had one; false if it stays. */
+    private boolean offload(StageSession session, Predicate<SessionKv> move) {
         int sequence = session.kv().sequence();
-        session.kv().offload(maxBytes);
-        if (session.kv().isOffloaded()) {
+        boolean moved = move.test(session.kv());
+        if (moved && sequence != SessionKv.NO_SEQUENCE) {
             sequences.release(sequence);
         }
+        return moved;
     }
 
-    /** Evicts a cached session; false if given null. */
-    private boolean evict(@Nullable StageSession victim) {
-        if (victim != null) {
+    private boolean moveToDisk(StageSession session) {
+        ShardCache target = disk;
+        return target != null && target.isEnabled() && offload(session, kv -> kv.moveTo(target));
+    }
+
+    /**
+     * Frees the sequence and cells of the cheapest resident session that matches; false for none.
+     */
+    private boolean evictResident(Predicate<StageSession> condition) {
+        StageSession victim =
+                prefixCache.cheapest(
+                        cached -> !cached.kv().isOffloaded() && condition.test(cached));
+        if (victim == null) {
+            return false;
+        }
+        if (offload(victim, kv -> kv.offload(freeMemoryBytes() + kv.memoryBytes()))
+                || moveToDisk(victim)
+                || offload(victim, kv -> kv.offload(prefixCache.maxBytes() - runningBytes()))) {
+            trimCache();
+        } else {
+            remove(victim);
+        }
+        return true;
+    }
+
+    /** Frees some or all of a cached session's memory; false if given null. */
+    private boolean evictFromMemory(@Nullable StageSession victim) {
+        if (victim != null
+                && !moveToDisk(victim)
+                && (victim.kv().isOffloaded() || !victim.kv().dropCheckpoint())) {
             remove(victim);
         }
         return victim != null;
+    }
+
+    /** Evicts resident sessions until this many cells are free beyond all reservations. */
+    private void freeCells(int needed) {
+        while (reserved + needed + prefixCache.residentCells() - countSharedCells()
+                        > shape.kvCells()
+                && evictResident(_ -> true)) {}
+        sharedCells = countSharedCells();
+    }
+
+    private void freeCellsToRestore(int needed) {
+        freeCells(needed);
+        reclaimCells(needed);
+    }
+
+    /** Returns the cells that are counted twice, because two sessions share a prefix. */
+    private int countSharedCells() {
+        return cachedAndRunning().stream().mapToInt(session -> session.kv().sharedCells()).sum()
+                / 2;
     }
 
     /** Evicts expired cached sessions. */
@@ -355,9 +491,21 @@ public final class SessionTable {
         prefixCache.expired(nowNanos).forEach(this::remove);
     }
 
-    /** Evicts all cached sessions. */
+    /**
+     * Empties the cache as the stage stops. What fits on disk waits there for the shard's next
+     * stage.
+     */
     public void clearCache() {
-        prefixCache.all().forEach(this::remove);
+        // A full disk deletes its oldest files, so the most valuable sessions are written last.
+        for (StageSession session : prefixCache.cheapestFirst()) {
+            if (disk != null && moveToDisk(session)) {
+                prefixCache.remove(session);
+                disk.add(session.unload());
+            } else {
+                remove(session);
+            }
+        }
+        publishUsage();
     }
 
     /** Returns the time until a cached session expires; {@code Long.MAX_VALUE} if there is none. */
@@ -384,17 +532,24 @@ public final class SessionTable {
     private void reserve(StageSession subject, int cells, boolean grown) {
         reserved += cells - subject.reservedCells();
         subject.setReservation(cells, grown);
-        while (reserved + prefixCache.residentCells() > shape.kvCells()
-                && evict(prefixCache.cheapestResident())) {}
+        updateCells();
+    }
+
+    private void updateCells() {
+        freeCells(0);
         reclaimCells(0);
         sequences.share(
                 sessions.size() + prefixCache.residentCount(), sessions.size(), unreservedCells());
         sessions.values()
                 .forEach(session ->
                         session.draftTree().tree().returnIdleLanes(sequences.branchesPerTree()));
+        publishUsage();
+    }
+
+    private void publishUsage() {
         meter.cachedSessions.set(prefixCache.count());
         meter.cachedCells.set(prefixCache.positions());
-        meter.cachedBytes.set(prefixCache.offloadedBytes());
+        meter.cachedBytes.set(prefixCache.memoryBytes());
         meter.kvReserved.set(reserved);
         meter.sessions.set(sessions.size());
     }

@@ -55,17 +55,12 @@ public final class StageSession {
     private final SessionDrafts draftTree;
 
     private SessionState state = new Running();
-    private SealedTicket sealed;
-    private int index;
-    private Sampling sampling;
+
+    /** The message that opened the current route. */
+    private Open route;
+
     private final int vocabularySize;
     private TokenCipher cipher;
-
-    /** Whether token ids cross this route's links encrypted. */
-    private boolean encryptedRoute;
-
-    private CachedPrefix retention;
-    private GenerationProfile profile;
 
     /** The KV cells reserved for the session; 0 while it is cached. */
     private int reservedCells;
@@ -110,15 +105,10 @@ public final class StageSession {
         this.draftTree = new SessionDrafts(this, stage, kv, sequences);
         this.tokens = new TokenHistory(stage);
         this.log = log;
-        this.sealed = open.ticket();
-        this.index = open.stage();
-        this.sampling = open.sampling();
+        this.route = open;
         this.vocabularySize = stage.shape().vocabularySize();
         this.cipher = cipherFor(open, vocabularySize);
-        this.encryptedRoute = open.secrets() != null;
-        this.retention = open.cachedPrefix();
-        this.profile = open.profile();
-        this.highWaterMark = retention.maxPositions();
+        this.highWaterMark = retention().maxPositions();
         this.lastActiveNanos = nowNanos;
         this.downstreamState = new DownstreamState(isRenewedRoute());
     }
@@ -177,16 +167,16 @@ public final class StageSession {
 
     /** Returns the epoch in which this stage's latest generation started. */
     public int turn() {
-        return retention.turn();
+        return retention().turn();
     }
 
     /** Returns which positions a stage may keep, as specified when the route was opened. */
     public CachedPrefix retention() {
-        return retention;
+        return route.cachedPrefix();
     }
 
     public GenerationProfile profile() {
-        return profile;
+        return route.profile();
     }
 
     public int reservedCells() {
@@ -211,7 +201,9 @@ public final class StageSession {
      * Returns how many prompt rows are left; {@code Integer.MAX_VALUE} if the head has not said.
      */
     public int remainingPromptRows() {
-        return profile.tokens() == 0 ? Integer.MAX_VALUE : Math.max(profile.tokens(), end) - held;
+        return profile().tokens() == 0
+                ? Integer.MAX_VALUE
+                : Math.max(profile().tokens(), end) - held;
     }
 
     /** Ends the generation and keeps the KV data as a cached prefix until {@code untilNanos}. */
@@ -251,25 +243,22 @@ public final class StageSession {
         transitionTo(new Running());
         SealedTicket newer = open.ticket();
         boolean sameAccount = newer.ticket().account().equals(ticket().account());
-        // A middle stage cannot convert the token ids in its log when encryption starts or ends.
-        boolean logIsUsable = !isMiddle(open) || encryptedRoute == (open.secrets() != null);
-        int kept = sameAccount && logIsUsable ? open.cachedPrefix().reusablePositions(turn()) : 0;
+        int kept =
+                sameAccount && isLogUsableFor(open)
+                        ? open.cachedPrefix().reusablePositions(turn())
+                        : 0;
         if (open.cachedPrefix().turn() != turn()) {
             highWaterMark = open.cachedPrefix().maxPositions();
         }
         dropDrafts();
         tokens.closeSampler();
-        sealed = newer;
-        index = open.stage();
-        sampling = open.sampling();
+        route = open;
         cipher = cipherFor(open, vocabularySize);
-        encryptedRoute = open.secrets() != null;
-        retention = open.cachedPrefix();
-        profile = open.profile();
         pastPrompt = false;
         mtp = new MtpPolicy();
         if (log != null) {
             log.setIdle(false);
+            log.withholdBefore(0);
         }
         requestedFrom = FrameRules.NO_REQUEST;
         downstreamState.awaitReport();
@@ -277,27 +266,74 @@ public final class StageSession {
         truncate(Math.min(kept, Math.min(held, newer.ticket().maxPositions())));
     }
 
+    /** A middle stage cannot convert the token ids in its log when encryption starts or ends. */
+    private boolean isLogUsableFor(Open open) {
+        return !isMiddle(open) || (route.secrets() == null) == (open.secrets() == null);
+    }
+
     /**
-     * Adopts KV data from another session. Keeps only the positions that the downstream stage also
-     * holds, because the boundary log starts here and cannot replay earlier ones.
+     * Starts a new session from a copy of another's first positions: KV data, tokens and log.
      *
-     * @param history the token at each position; tail only
+     * @param onProgress called while the log is copied
+     * @return false if the stage cannot copy them; this session is then still empty
      */
-    public void adoptPositions(int positions, int[] history) {
-        if (!(state instanceof Running)) {
-            throw illegalInState("adopt KV data");
+    boolean copyPrefix(StageSession source, int positions, Runnable onProgress) {
+        if (!(state instanceof Running) || end > 0) {
+            throw illegalInState("copy a prefix");
+        }
+        if (!kv.copyPrefix(source.kv, source.held, positions)) {
+            return false;
         }
         held = positions;
         end = positions;
-        drafts = UnverifiedDrafts.NONE;
-        if (downstream() == null) {
-            tokens.setTokens(history);
-        } else {
-            truncate(downstreamState.commonPositions(positions));
+        tokens.setTokens(source.tokens(positions));
+        if (log != null && source.log != null && source.isLogUsableFor(route)) {
+            log.copyPrefix(source.log, positions, id(), onProgress);
+            // Those token ids have the source's key. From the next epoch on, the head sends the
+            // tail
+            // the tokens of all kept positions instead.
+            log.withholdBefore(isMiddle(route) && route.secrets() != null ? positions : 0);
+        } else if (log != null) {
+            log.beginAt(positions);
         }
+        return true;
+    }
+
+    /** Closes a cached session whose KV data is on disk, and returns what a later stage needs. */
+    UnloadedSession unload() {
+        long expiresAtNanos = cachedUntilNanos();
+        transitionTo(new Closed());
         if (log != null) {
-            log.beginAt(held);
+            log.detach();
         }
+        return new UnloadedSession(
+                route,
+                kv.detach(),
+                log,
+                held,
+                tokens(held),
+                pastTurn,
+                lastActiveNanos,
+                expiresAtNanos);
+    }
+
+    /**
+     * Recreates an {@linkplain #unload unloaded} session in the cached state. Needs a free
+     * sequence.
+     */
+    static StageSession reload(UnloadedSession saved, Stage stage, SequencePool sequences) {
+        StageSession session =
+                new StageSession(
+                        stage, sequences, saved.log(), saved.open(), saved.lastActiveNanos());
+        session.markCached(saved.expiresAtNanos());
+        sequences.release(session.kv.sequence());
+        session.kv.attach(saved.kv());
+        session.held = saved.held();
+        session.end = saved.held();
+        session.markReached(saved.held());
+        session.tokens.setTokens(saved.tokens());
+        session.pastTurn = saved.pastTurn();
+        return session;
     }
 
     /** Returns the first {@code positions} tokens on a tail, otherwise an empty array. */
@@ -358,15 +394,15 @@ public final class StageSession {
     }
 
     public Ticket ticket() {
-        return sealed.ticket();
+        return sealed().ticket();
     }
 
     public SealedTicket sealed() {
-        return sealed;
+        return route.ticket();
     }
 
     public int index() {
-        return index;
+        return route.stage();
     }
 
     public SessionKv kv() {
@@ -381,25 +417,25 @@ public final class StageSession {
     }
 
     public Sampling sampling() {
-        return sampling;
+        return route.sampling();
     }
 
     public RouteStage self() {
-        return ticket().stages().get(index);
+        return ticket().stages().get(index());
     }
 
     public @Nullable RouteStage upstream() {
-        return index == 0 ? null : ticket().stages().get(index - 1);
+        return index() == 0 ? null : ticket().stages().get(index() - 1);
     }
 
     public @Nullable RouteStage downstream() {
-        int next = index + 1;
+        int next = index() + 1;
         return next == ticket().stages().size() ? null : ticket().stages().get(next);
     }
 
     /** True if the worker is this stage's neighbour, the head or, for the head itself, the tail. */
     public boolean dependsOn(String workerId) {
-        RouteStage farEnd = index == 0 ? ticket().tail() : ticket().head();
+        RouteStage farEnd = index() == 0 ? ticket().tail() : ticket().head();
         return runsOn(farEnd, workerId)
                 || runsOn(upstream(), workerId)
                 || runsOn(downstream(), workerId);
@@ -432,18 +468,18 @@ public final class StageSession {
 
     /** Returns the queued rows; none while the rest of a non-causal image is yet to arrive. */
     public int waitingRows() {
-        ImageSpan image = profile.images().at(held);
+        ImageSpan image = profile().images().at(held);
         return image != null && !image.tile().causal() && end < image.end() ? 0 : end - held;
     }
 
     /** True if the next row to compute belongs to an image. */
     public boolean isAtImage() {
-        return profile.images().at(held) != null;
+        return profile().images().at(held) != null;
     }
 
     /** True if an image of the prompt has not been computed yet. */
     public boolean isAwaitingImage() {
-        return profile.images().next(held) != null;
+        return profile().images().next(held) != null;
     }
 
     /** True if the queue holds exactly one row that requests a token, plus any draft tokens. */
@@ -556,13 +592,13 @@ public final class StageSession {
      * route. The rows are either text, or of one tile, which must start the batch.
      */
     public BatchSlice fill(BatchInput rows, int width, int maxRows) {
-        ImageSpan image = profile.images().at(held);
+        ImageSpan image = profile().images().at(held);
         if (image != null) {
             return fillImage(image, rows, width, maxRows);
         }
         int row = rows.count();
         long arrived = waiting.firstArrivedNanos();
-        int limit = Math.min(maxRows, profile.rowsToBoundary(held));
+        int limit = Math.min(maxRows, profile().rowsToBoundary(held));
         Frame frame = waiting.first();
         if (frame.drafts() > 0 && frame.endPosition() - held > limit) {
             dropWaiting(frame.confirmedEnd()); // draft tokens are not worth a separate batch
@@ -596,7 +632,7 @@ public final class StageSession {
         int limit =
                 image.tile().causal()
                         ? Math.min(
-                                Math.min(maxRows, profile.rowsToBoundary(held)),
+                                Math.min(maxRows, profile().rowsToBoundary(held)),
                                 waiting.first().endPosition() - held)
                         : Math.min(image.end() - held, rows.capacity());
         while (rows.count() < limit) {
@@ -642,12 +678,12 @@ public final class StageSession {
 
     /** Samples the token at {@code position} from the logits of {@code row}. Tail only. */
     public int sample(int row, int position) throws StageException {
-        return tokens.sample(row, position, sampling);
+        return tokens.sample(row, position, sampling());
     }
 
     /** Returns the logprobs of the sampled token and its top alternatives, if requested. */
     public List<TokenLogprob> logprobs(int row, int sampled) {
-        return tokens.logprobs(row, sampled, sampling);
+        return tokens.logprobs(row, sampled, sampling());
     }
 
     /** Tail only. */
@@ -657,7 +693,7 @@ public final class StageSession {
 
     /** True if the final hidden state is returned with each token. */
     public boolean wantsEmbedding() {
-        return sampling.embedding();
+        return sampling().embedding();
     }
 
     /** Releases everything except the sequence id. */
@@ -692,10 +728,10 @@ public final class StageSession {
         if (draftTree.hasSpeculated()) {
             rows.markDecodeStep();
         }
-        if (logitRows > 0 && sampling.embedding()) {
+        if (logitRows > 0 && sampling().embedding()) {
             rows.requestEmbeddings();
         }
-        if (index > 0) {
+        if (index() > 0) {
             FrameTensors.read(frame, from, count, width, rows.hidden, row);
         }
     }

@@ -18,7 +18,6 @@ import coop.sahkar.worker.agent.reconcile.DesiredShard;
 import coop.sahkar.worker.agent.reconcile.DesiredState;
 import coop.sahkar.worker.agent.reconcile.ShardPhase;
 import coop.sahkar.worker.agent.reconcile.ShardStatus;
-import coop.sahkar.worker.boundarylog.LogStorage;
 import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.gguf.GgufFile;
 import coop.sahkar.worker.gguf.ManifestBuilder;
@@ -150,7 +149,7 @@ class ShardHostTest {
                         new HostPorts(
                                 loader,
                                 (_, _) -> {},
-                                LogStorage.inMemory(LogStorage.MEMORY_BYTES),
+                                new WorkerCache(directory, 0, 0, time),
                                 sessionDirectory,
                                 heads,
                                 RouteProvider.NONE,

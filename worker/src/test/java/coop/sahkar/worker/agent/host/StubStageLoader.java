@@ -13,7 +13,6 @@ import coop.sahkar.worker.stage.StageShape;
 import coop.sahkar.worker.stage.TokenSampler;
 import coop.sahkar.worker.stage.Vocabulary;
 import java.lang.foreign.MemorySegment;
-import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.List;
@@ -107,18 +106,8 @@ final class StubStageLoader implements StageLoader {
         }
 
         @Override
-        public boolean restore(OffloadedKv offloaded, int sequence) {
+        public boolean restore(OffloadedKv offloaded, int sequence, int positions) {
             return false;
-        }
-
-        @Override
-        public String kvFormat() {
-            return "idle";
-        }
-
-        @Override
-        public @Nullable OffloadedKv importKv(int positions, List<ByteBuffer> pieces) {
-            return null;
         }
 
         @Override

@@ -144,6 +144,7 @@ public class GenerationRingTest {
             assertThat(worker.core.waitingRows()).as(worker.routeStage.workerId()).isZero();
             assertThat(worker.logs.usedBytes()).as(worker.routeStage.workerId()).isZero();
             assertThat(worker.disk.files).as(worker.routeStage.workerId()).isEmpty();
+            assertThat(worker.cacheDisk.files).as(worker.routeStage.workerId()).isEmpty();
             assertThat(worker.disk.disk.freePages()).isEqualTo(worker.disk.pages);
         }
     }

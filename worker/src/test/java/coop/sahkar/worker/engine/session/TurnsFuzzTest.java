@@ -6,6 +6,7 @@ import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.testing.StricterInCampaign;
+import coop.sahkar.worker.boundarylog.PrivateFile;
 import coop.sahkar.worker.engine.RecordingSink;
 import coop.sahkar.worker.engine.RingSimulation;
 import coop.sahkar.worker.engine.SpareRouting;
@@ -23,6 +24,7 @@ import java.util.Random;
 import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /**
@@ -37,6 +39,7 @@ class TurnsFuzzTest {
     private static final int TURNS = 12;
     private static final int END_OF_MESSAGE = 0;
     private static final int CACHE_TTL_MILLIS = 300_000;
+    private static final long AMPLE_DISK = 1L << 30;
     private static final long TOO_LARGE_TO_OFFLOAD = PrefixCache.MIN_BYTES + 1;
 
     /** The state of a chat across its turns. */
@@ -143,7 +146,7 @@ class TurnsFuzzTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"w0", "w1", "w2"})
-    void aSharedPrefixIsReusedOnlyIfAllStagesHaveIt(String restarted) {
+    void aStageWithoutTheSharedPrefixIsFedFromTheLog(String restarted) {
         RingSimulation ring = ring(2, 100_000).with(Routes.even(3), 1000, 4);
         int[] instructions = Routes.prompt(200, 5);
         runTurn(ring, new Chat(2), Routes.even(3), instructions);
@@ -152,7 +155,8 @@ class TurnsFuzzTest {
         chat.epoch = 1;
         int[] prompt = concat(instructions, new int[] {7, 8, 9});
         RecordingSink sink = runTurn(ring, chat, Routes.even(3), prompt);
-        assertThat(Objects.requireNonNull(sink.end).reusedTokens()).isZero();
+        assertThat(Objects.requireNonNull(sink.end).reusedTokens())
+                .isEqualTo(restarted.equals("w0") ? 0 : 200);
     }
 
     @Test
@@ -316,25 +320,178 @@ class TurnsFuzzTest {
     }
 
     @Test
-    void offloadMemoryIsBoundedAndTheOldestSessionIsEvicted() {
+    void offloadMemoryIsBoundedAndTheOldestSessionIsEvictedWhenCellsAreNeeded() {
         RingSimulation ring =
                 ring(3, 100_000)
                         .withOffloadBytes(PrefixCache.MIN_BYTES / 250)
-                        .with(Routes.even(2), 1000, 4);
-        Chat first = new Chat(1);
-        runTurn(ring, first, Routes.even(2), Routes.prompt(100, 1));
-        Chat second = new Chat(2);
-        runTurn(ring, second, Routes.even(2), Routes.prompt(100, 2));
-        assertThat(ring.worker("w0").stats().cachedSessions()).isEqualTo(2);
-        runTurn(ring, new Chat(3), Routes.even(2), Routes.prompt(100, 3));
-        assertThat(ring.worker("w0").stats().cachedSessions()).isEqualTo(2);
-        assertThat(ring.worker("w0").stats().cachedBytes())
-                .isLessThanOrEqualTo(PrefixCache.MIN_BYTES);
-        int[] next = concat(second.tokens, Routes.prompt(7, 6));
-        RecordingSink sink = runTurn(ring, second, Routes.even(2), next);
-        assertThat(Objects.requireNonNull(sink.end).reusedTokens()).isEqualTo(next.length - 8);
-        sink = runTurn(ring, first, Routes.even(2), concat(first.tokens, Routes.prompt(7, 6)));
+                        .with(Routes.even(2), 200, 4);
+        List<Chat> chats = List.of(new Chat(2), new Chat(4), new Chat(6), new Chat(8));
+        for (Chat chat : chats) {
+            runTurn(ring, chat, Routes.even(2), Routes.prompt(100, chat.session));
+            assertThat(ring.worker("w0").stats().cachedBytes())
+                    .isLessThanOrEqualTo(PrefixCache.MIN_BYTES);
+        }
+        assertThat(ring.worker("w0").stats().cachedSessions()).isEqualTo(3);
+        assertNextTurnIsCached(ring, chats.getLast(), Routes.even(2));
+        Chat first = chats.getFirst();
+        RecordingSink sink =
+                runTurn(ring, first, Routes.even(2), concat(first.tokens, Routes.prompt(7, 6)));
         assertThat(Objects.requireNonNull(sink.end).reusedTokens()).isZero();
+    }
+
+    /** Runs a turn, and asserts that every stage computes only its new rows. */
+    private static void assertNextTurnIsCached(
+            RingSimulation ring, Chat chat, List<RouteStage> route) {
+        List<Integer> before = computed(ring);
+        int[] next = concat(chat.tokens, Routes.prompt(7, 6));
+        RecordingSink sink = runTurn(ring, chat, route, next);
+        int rows = 1 + 7 + sink.tokens.size() - 1;
+        assertThat(Objects.requireNonNull(sink.end).reusedTokens()).isEqualTo(next.length - 8);
+        assertThat(computed(ring)).isEqualTo(before.stream().map(n -> n + rows).toList());
+    }
+
+    /** Three stages with 1,000 cells each, and no memory to offload a chat to. */
+    private static RingSimulation tightRing(long diskBytes, boolean recurrent) {
+        RingSimulation ring =
+                ring(1, 1_000).logs(1_000, 1_000, 160).withOffloadBytes(PrefixCache.MIN_BYTES / 20);
+        ring.cacheDiskBytes = diskBytes;
+        ring.recurrent = recurrent;
+        return ring.with(Routes.even(3), 1000, 4);
+    }
+
+    private static Chat startChat(RingSimulation ring, long session, int tokens) {
+        Chat chat = new Chat(session);
+        runTurn(ring, chat, Routes.even(3), Routes.prompt(tokens, session));
+        return chat;
+    }
+
+    @ParameterizedTest
+    @ValueSource(longs = {0, AMPLE_DISK})
+    void chatsThatFitTheKvCacheStayThere(long diskBytes) {
+        RingSimulation ring = tightRing(diskBytes, false);
+        Chat one = startChat(ring, 2, 310);
+        Chat other = startChat(ring, 4, 310);
+        assertNextTurnIsCached(ring, one, Routes.even(3));
+        assertNextTurnIsCached(ring, other, Routes.even(3));
+        assertThat(ring.worker("w1").diskCache.stats().writtenBytes()).isZero();
+        assertNextTurnIsCached(ring, startChat(ring, 6, 610), Routes.even(3));
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void chatsThatDoNotFitTogetherTakeTurnsOnDisk(boolean recurrent) {
+        RingSimulation ring = tightRing(AMPLE_DISK, recurrent);
+        List<Chat> chats = List.of(startChat(ring, 2, 610), startChat(ring, 4, 610));
+        for (int turn = 0; turn < 4; turn++) {
+            assertNextTurnIsCached(ring, chats.get(turn % 2), Routes.even(3));
+        }
+        ring.advance(CACHE_TTL_MILLIS + 1_000);
+        GenerationRingTest.assertAllFree(ring);
+    }
+
+    @Test
+    void aChatIsNotEvictedFromDiskToMakeRoomForItsOwnTurn() {
+        RingSimulation ring = tightRing(PrivateFile.PAGE_BYTES, false);
+        Chat onDisk = startChat(ring, 2, 610);
+        startChat(ring, 4, 610);
+        assertNextTurnIsCached(ring, onDisk, Routes.even(3));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"0, false", AMPLE_DISK + ", true"})
+    void aSideRequestSharesALongChatWithoutDroppingIt(long diskBytes, boolean sourceOnDisk) {
+        RingSimulation ring = tightRing(diskBytes, false);
+        Chat main = startChat(ring, 2, 610);
+        if (sourceOnDisk) {
+            startChat(ring, 4, 610);
+        }
+        for (int session = 6; session <= 8; session += 2) {
+            Chat side = new Chat(session);
+            side.epoch = 1;
+            assertReuses(
+                    ring,
+                    side,
+                    concat(Arrays.copyOf(main.tokens, 600), new int[] {END_OF_MESSAGE, session}),
+                    session == 6 ? 600 : 601);
+        }
+        assertNextTurnIsCached(ring, main, Routes.even(3));
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"full", "truncated", "off"})
+    void aDiskFaultCostsOnlyThatStagesRecomputation(String fault) {
+        RingSimulation ring = tightRing(AMPLE_DISK, false);
+        RingSimulation.Worker middle = ring.worker("w1");
+        middle.cacheDisk.full = fault.equals("full");
+        Chat chat = startChat(ring, 2, 610);
+        startChat(ring, 4, 610);
+        middle.diskCache.setEnabled(!fault.equals("off"));
+        if (fault.equals("truncated")) {
+            middle.cacheDisk.truncateFiles();
+        } else {
+            assertThat(middle.cacheDisk.files).isEmpty();
+        }
+        assertOnlyRecomputes(ring, chat, "w1");
+        assertThat(middle.diskCache.stats().failures() > 0).isEqualTo(!fault.equals("off"));
+    }
+
+    private static void assertOnlyRecomputes(RingSimulation ring, Chat chat, String stage) {
+        Map<String, Integer> before = computedBy(ring);
+        int cached = chat.tokens.length;
+        runTurn(ring, chat, Routes.even(3), concat(chat.tokens, Routes.prompt(7, 6)));
+        computedBy(ring)
+                .forEach((id, rows) ->
+                        assertThat(rows - before.getOrDefault(id, 0) > cached / 2)
+                                .as(id)
+                                .isEqualTo(id.equals(stage)));
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void aChatAndItsLogOutliveTheUnloadingOfItsShards(boolean recurrent) {
+        RingSimulation ring = tightRing(AMPLE_DISK, recurrent);
+        int[] history = message(600, 5);
+        Chat chat = new Chat(2);
+        runTurn(ring, chat, Routes.even(3), concat(history, Routes.prompt(3, 7)));
+        for (RingSimulation.Worker worker : ring.workers.values()) {
+            worker.unload();
+            assertThat(worker.logs.usedBytes()).isZero();
+            worker.load();
+        }
+        // An edit, for which a hybrid model needs its checkpoint.
+        assertReuses(ring, chat, concat(history, Routes.prompt(30, 9)), 600);
+        ring.worker("w2").restart();
+        assertOnlyRecomputes(ring, chat, "w2");
+    }
+
+    @Test
+    void aChatExpiresWhileItsShardIsUnloaded() {
+        RingSimulation ring = tightRing(AMPLE_DISK, false);
+        startChat(ring, 2, 100);
+        RingSimulation.Worker head = ring.worker("w0");
+        head.unload();
+        assertThat(head.shardCache.unloadedSessions()).isEqualTo(1);
+        ring.advance(CACHE_TTL_MILLIS + 1_000);
+        head.load();
+        ring.settle();
+        assertThat(head.stats().cachedSessions()).isZero();
+        GenerationRingTest.assertAllFree(ring);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"w1", "w2"})
+    void theLogOfASharedPrefixRefillsALostStage(String lost) {
+        RingSimulation ring = tightRing(0, false);
+        Chat source = startChat(ring, 2, 300);
+        Chat chat = new Chat(4);
+        chat.epoch = 1;
+        assertReuses(
+                ring,
+                chat,
+                concat(Arrays.copyOf(source.tokens, 290), new int[] {END_OF_MESSAGE}),
+                290);
+        ring.worker(lost).restart();
+        assertOnlyRecomputes(ring, chat, lost);
     }
 
     @Test
@@ -403,6 +560,8 @@ class TurnsFuzzTest {
                         PrefixCache.MIN_BYTES / (1 + random.nextInt(200)),
                         TOO_LARGE_TO_OFFLOAD);
         ring.withOffloadBytes(offloadSizes.get(random.nextInt(3)));
+        ring.cacheDiskBytes = seed % 5L * PrivateFile.PAGE_BYTES;
+        ring.logs(logBytes, seed % 2 * 40, 160);
         ring.with(route, cells, sequences).with(spares, cells, sequences);
         ring.routing = new SpareRouting(ring, random);
         int deadStage = random.nextInt(route.size());
@@ -417,6 +576,11 @@ class TurnsFuzzTest {
             if (random.nextInt(5) == 0) {
                 List<String> all = List.copyOf(ring.workers.keySet());
                 ring.worker(all.get(random.nextInt(all.size()))).restart();
+            }
+            RingSimulation.Worker reloaded = ring.worker(route.get(turn % route.size()).workerId());
+            if ((seed + turn) % 3 == 0) {
+                reloaded.unload();
+                reloaded.load();
             }
             boolean edited = random.nextInt(4) == 0;
             int kept = edited ? random.nextInt(chat.tokens.length + 1) : chat.tokens.length;

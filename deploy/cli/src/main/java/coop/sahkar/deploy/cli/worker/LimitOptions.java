@@ -71,10 +71,20 @@ final class LimitOptions {
             paramLabel = "SIZE",
             converter = LogDisk.class,
             description = {
-                "Disk space for hidden states of running generations that do not fit in memory, so that a repair need not recompute them. Other users cannot read the files, and they are deleted when the generation ends. 0 disables it.",
-                "Default: 1G."
+                "Disk space for the hidden states of running and cached chats that do not fit in memory, so that a repair need not recompute them. The files are encrypted, and take at most half of the free space. 0 disables it.",
+                "Default: 8G."
             })
     private @Nullable String logDisk;
+
+    @Option(
+            names = "--cache-disk",
+            paramLabel = "SIZE",
+            converter = CacheDisk.class,
+            description = {
+                "Disk space for cached chats, if the pool's policy allows it, so that they outlast a full KV cache, a pause and a model swap. The files are encrypted with keys that exist only in memory, and leave 2 GiB free. 0 disables it.",
+                "Default: 16G."
+            })
+    private @Nullable String cacheDisk;
 
     @Option(
             names = "--upload",
@@ -160,6 +170,7 @@ final class LimitOptions {
                     case THREADS -> threads;
                     case DISK -> disk;
                     case LOG_DISK -> logDisk;
+                    case CACHE_DISK -> cacheDisk;
                     case UPLOAD -> upload;
                     case MONTHLY_TRAFFIC -> monthlyTraffic;
                     case HOURS -> hours;
@@ -247,6 +258,12 @@ final class LimitOptions {
     private static final class LogDisk extends Checked {
         LogDisk() {
             super(Limit.LOG_DISK);
+        }
+    }
+
+    private static final class CacheDisk extends Checked {
+        CacheDisk() {
+            super(Limit.CACHE_DISK);
         }
     }
 

@@ -15,6 +15,7 @@ import coop.sahkar.worker.agent.config.WorkerCertificate;
 import coop.sahkar.worker.agent.config.WorkerException;
 import coop.sahkar.worker.agent.config.WorkerIdentity;
 import coop.sahkar.worker.agent.config.WorkerOptions;
+import coop.sahkar.worker.agent.host.WorkerCache;
 import coop.sahkar.worker.agent.reconcile.ShardPhase;
 import coop.sahkar.worker.agent.reconcile.ShardStatus;
 import coop.sahkar.worker.store.piece.ShardKey;
@@ -32,9 +33,9 @@ import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The worker of this process across pauses. It keeps the data folder locked, and notices changes of
- * the machine that need a restart. Only {@link #node} and {@link #close} may be called from other
- * threads than the supervisor's.
+ * The worker of this process across pauses. It keeps the data folder locked and the cached chats,
+ * and notices changes of the machine that need a restart. Only {@link #node} and {@link #close} may
+ * be called from other threads than the supervisor's.
  */
 final class RestartableWorker implements Supervisor.Worker, AutoCloseable {
     /** With the supervisor's poll and the unloading, this frees memory within five seconds. */
@@ -51,6 +52,7 @@ final class RestartableWorker implements Supervisor.Worker, AutoCloseable {
     private final Map<ShardKey, Long> countedRows = new HashMap<>();
     private volatile WorkerIdentity identity;
     private volatile @Nullable WorkerNode node;
+    private volatile @Nullable WorkerCache cache;
     private @Nullable Endpoint boundTo;
     private long checkedAtMillis;
     private boolean gpuDenied = Machine.isGpuAccessDenied();
@@ -104,9 +106,25 @@ final class RestartableWorker implements Supervisor.Worker, AutoCloseable {
                             .formatted(folder));
         }
         boundTo = listenAddress.get();
-        WorkerNode started = WorkerNode.start(options.apply(controls), identity, console, time);
+        WorkerOptions next = options.apply(controls);
+        WorkerNode started = WorkerNode.start(next, identity, cacheFor(next), console, time);
         node = started;
         started.metricsUrl().ifPresent(url -> console.print("Metrics at " + url));
+    }
+
+    /** Returns the cache of the last start, unless the donor has changed its limits. */
+    private WorkerCache cacheFor(WorkerOptions next) {
+        WorkerCache current = cache;
+        if (current == null || !current.hasLimits(next.logDiskBytes(), next.cacheDiskBytes())) {
+            closeCache();
+            current = new WorkerCache(folder, next.logDiskBytes(), next.cacheDiskBytes(), time);
+            cache = current;
+        }
+        return current;
+    }
+
+    private void closeCache() {
+        Optional.ofNullable(cache).ifPresent(WorkerCache::close);
     }
 
     @Override
@@ -114,7 +132,7 @@ final class RestartableWorker implements Supervisor.Worker, AutoCloseable {
         WorkerNode running = Objects.requireNonNull(node);
         long _ = tokens();
         try {
-            var _ = running.leave(HANDOVER_MILLIS, HANDOVER_MILLIS, _ -> {});
+            running.suspend(HANDOVER_MILLIS);
         } finally {
             running.abortDrain();
             running.close();
@@ -248,6 +266,7 @@ final class RestartableWorker implements Supervisor.Worker, AutoCloseable {
     @Override
     public void close() throws IOException {
         node().ifPresent(WorkerNode::close);
+        closeCache();
         identity.close();
     }
 }

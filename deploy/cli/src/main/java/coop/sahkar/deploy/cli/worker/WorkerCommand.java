@@ -552,6 +552,7 @@ public final class WorkerCommand extends Subcommand {
             }
             controls.number(Limit.DISK).ifPresent(options::diskBytes);
             controls.number(Limit.LOG_DISK).ifPresent(options::logDiskBytes);
+            controls.number(Limit.CACHE_DISK).ifPresent(options::cacheDiskBytes);
             controls.number(Limit.VRAM).ifPresent(options::vramBytes);
             controls.number(Limit.UPLOAD).ifPresent(options::uploadBytesPerSecond);
         }

@@ -12,7 +12,6 @@ import coop.sahkar.worker.stage.TokenSampler;
 import coop.sahkar.worker.stage.Vocabulary;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
-import java.nio.ByteBuffer;
 import java.util.Collections;
 import java.util.List;
 import java.util.Random;
@@ -154,18 +153,8 @@ final class ReplayStage implements Stage {
     }
 
     @Override
-    public boolean restore(OffloadedKv offloaded, int sequence) {
+    public boolean restore(OffloadedKv offloaded, int sequence, int positions) {
         return false;
-    }
-
-    @Override
-    public String kvFormat() {
-        return "replay";
-    }
-
-    @Override
-    public @Nullable OffloadedKv importKv(int positions, List<ByteBuffer> chunks) {
-        return null;
     }
 
     @Override

@@ -1,0 +1,92 @@
+package coop.sahkar.worker.agent.host;
+
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.worker.boundarylog.LogStorage;
+import coop.sahkar.worker.diskcache.DiskCache;
+import coop.sahkar.worker.engine.session.ShardCache;
+import coop.sahkar.worker.stage.HeapBudget;
+import coop.sahkar.worker.store.piece.ShardKey;
+import java.nio.file.Path;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * What a worker keeps of its chats beyond the life of a shard: the disk tier of the prefix cache
+ * and the boundary logs. A worker that pauses passes it to its next start. Thread-safe.
+ */
+public final class WorkerCache implements AutoCloseable {
+    /** How often the sessions of unloaded shards are checked for expiry. */
+    private static final long EXPIRY_CHECK_SECONDS = 5;
+
+    private final long logDiskBytes;
+    private final long cacheDiskBytes;
+    private final LogStorage logs;
+    private final DiskCache disk;
+    private final Time time;
+    private final Map<ShardKey, ShardCache> shards = new ConcurrentHashMap<>();
+    private final ScheduledExecutorService timer;
+
+    /** Deletes leftover files in the data folder, which the caller must have locked. */
+    public WorkerCache(Path data, long logDiskBytes, long cacheDiskBytes, Time time) {
+        this.logDiskBytes = logDiskBytes;
+        this.cacheDiskBytes = cacheDiskBytes;
+        this.logs =
+                LogStorage.open(
+                        data.resolve("hidden-states"),
+                        HeapBudget.ofThisJvm().logBytes(),
+                        logDiskBytes);
+        this.disk = DiskCache.open(data.resolve("kv-cache"), cacheDiskBytes);
+        this.time = time;
+        this.timer = time.newScheduler("cache-expiry");
+        var _ =
+                timer.scheduleWithFixedDelay(
+                        this::expire, EXPIRY_CHECK_SECONDS, EXPIRY_CHECK_SECONDS, TimeUnit.SECONDS);
+    }
+
+    /** True if it was opened with these limits. */
+    public boolean hasLimits(long logBytes, long cacheBytes) {
+        return logDiskBytes == logBytes && cacheDiskBytes == cacheBytes;
+    }
+
+    LogStorage logs() {
+        return logs;
+    }
+
+    ShardCache shard(ShardKey key) {
+        return shards.computeIfAbsent(key, _ -> new ShardCache(disk));
+    }
+
+    /** Applies the pool's policy. Turning the disk tier off deletes its files. */
+    public void allowDisk(boolean allowed) {
+        disk.setEnabled(allowed);
+        expire();
+    }
+
+    /** Writes no more files, so that a worker exits at once. Existing files can still be read. */
+    public void stopSaving() {
+        disk.stopWriting();
+    }
+
+    public DiskCache.Stats stats() {
+        return disk.stats();
+    }
+
+    /** Returns the number of sessions that wait for their shard to be loaded again. */
+    public int unloadedSessions() {
+        return shards.values().stream().mapToInt(ShardCache::unloadedSessions).sum();
+    }
+
+    private void expire() {
+        shards.values().forEach(shard -> shard.expire(time.nanoTime()));
+    }
+
+    /** Deletes all files. The shards must already be unloaded. */
+    @Override
+    public void close() {
+        timer.shutdown();
+        allowDisk(false);
+        logs.close();
+    }
+}

@@ -1,0 +1,29 @@
+package coop.sahkar.worker.stage;
+
+import java.lang.foreign.MemorySegment;
+import org.jspecify.annotations.Nullable;
+
+/** Disk space for offloaded KV state. Any operation may fail, which only loses that state. */
+@FunctionalInterface
+public interface KvDisk {
+    /** Creates a file for about this many bytes; null if the disk is off or too small. */
+    @Nullable KvFile create(long bytes);
+
+    /** A list of byte strings. The disk may delete it at any time. */
+    interface KvFile extends AutoCloseable {
+        /** Adds a part; false on failure. */
+        boolean append(MemorySegment part);
+
+        /** Fills {@code target}, which has the part's size; false on failure. */
+        boolean read(int part, MemorySegment target);
+
+        /** A pinned file is not evicted. */
+        void setPinned(boolean pinned);
+
+        /** True after a failure, an eviction or {@link #close}. */
+        boolean isDeleted();
+
+        @Override
+        void close();
+    }
+}
