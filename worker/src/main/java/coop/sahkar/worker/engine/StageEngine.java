@@ -132,8 +132,10 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
     @Override
     public boolean offer(StageMessage message) {
         long now = time.nanoTime();
+        Mailbox.OfferResult result = mailbox.offer(new EngineEvent.FromPeer(message, now));
+        // After the offer, so that either this call or the next step sees the probe.
         answerProbeIfBusy(message, meter, links, now);
-        return switch (mailbox.offer(new EngineEvent.FromPeer(message, now))) {
+        return switch (result) {
             case ACCEPTED -> true;
             case FULL -> false;
             case CLOSED -> {
@@ -274,11 +276,20 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
             core.speculate();
             computed = core.hasWork();
             if (computed) {
-                executor.step();
+                step(executor);
             } else {
                 core.emitTokens();
             }
         }
+    }
+
+    /** Computes a batch, after answering the probes that would have to wait for it. */
+    private void step(BatchExecutor executor) {
+        long now = time.nanoTime();
+        meter.markBusy(0, now);
+        mailbox.probes().forEach(probe -> answerProbeIfBusy(probe, meter, links, now));
+        executor.step();
+        meter.markIdle();
     }
 
     /** Handles all queued events, blocking first if there is no work; false once stopped. */

@@ -19,6 +19,7 @@ import coop.sahkar.worker.llama.StageOptions;
 import coop.sahkar.worker.prompt.ChatTemplate;
 import coop.sahkar.worker.prompt.ChatTurn;
 import coop.sahkar.worker.stage.EngineLimits;
+import coop.sahkar.worker.stage.HeapBudget;
 import coop.sahkar.worker.stage.LoadedStage;
 import coop.sahkar.worker.stage.StageException;
 import coop.sahkar.worker.stage.StageShape;
@@ -200,7 +201,10 @@ public final class ShardHost implements AutoCloseable {
         ports.onChange().run();
     }
 
-    /** Divides unused lent host memory among the engines' prefix caches. */
+    /**
+     * Divides unused lent host memory among the engines' prefix caches, and the heap among their
+     * queues.
+     */
     private void distributeSpareMemory() {
         List<StageEngine> engines =
                 hosted.values().stream()
@@ -209,7 +213,11 @@ public final class ShardHost implements AutoCloseable {
                         .toList();
         long spare = Math.min(drafts.spareBytes(hosted.values()), options.hostBytes());
         long bytes = spare / Math.max(1, engines.size());
-        engines.forEach(engine -> engine.setSpareBytes(bytes));
+        long queueBytes = HeapBudget.ofThisJvm().inboundBytes() / Math.max(1, engines.size());
+        for (StageEngine engine : engines) {
+            engine.setSpareBytes(bytes);
+            engine.setQueueBytes(queueBytes);
+        }
     }
 
     private void perform(Effect effect) {

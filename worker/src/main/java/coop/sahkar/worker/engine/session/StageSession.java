@@ -477,11 +477,6 @@ public final class StageSession {
         return profile().images().at(held) != null;
     }
 
-    /** True if an image of the prompt has not been computed yet. */
-    public boolean isAwaitingImage() {
-        return profile().images().next(held) != null;
-    }
-
     /** True if the queue holds exactly one row that requests a token, plus any draft tokens. */
     public boolean isDecoding() {
         return end > held
