@@ -61,6 +61,7 @@ public final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoClo
         public final ServerCallStreamObserver<GenerationEvent> out;
         final CountDownLatch cancelled = new CountDownLatch(1);
         final AtomicInteger sent = new AtomicInteger();
+        volatile boolean hasStarted;
 
         Call(ServerCallStreamObserver<GenerationEvent> out) {
             this.out = out;
@@ -76,6 +77,7 @@ public final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoClo
                     GenerationEvent.newBuilder()
                             .setStarted(started.setModelId(ScriptedPool.MODEL).addRoute(STAGE))
                             .build());
+            hasStarted = true;
         }
 
         /** Sends the start event of a reasoning model. */
@@ -219,6 +221,12 @@ public final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoClo
     public final List<TokenizeRequest> tokenized = new CopyOnWriteArrayList<>();
     final List<Call> calls = new CopyOnWriteArrayList<>();
 
+    /** False for a head of an older release. The test ends each standby call by itself. */
+    volatile boolean supportsStandby = true;
+
+    final List<RunRequest> standbyRequests = new CopyOnWriteArrayList<>();
+    final List<Call> standbyCalls = new CopyOnWriteArrayList<>();
+
     /** Leaves probes unanswered, as a stopped process does. */
     volatile boolean frozen;
 
@@ -266,6 +274,16 @@ public final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoClo
         requests.add(request);
         calls.add(call);
         script.play(request, call);
+    }
+
+    @Override
+    public void runStandby(RunRequest request, StreamObserver<GenerationEvent> observer) {
+        if (supportsStandby) {
+            standbyCalls.add(new Call((ServerCallStreamObserver<GenerationEvent>) observer));
+            standbyRequests.add(request);
+        } else {
+            super.runStandby(request, observer);
+        }
     }
 
     @Override

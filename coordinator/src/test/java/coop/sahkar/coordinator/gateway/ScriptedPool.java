@@ -7,6 +7,7 @@ import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.accounts.ApiKeyFormat;
 import coop.sahkar.coordinator.gateway.core.GatewayPool;
 import coop.sahkar.coordinator.limits.LocalAccountLimiter;
+import coop.sahkar.coordinator.routing.PreferredStage;
 import coop.sahkar.coordinator.routing.RepairLog;
 import coop.sahkar.coordinator.routing.RepairQuery;
 import coop.sahkar.coordinator.routing.RepairTracker;
@@ -82,6 +83,7 @@ public final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepa
     final RecordingUsageService usage = new RecordingUsageService();
     final Map<String, String> endpoints = new LinkedHashMap<>();
     public final List<Selection> selections = new CopyOnWriteArrayList<>();
+    volatile List<String> preferredWorkers = List.of();
     public volatile boolean readsImages;
     public final List<Integer> released = new CopyOnWriteArrayList<>();
     volatile ModelTask task = ModelTask.GENERATION;
@@ -186,6 +188,7 @@ public final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepa
     public synchronized RouteResult select(RouteQuery query) {
         String model = query.model();
         Set<String> avoid = query.avoid();
+        preferredWorkers = query.prefer().stream().map(PreferredStage::workerId).toList();
         selections.add(
                 new Selection(model, query.positions(), avoid, query.session(), query.epoch()));
         Problem refused = query.servedBy().isEmpty() ? refusal : restrictedRefusal;

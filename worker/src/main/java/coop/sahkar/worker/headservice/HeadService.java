@@ -88,7 +88,19 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
             case SessionDirectory.Denied(_, Problem problem) -> reject(call, problem);
             case SessionDirectory.Admitted(SealedTicket sealed) when encodes ->
                     encode(request, sealed.ticket(), call);
-            case SessionDirectory.Admitted(SealedTicket sealed) -> run(request, sealed, call);
+            case SessionDirectory.Admitted(SealedTicket sealed) ->
+                    run(request, sealed, false, call);
+        }
+    }
+
+    /** The session is not admitted to the ring, where its current route keeps running. */
+    @Override
+    public void runStandby(RunRequest request, StreamObserver<GenerationEvent> observer) {
+        var call = (ServerCallStreamObserver<GenerationEvent>) observer;
+        switch (directory.verifyHead(request.getTicket())) {
+            case SessionDirectory.Invalid(Problem problem) -> reject(call, problem);
+            case SessionDirectory.Denied(_, Problem problem) -> reject(call, problem);
+            case SessionDirectory.Admitted(SealedTicket sealed) -> run(request, sealed, true, call);
         }
     }
 
@@ -104,6 +116,7 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
     private void run(
             RunRequest request,
             SealedTicket sealed,
+            boolean standby,
             ServerCallStreamObserver<GenerationEvent> call) {
         Ticket ticket = sealed.ticket();
         AtomicInteger epoch = new AtomicInteger(ticket.epoch());
@@ -128,7 +141,7 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
                                 model.get().cancel(ticket.session(), ticket.epoch());
                                 unregister.run();
                             }));
-            start(request, prepared, sealed, model.get(), events, call);
+            start(request, prepared, sealed, standby, model.get(), events, call);
         } catch (RejectedRequestException e) {
             unregister.run();
             reject(call, e.problem());
@@ -139,6 +152,7 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
             RunRequest request,
             PreparedRequest prepared,
             SealedTicket sealed,
+            boolean standby,
             HeadHost.HeadModel model,
             GenerationEventStream events,
             ServerCallStreamObserver<GenerationEvent> call) {
@@ -164,7 +178,8 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
                         turn(request, epoch),
                         Math.max(0, request.getRestMillis()),
                         prepared.drafter(),
-                        images(prepared.images(), model));
+                        images(prepared.images(), model),
+                        standby);
         if (!model.start(generation)) {
             generation.discard();
             events.onFailed(overloaded(), workerId);

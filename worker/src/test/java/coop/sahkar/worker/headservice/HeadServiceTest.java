@@ -313,6 +313,17 @@ final class HeadServiceTest {
     }
 
     @Test
+    void aStandbyRunStaysOutOfTheRing() throws Exception {
+        RunRequest request =
+                runRequest(r -> r.setPrompt("Hi")).toBuilder().addCommitted('y').build();
+        HeadGrpc.newStub(channel).runStandby(request, new Events());
+        GenerationStart start = started();
+        assertThat(start.standby()).isTrue();
+        assertThat(start.allTokens()).containsExactly(ByteVocabulary.BEGIN, 'H', 'i', 'y');
+        assertThat(ring.directory().sessionCount()).isZero();
+    }
+
+    @Test
     void aChatIsRenderedWithASingleBosToken() throws Exception {
         ChatMessage message = ChatMessage.newBuilder().setRole("user").setContent("a").build();
         run(runRequest(r -> r.setChat(Chat.newBuilder().addMessages(message))));

@@ -220,19 +220,17 @@ public final class GenerationRun implements AdmissionController.Applicant {
                     handle(ifRefused);
                 }
             }
-            case RoutingAction.AwaitCapacity(var query) -> admission.awaitCapacity(this, query);
+            case RoutingAction.AwaitCapacity(var query) ->
+                    admission.awaitCapacity(this, runner.standbys().applyTo(query));
             case RoutingAction.Select(var query) ->
                     handle(
                             new Event.Routed(
                                     AdmissionController.selectRoute(
                                             pool.routes(), lookUpPrefix(query))));
-            case RoutingAction.Repair(var query, var reason) -> repair(query, reason);
-            case RoutingAction.FindSuccessor(var leaving, var query) -> {
-                if (pool.repairs().repair(query) instanceof RouteResult.Found(var route)) {
-                    logRepair(query, "head " + leaving.workerId() + " is leaving");
-                    handle(new Event.SuccessorFound(leaving, route.ticket()));
-                }
-            }
+            case RoutingAction.Repair(var query, var reason) ->
+                    repair(runner.standbys().applyTo(query), reason);
+            case RoutingAction.FindSuccessor(var leaving, var query) ->
+                    findSuccessor(leaving, query);
             case RoutingAction.ScheduleRetry(int delayMillis) -> scheduleRetry(delayMillis);
             case RoutingAction.Measure(int contextLength) -> {
                 var _ =
@@ -247,7 +245,7 @@ public final class GenerationRun implements AdmissionController.Applicant {
     /** Looks up the prefix cache for a new session, and applies the result to its route query. */
     private RouteQuery lookUpPrefix(RouteQuery query) {
         prefixReuse = runner.prefixReuse(caller, request);
-        return withPrefix(query);
+        return runner.standbys().applyTo(withPrefix(query));
     }
 
     private RouteQuery withPrefix(RouteQuery query) {
@@ -257,6 +255,33 @@ public final class GenerationRun implements AdmissionController.Applicant {
                         runner.admission().runningCount(caller.account()) + 1,
                         prefixReuse == null ? 0 : prefixReuse.cachedSessions());
         return (prefixReuse == null ? query : prefixReuse.applyTo(query)).withKv(terms);
+    }
+
+    /** Without the prefix cache, a standby would keep nothing, so the successor starts at once. */
+    private void findSuccessor(Call leaving, RepairQuery original) {
+        if (cacheMillis() > 0
+                && !runner.standbys().prepare(standbyTarget(original.current()), original.lost())) {
+            return;
+        }
+        RepairQuery query = runner.standbys().applyTo(original);
+        if (pool.repairs().repair(query) instanceof RouteResult.Found(var route)) {
+            logRepair(query, "head " + leaving.workerId() + " is leaving");
+            handle(new Event.SuccessorFound(leaving, route.ticket()));
+        }
+    }
+
+    private StandbyHeads.Target standbyTarget(Ticket route) {
+        return new StandbyHeads.Target(
+                route,
+                request,
+                machine.checkpoint(),
+                machine.sessionTokens(),
+                requestedAtMillis,
+                cacheMillis());
+    }
+
+    private int cacheMillis() {
+        return prefixReuse == null ? 0 : prefixReuse.cacheMillis();
     }
 
     private void repair(RepairQuery query, String reason) {
@@ -322,10 +347,14 @@ public final class GenerationRun implements AdmissionController.Applicant {
             prefixReuse.onRoute(ticket, now());
         }
         meter.onRoute(ticket);
-        int cacheMillis = prefixReuse == null ? 0 : prefixReuse.cacheMillis();
+        runner.standbys().onRoute(ticket);
         RunRequest run =
                 HeadRequests.run(
-                        open.ticket(), request, open.checkpoint(), requestedAtMillis, cacheMillis);
+                        open.ticket(),
+                        request,
+                        open.checkpoint(),
+                        requestedAtMillis,
+                        cacheMillis());
         try {
             call.start(runner.heads().get(call.workerId(), call.endpoint()), run, deadline);
         } catch (IllegalArgumentException | IllegalStateException unreachable) {
@@ -456,6 +485,10 @@ public final class GenerationRun implements AdmissionController.Applicant {
             case Report.Ending(var session, boolean failed) -> {
                 if (session != null) {
                     pool.repairLog().onSessionEnded(session, !failed);
+                    runner.standbys()
+                            .onTurnEnded(
+                                    session,
+                                    () -> standbyTarget(Objects.requireNonNull(machine.ticket())));
                 }
                 meter.settle(0);
                 if (prefixReuse != null) {

@@ -48,6 +48,7 @@ public final class GenerationRunner implements AutoCloseable {
     private final ScheduledExecutorService timer;
     private final ConcurrencyLimiter concurrency;
     private final AdmissionController admission;
+    private final StandbyHeads standbys = new StandbyHeads(this);
     private final SessionSizer sizer = new SessionSizer(new TokenizerClient(this));
     private final PrefixCacheIndex conversations =
             new PrefixCacheIndex(GatewayLimits.MAX_CACHED_CHATS);
@@ -197,6 +198,10 @@ public final class GenerationRunner implements AutoCloseable {
 
     public AdmissionController admission() {
         return admission;
+    }
+
+    StandbyHeads standbys() {
+        return standbys;
     }
 
     SessionSizer sizer() {

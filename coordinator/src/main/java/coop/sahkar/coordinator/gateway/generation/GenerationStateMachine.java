@@ -102,7 +102,7 @@ public final class GenerationStateMachine {
         ROUTING,
         /** A head is running the generation. */
         STREAMING,
-        /** The head keeps running the generation while a successor is sought. */
+        /** The head keeps running the generation while a successor is sought and prepared. */
         HEAD_LEAVING,
         /** Waiting before the next routing attempt. */
         BACKOFF,
@@ -223,7 +223,7 @@ public final class GenerationStateMachine {
         /** Select a route that replaces a failed one; the result is {@link Event.Routed}. */
         record Repair(RepairQuery query, String reason) implements RoutingAction {}
 
-        /** Look for another head; send {@link Event.SuccessorFound} if there is one. */
+        /** Look for another head; send {@link Event.SuccessorFound} if one is ready. */
         record FindSuccessor(Call leaving, RepairQuery query) implements RoutingAction {}
 
         /** Send {@link Event.RetryDue} after a delay, which may be 0. */
@@ -371,6 +371,16 @@ public final class GenerationStateMachine {
     /** The ticket of the latest route; null before the first. */
     public @Nullable Ticket ticket() {
         return plan.ticket();
+    }
+
+    /** The progress after which another head would resume now. */
+    Checkpoint checkpoint() {
+        return new Checkpoint(plan.committed(), plan.deliveredBytes(), plan.firstEpoch());
+    }
+
+    /** The length of the prompt and the committed tokens, once a head has counted the prompt. */
+    int sessionTokens() {
+        return plan.sessionTokens(0);
     }
 
     /** True if later actions may still refer to this call. */
@@ -548,9 +558,7 @@ public final class GenerationStateMachine {
         lastEventMillis = nowMillis;
         headSendsHeartbeats = false;
         headMonitor.onNewHead(nowMillis);
-        Checkpoint checkpoint =
-                new Checkpoint(plan.committed(), plan.deliveredBytes(), plan.firstEpoch());
-        emit(new HeadAction.Open(call, sealed, checkpoint));
+        emit(new HeadAction.Open(call, sealed, checkpoint()));
         if (clientWaiting) {
             emit(new HeadAction.RequestEvent(call));
         }

@@ -40,6 +40,7 @@ public final class HeadCall implements ClientResponseObserver<RunRequest, Genera
     private final String endpoint;
     private final Receiver receiver;
     private final Time time;
+    private boolean standby;
     private @Nullable HeadConnection channel;
     private SignedTicket ticket = SignedTicket.getDefaultInstance();
     private volatile UploadLimiter.@Nullable Upload upload;
@@ -82,6 +83,12 @@ public final class HeadCall implements ClientResponseObserver<RunRequest, Genera
         }
     }
 
+    /** Starts a {@code Head.RunStandby} call, which outlives the request that caused it. */
+    void startStandby(HeadConnection connection, RunRequest request) {
+        standby = true;
+        Context.ROOT.run(() -> start(connection, request, null));
+    }
+
     private synchronized void send(
             HeadConnection connection, RunRequest request, @Nullable Deadline deadline) {
         if (abandoned) {
@@ -92,7 +99,11 @@ public final class HeadCall implements ClientResponseObserver<RunRequest, Genera
             long millis = Math.max(1, deadline.timeRemaining(TimeUnit.MILLISECONDS));
             stub = stub.withDeadlineAfter(millis, TimeUnit.MILLISECONDS);
         }
-        stub.run(request, this);
+        if (standby) {
+            stub.runStandby(request, this);
+        } else {
+            stub.run(request, this);
+        }
     }
 
     /** The head's first event shows that it has taken the images off its heap. */
