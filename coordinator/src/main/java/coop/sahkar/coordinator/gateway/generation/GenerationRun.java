@@ -490,7 +490,7 @@ public final class GenerationRun implements AdmissionController.Applicant {
                                     session,
                                     () -> standbyTarget(Objects.requireNonNull(machine.ticket())));
                 }
-                meter.settle(0);
+                meter.settle(prefixReuse == null ? 0 : prefixReuse.cachedShare());
                 if (prefixReuse != null) {
                     prefixReuse.onEnded(machine.ticket(), ResumePlan.UNSEEN_REPAIRS, now());
                 }

@@ -93,11 +93,7 @@ public final class GenerationRunner implements AutoCloseable {
             Workload workload,
             @Nullable Deadline deadline,
             GenerationListener listener) {
-        GenerateRequest request =
-                withModelId(original).toBuilder()
-                        .clearServedBy()
-                        .addAllServedBy(caller.servedBy())
-                        .build();
+        GenerateRequest request = resolve(original, caller);
         GenerateRequest clamped =
                 RequestRules.clampToContext(request, contextLength(request.getModel(), caller));
         GenerateRequest bounded =
@@ -119,11 +115,13 @@ public final class GenerationRunner implements AutoCloseable {
         }
     }
 
-    /** Replaces the requested model name or alias with the model's id. */
-    private GenerateRequest withModelId(GenerateRequest original) {
-        return models.resolveId(original.getModel())
-                .map(id -> original.toBuilder().setModel(id).build())
-                .orElse(original);
+    /** Puts the model's id and the caller's {@code served_by} list into a request. */
+    private GenerateRequest resolve(GenerateRequest original, Caller caller) {
+        return original.toBuilder()
+                .setModel(models.resolveId(original.getModel()).orElse(original.getModel()))
+                .clearServedBy()
+                .addAllServedBy(caller.servedBy())
+                .build();
     }
 
     public GatewayPool pool() {
@@ -175,8 +173,7 @@ public final class GenerationRunner implements AutoCloseable {
 
     /** Returns the prefix cache lookup for a request; null if it cannot use the cache. */
     @Nullable PrefixReuse prefixReuse(Caller caller, GenerateRequest request) {
-        int sessionCacheMillis = pool.sessionCacheMillis();
-        if (sessionCacheMillis == 0 || request.hasBatch() || request.getSampling().getEmbedding()) {
+        if (!isCacheable(request)) {
             return null;
         }
         return PrefixReuse.of(
@@ -184,8 +181,26 @@ public final class GenerationRunner implements AutoCloseable {
                 caller.cacheOwner(),
                 PrefixHasher.of(chatKey, caller.cacheOwner(), request),
                 SharedPrefix.of(chatKey, caller, request),
-                sessionCacheMillis,
+                pool.sessionCacheMillis(),
                 time.monotonicMillis());
+    }
+
+    /** Returns the share of a request's prompt that is probably in the prefix cache. */
+    public double cachedShare(Caller caller, GenerateRequest original) {
+        GenerateRequest request = resolve(original, caller);
+        return isCacheable(request)
+                ? PrefixReuse.cachedShare(
+                        conversations,
+                        PrefixHasher.of(chatKey, caller.cacheOwner(), request),
+                        SharedPrefix.of(chatKey, caller, request),
+                        time.monotonicMillis())
+                : 0;
+    }
+
+    private boolean isCacheable(GenerateRequest request) {
+        return pool.sessionCacheMillis() > 0
+                && !request.hasBatch()
+                && !request.getSampling().getEmbedding();
     }
 
     public Time time() {
