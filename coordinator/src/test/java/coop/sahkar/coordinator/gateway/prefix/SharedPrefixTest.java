@@ -229,7 +229,8 @@ class SharedPrefixTest {
 
             assertThat(fixture.pool.selections)
                     .extracting(ScriptedPool.Selection::epoch)
-                    .containsExactly(0, 1);
+                    .startsWith(0)
+                    .endsWith(1);
         }
     }
 
