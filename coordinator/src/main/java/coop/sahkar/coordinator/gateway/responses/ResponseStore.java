@@ -67,13 +67,13 @@ public final class ResponseStore {
     private long imageBytes;
 
     /** Stores a response; returns false if it is too large. */
-    public synchronized boolean put(String id, StoredResponse stored, long nowMillis) {
+    public synchronized boolean put(String id, StoredResponse whole, long nowMillis) {
         evictExpired(nowMillis);
-        long images = imageBytes(stored.messages());
-        if (sizeBytes(stored) > GatewayLimits.MAX_STORED_RESPONSE_BYTES
-                || images > GatewayLimits.MAX_STORED_IMAGE_BYTES) {
+        StoredResponse stored = withNewestImages(whole);
+        if (sizeBytes(stored) > GatewayLimits.MAX_STORED_RESPONSE_BYTES) {
             return false;
         }
+        long images = imageBytes(stored.messages());
         Entry entry = toEntry(stored, images, nowMillis + GatewayLimits.STORED_RESPONSE_TTL_MILLIS);
         entries.put(id, entry);
         bytes += entry.bytes();
@@ -89,6 +89,22 @@ public final class ResponseStore {
             evict(entries.keySet().iterator().next());
         }
         return true;
+    }
+
+    /**
+     * Frees half of the limit at once, because each change of old messages misses the prefix cache.
+     */
+    private static StoredResponse withNewestImages(StoredResponse stored) {
+        long images = imageBytes(stored.messages());
+        if (images <= GatewayLimits.MAX_STORED_IMAGE_BYTES) {
+            return stored;
+        }
+        ArrayNode messages =
+                replaceImages(
+                        stored.messages(),
+                        images - GatewayLimits.MAX_STORED_IMAGE_BYTES / 2,
+                        MessageContent.DROPPED_IMAGE);
+        return new StoredResponse(stored.account(), messages, stored.response(), stored.servedBy());
     }
 
     /** Replaces each message without images by its shared copy. */
@@ -131,13 +147,10 @@ public final class ResponseStore {
     /** Drops the oldest messages, system messages aside, until the response can be stored. */
     static StoredResponse truncated(StoredResponse stored) {
         int excess = sizeBytes(stored) - GatewayLimits.MAX_STORED_RESPONSE_BYTES;
-        long imageExcess = imageBytes(stored.messages()) - GatewayLimits.MAX_STORED_IMAGE_BYTES;
         ArrayNode messages = Json.array();
         for (JsonNode message : stored.messages()) {
-            if ((excess > 0 || imageExcess > 0)
-                    && !message.path("role").asString("").equals("system")) {
+            if (excess > 0 && !message.path("role").asString("").equals("system")) {
                 excess -= Json.bytes(withoutImages(List.of(message)).get(0)).length;
-                imageExcess -= imageBytes(List.of(message));
             } else {
                 messages.add(message);
             }
@@ -186,17 +199,21 @@ public final class ResponseStore {
 
     /** Returns a copy of the messages with a placeholder for each image. */
     static ArrayNode withoutImages(Iterable<JsonNode> messages) {
+        return replaceImages(messages, Long.MAX_VALUE, MessageContent.PLACEHOLDER);
+    }
+
+    /** Returns a copy in which a text replaces the oldest images, until enough bytes are freed. */
+    private static ArrayNode replaceImages(Iterable<JsonNode> messages, long bytes, String text) {
         ArrayNode copies = Json.array();
+        long freed = 0;
         for (JsonNode message : messages) {
             JsonNode copy = message.deepCopy();
             if (copy.get("content") instanceof ArrayNode parts) {
                 for (int i = 0; i < parts.size(); i++) {
-                    if (MessageContent.image(parts.get(i)) != null) {
-                        parts.set(
-                                i,
-                                Json.object()
-                                        .put("type", "text")
-                                        .put("text", MessageContent.PLACEHOLDER));
+                    ChatImage image = MessageContent.image(parts.get(i));
+                    if (image != null && freed < bytes) {
+                        freed += image.getFile().size();
+                        parts.set(i, Json.object().put("type", "text").put("text", text));
                     }
                 }
             }

@@ -336,6 +336,21 @@ class ChatImagesTest {
     }
 
     @Test
+    void aStoredConversationOutlivesItsOldestImages() {
+        int fileBytes = GatewayLimits.MAX_STORED_IMAGE_BYTES * 2 / 5;
+        String input =
+                "'input':[{'role':'user','content':[{'type':'input_image','image_url':'%s'}]}]"
+                        .formatted(base64(Arrays.copyOf(FILE, fileBytes)));
+        String previous = "";
+        for (int turn = 0; turn < 3; turn++) {
+            String id = post("/v1/responses", input + previous).json().get("id").stringValue();
+            previous = ",'previous_response_id':'" + id + "'";
+        }
+        assertThat(received(post("/v1/responses", "'input':'B'" + previous)))
+                .isEqualTo("OLD/A flag./OLD/A flag./<64x32>/A flag./B");
+    }
+
+    @Test
     void truncationKeepsAnImageBetweenItsTexts() {
         String text = "{'type':'input_text','text':'%s'}";
         String parts =

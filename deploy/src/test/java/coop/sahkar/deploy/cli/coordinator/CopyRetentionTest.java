@@ -20,7 +20,7 @@ class CopyRetentionTest {
     @TempDir Path folder;
 
     private void publishedIn(MerkleLog record, long restoredAtMillis) throws IOException {
-        new CopyRetention(record, restoredAtMillis).onPublished(new StoredCopy(folder));
+        new CopyRetention(record, restoredAtMillis).onPublished(new StoredCopy(folder), false);
     }
 
     private Absence absenceIn(MerkleLog record, long restoredAtMillis) {
@@ -58,6 +58,15 @@ class CopyRetentionTest {
         publishedIn(PUBLISHED, 7);
 
         assertThat(absenceIn(REMOVED, 7)).isEqualTo(Absence.REMOVED);
+    }
+
+    @Test
+    void aWithdrawalThatARestoreBringsBackDeletesNothing() throws IOException {
+        new CopyRetention(PUBLISHED, 0).onPublished(new StoredCopy(folder), true);
+        assertThat(absenceIn(REMOVED, 0)).isEqualTo(Absence.REMOVED);
+
+        new CopyRetention(PUBLISHED, 7).onPublished(new StoredCopy(folder), true);
+        assertThat(absenceIn(REMOVED, 7)).isEqualTo(Absence.UNKNOWN);
     }
 
     @Test

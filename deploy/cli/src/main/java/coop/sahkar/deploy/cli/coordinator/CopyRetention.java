@@ -46,9 +46,16 @@ final class CopyRetention {
         this.history = (record.size() == 0 ? "" : record.leafHash(0)) + "/" + restoredAtMillis;
     }
 
-    /** Stores that this state has the copy's model. A replayed log never moves that back. */
-    void onPublished(StoredCopy copy) throws IOException {
-        if (record.size() > 0 && absence(copy) != Absence.BEHIND) {
+    /**
+     * Stores that this state has the copy's model. A replayed log never moves that back.
+     *
+     * @param beingWithdrawn whether a withdrawal is scheduled. If a restore has brought it back, it
+     *     may have been cancelled since, so it must not count as a removal.
+     */
+    void onPublished(StoredCopy copy, boolean beingWithdrawn) throws IOException {
+        Absence absence = absence(copy);
+        boolean restored = absence == Absence.UNKNOWN && Files.exists(file(copy));
+        if (absence != Absence.BEHIND && !(restored && beingWithdrawn)) {
             AtomicFiles.write(
                     file(copy),
                     (history + " " + record.size() + " " + root(record.size()) + "\n")

@@ -191,7 +191,7 @@ final class ModelCopies implements AutoCloseable {
     private static void markPublished(StoredCopy copy, ModelRecord model, PoolState state)
             throws IOException {
         copy.markPublished(model.manifest().encoded().bytes());
-        retention(state).onPublished(copy);
+        retention(state).onPublished(copy, model.withdrawnAtMillis() != 0);
     }
 
     private static CopyRetention retention(PoolState state) {
