@@ -3,6 +3,7 @@ package coop.sahkar.worker.engine;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.worker.head.GenerationStart;
 import coop.sahkar.worker.head.RerouteResult;
+import coop.sahkar.worker.head.RouteRequest;
 import coop.sahkar.worker.stage.StageMessage;
 
 /** An event in an engine's mailbox. */
@@ -21,7 +22,7 @@ sealed interface EngineEvent {
     record PeerLost(String workerId, String reason) implements EngineEvent {}
 
     /** The result of a request for a replacement route. */
-    record Rerouted(SessionId session, RerouteResult result) implements EngineEvent {}
+    record Rerouted(RouteRequest request, RerouteResult result) implements EngineEvent {}
 
     /** The draft model has produced a token that the session's generation waits for. */
     record DraftReady(SessionId session) implements EngineEvent {}
@@ -48,8 +49,8 @@ sealed interface EngineEvent {
                     core.accept(message, arrivedNanos);
             case Start(GenerationStart generation) -> core.start(generation);
             case Cancel(SessionId session, int epoch) -> core.cancel(session, epoch);
-            case Rerouted(SessionId session, RerouteResult result) ->
-                    core.onRerouted(session, result);
+            case Rerouted(RouteRequest request, RerouteResult result) ->
+                    core.onRerouted(request, result);
             case PeerLost(String workerId, String reason) -> core.onPeerLost(workerId, reason);
             case DraftReady(SessionId session) -> core.onDraftReady(session);
             case SpareMemory(long bytes) -> core.setSpareBytes(bytes);

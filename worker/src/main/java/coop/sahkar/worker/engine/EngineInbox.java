@@ -1,16 +1,14 @@
 package coop.sahkar.worker.engine;
 
-import coop.sahkar.proto.Problem;
-import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.worker.engine.session.StageMetrics;
 import coop.sahkar.worker.head.GenerationStart;
 import coop.sahkar.worker.head.RouteProvider;
+import coop.sahkar.worker.head.RouteRequest;
 import coop.sahkar.worker.stage.EngineLimits;
 import coop.sahkar.worker.stage.Links;
 import coop.sahkar.worker.stage.StageInbox;
 import coop.sahkar.worker.stage.StageMessage;
-import java.util.Set;
 
 /** The producer side of an engine's mailbox, shared by the threaded and the simulated engine. */
 public abstract sealed class EngineInbox implements StageInbox permits StageEngine, SteppedEngine {
@@ -98,12 +96,8 @@ public abstract sealed class EngineInbox implements StageInbox permits StageEngi
     }
 
     /** Requests a replacement route; the result arrives through the mailbox. */
-    final void requestRoute(
-            SessionId session, SealedTicket newest, Set<String> lost, Problem cause) {
+    final void requestRoute(RouteRequest request) {
         rerouting.requestRoute(
-                newest,
-                lost,
-                cause,
-                result -> mailbox.put(new EngineEvent.Rerouted(session, result)));
+                request, result -> mailbox.put(new EngineEvent.Rerouted(request, result)));
     }
 }

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.engine;
 
+import coop.sahkar.worker.stage.HandoverMessage;
 import coop.sahkar.worker.stage.StageMessage;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -169,6 +170,9 @@ final class Mailbox {
         if (event instanceof EngineEvent.FromPeer(StageMessage.Frames(var frames), long _)) {
             return frames.stream().mapToInt(frame -> frame.tokens().length).sum();
         }
+        if (event instanceof EngineEvent.FromPeer(HandoverMessage.StandbyRows rows, long _)) {
+            return rows.frame().tokens().length;
+        }
         if (event instanceof EngineEvent.FromPeer(StageMessage.DraftFrames(var frames), long _)) {
             return frames.stream().mapToInt(frame -> frame.drafts().size()).sum();
         }
@@ -176,6 +180,9 @@ final class Mailbox {
     }
 
     private static long bytesOf(EngineEvent event) {
+        if (event instanceof EngineEvent.FromPeer(HandoverMessage.StandbyRows rows, long _)) {
+            return rows.frame().hidden().remaining();
+        }
         if (event instanceof EngineEvent.FromPeer(StageMessage.Frames(var frames), long _)) {
             return frames.stream().mapToLong(frame -> frame.hidden().remaining()).sum();
         }

@@ -30,9 +30,16 @@ import coop.sahkar.worker.head.HeadGeneration;
 import coop.sahkar.worker.head.RerouteResult;
 import coop.sahkar.worker.head.RouteMonitor;
 import coop.sahkar.worker.head.RouteRepair;
+import coop.sahkar.worker.head.RouteRequest;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.CachedPrefix;
 import coop.sahkar.worker.stage.EngineLimits;
+import coop.sahkar.worker.stage.HandoverMessage;
+import coop.sahkar.worker.stage.HandoverMessage.HandoverReply;
+import coop.sahkar.worker.stage.HandoverMessage.HandoverReport;
+import coop.sahkar.worker.stage.HandoverMessage.StandbyOpen;
+import coop.sahkar.worker.stage.HandoverMessage.StandbyRequest;
+import coop.sahkar.worker.stage.HandoverMessage.StandbyRows;
 import coop.sahkar.worker.stage.Links;
 import coop.sahkar.worker.stage.LoadedStage;
 import coop.sahkar.worker.stage.Stage;
@@ -89,11 +96,6 @@ public final class StageCore {
     private static final long ORPHAN_TIMEOUT_NANOS =
             TimeUnit.MILLISECONDS.toNanos(EngineLimits.ORPHAN_MILLIS);
 
-    /** Requests a replacement route; the result arrives through the engine's mailbox. */
-    interface RouteRequester {
-        void request(SessionId session, SealedTicket newest, Set<String> lost, Problem cause);
-    }
-
     private final StageShape shape;
     private final EngineLimits limits;
     private final LongSupplier nanoClock;
@@ -107,8 +109,10 @@ public final class StageCore {
     private final FlowControl flow;
     private final ReplayHandler replay;
     private final ProbeResponses probeResponses;
-    private final RouteRequester routes;
+    private final Consumer<RouteRequest> routes;
     private final MigrationRequester migration;
+    private final HandoverController handovers;
+    private final StandbyReplay standby;
     private final Speculator speculator;
 
     /** True between {@link #schedule} and {@link #update}. */
@@ -118,6 +122,7 @@ public final class StageCore {
      * Creates the core for a loaded stage.
      *
      * @param nanoClock the clock for timeouts and timestamps
+     * @param routes requests a route; the result arrives through the engine's mailbox
      */
     StageCore(
             LoadedStage loaded,
@@ -128,7 +133,7 @@ public final class StageCore {
             BatchPolicy requested,
             StageMetrics meter,
             LongSupplier nanoClock,
-            RouteRequester routes) {
+            Consumer<RouteRequest> routes) {
         Stage stage = loaded.stage();
         // A recurrent stage cannot roll back to the middle of a frame; its drafts are pipelined.
         BatchPolicy policy = stage.recurrent() ? requested.withDrafts(0) : requested;
@@ -145,7 +150,9 @@ public final class StageCore {
         this.probeResponses = new ProbeResponses(meter, outbox, limits);
         this.generations = new GenerationManager(loaded, policy, limits);
         this.outputs = new BatchOutputReader(stage, nanoClock, table::size);
-        this.migration = new MigrationRequester(table, outbox, generations);
+        this.migration = new MigrationRequester(table, links, generations, meter, limits);
+        this.handovers = new HandoverController(links, meter, limits, routes);
+        this.standby = new StandbyReplay(links, flow, limits, policy);
         this.speculator =
                 new Speculator(stage, links, outbox, table, scheduler, requested.maxDrafts());
         this.routes = routes;
@@ -226,7 +233,7 @@ public final class StageCore {
                 Frame frame = outbox.encode(next, outputs.frame(slice, micros));
                 log.append(frame);
                 Frame toSend = session.downstreamState().toSend(frame);
-                if (toSend != null) {
+                if (toSend != null && !session.profile().standby()) {
                     session.downstreamState().onSent(toSend, result.doneNanos());
                     outbox.add(next, session.cipher().encrypt(toSend));
                 }
@@ -352,10 +359,8 @@ public final class StageCore {
             case Close close -> onClose(close);
             case Failed failed ->
                     ifCurrent(failed, s -> onStageFailed(s, failed, nanoClock.getAsLong()));
-            case Leaving leaving ->
-                    ifCurrent(
-                            leaving,
-                            s -> onWorkerLeaving(s, leaving.workerId(), nanoClock.getAsLong()));
+            case Leaving leaving -> ifCurrent(leaving, s -> onWorkerLeaving(s, leaving.workerId()));
+            case HandoverMessage handover -> onHandover(handover, arrivedNanos);
             case Probe probe -> onProbe(probe);
             case ProbeResponse response -> ifCurrent(response, s -> onProbeResponse(s, response));
         }
@@ -406,6 +411,7 @@ public final class StageCore {
         if (session != null && generation != null && generation.startEpoch() == epoch) {
             generations.withGeneration(session, HeadGeneration::cancel);
             feed(session, nanoClock.getAsLong());
+            migration.setPending(id, false, nanoClock.getAsLong()); // another head may have it
         }
     }
 
@@ -418,6 +424,8 @@ public final class StageCore {
     void onPeerLost(String workerId, String reason) {
         Problem problem = lostProblem(workerId, reason);
         long now = nanoClock.getAsLong();
+        handovers.onPeerLost(workerId);
+        migration.onPeerLost(workerId, now);
         for (StageSession session : table.all()) {
             if (session.profile().standby()) {
                 continue; // it is not part of a route yet
@@ -435,10 +443,13 @@ public final class StageCore {
     }
 
     /** Handles the result of a request for a replacement route. */
-    void onRerouted(SessionId id, RerouteResult result) {
-        StageSession session = table.find(id);
-        if (session != null) {
-            onRerouteResult(session, result, nanoClock.getAsLong());
+    void onRerouted(RouteRequest request, RerouteResult result) {
+        StageSession session = table.findIncludingCached(request.newest().ticket().session());
+        long now = nanoClock.getAsLong();
+        if (session != null && request.standby()) {
+            replace(session, handovers.onRoute(session, result, now));
+        } else if (session != null) {
+            onRerouteResult(session, result, now);
         }
     }
 
@@ -453,6 +464,7 @@ public final class StageCore {
     /** Stops accepting new sessions; cached ones may continue. */
     public void drain() {
         admission.drain();
+        migration.onUnassigned(nanoClock.getAsLong());
     }
 
     /** Sets the lent memory that cached sessions may use. */
@@ -486,6 +498,8 @@ public final class StageCore {
                 monitorRoute(session, now);
                 generations.withGeneration(session, generation -> generation.heartbeat(now));
                 feed(session, now);
+            } else if (session.profile().standby()) {
+                tickStandby(session, idleNanos, now);
             } else if (now - session.lastActiveNanos() > idleNanos
                     || session.isAbandoned(now, limits.scaleTimeout(ORPHAN_TIMEOUT_NANOS))) {
                 end(session, session.profile().cacheMillis());
@@ -507,9 +521,11 @@ public final class StageCore {
         return table.cachedSessions();
     }
 
-    /** Returns how long an idle stage may sleep before a cached session expires. */
+    /** Returns how long an idle stage may sleep before a cached session needs a tick. */
     long idleNanos() {
-        return table.nanosToExpiry(nanoClock.getAsLong());
+        return meter.awaitedSessions.get() > 0
+                ? MigrationRequester.RETRY_NANOS
+                : table.nanosToExpiry(nanoClock.getAsLong());
     }
 
     public int waitingRows() {
@@ -544,6 +560,7 @@ public final class StageCore {
             return;
         }
         long now = nanoClock.getAsLong();
+        boolean stoodBy = existing != null && existing.profile().standby();
         Problem problem =
                 existing == null ? admission.checkOpen(open) : admission.reopen(existing, open);
         if (problem != null) {
@@ -562,6 +579,10 @@ public final class StageCore {
             replay.reportHeld(session, nanoClock.getAsLong());
         }
         session.touch(nanoClock.getAsLong());
+        if (stoodBy) {
+            meter.handovers.incrementAndGet();
+            meter.rowsHandedOver.addAndGet(session.held());
+        }
     }
 
     /**
@@ -655,6 +676,10 @@ public final class StageCore {
     }
 
     private void onProgress(StageSession session, Progress progress, long arrivedNanos) {
+        if (session.generation() == null && session.profile().standby()) {
+            standby.report(session, nanoClock.getAsLong());
+            return;
+        }
         generations.withGeneration(
                 session, head -> head.onProgress(progress.position(), nanoClock.getAsLong()));
         feed(session, arrivedNanos);
@@ -718,7 +743,9 @@ public final class StageCore {
         if (generation == null || !session.state().isActive()) {
             return;
         }
-        speculator.sync(session, generation, nanoClock.getAsLong());
+        if (!session.profile().standby()) {
+            speculator.sync(session, generation, nanoClock.getAsLong());
+        }
         if (speculator.reportLoss(session)) {
             speculator.sync(session, generation, nanoClock.getAsLong());
         }
@@ -761,8 +788,7 @@ public final class StageCore {
         meter.preemptions.incrementAndGet();
         String self = session.self().workerId();
         if (session.generation() == null) {
-            Failed failed = new Failed(session.id(), session.epoch(), problem, self);
-            outbox.send(session.ticket().head(), failed);
+            outbox.send(List.of(failureReport(session, problem, self)));
             end(session, session.profile().cacheMillis());
         } else {
             generations.withGeneration(session, generation -> generation.fail(problem, self));
@@ -855,9 +881,8 @@ public final class StageCore {
         List<Envelope> messages = new ArrayList<>();
         if (session.generation() != null) {
             generations.withGeneration(session, generation -> generation.fail(problem, workerId));
-        } else if (!session.profile().standby()) {
-            Failed failed = new Failed(session.id(), session.epoch(), problem, workerId);
-            messages.add(new Envelope(session.ticket().head(), failed));
+        } else {
+            messages.add(failureReport(session, problem, workerId));
         }
         RouteStage next = session.downstream();
         int cacheMillis =
@@ -869,10 +894,119 @@ public final class StageCore {
         return messages;
     }
 
+    private static Envelope failureReport(StageSession session, Problem problem, String workerId) {
+        return session.profile().standby()
+                ? StandbyReplay.refusal(session)
+                : new Envelope(
+                        session.ticket().head(),
+                        new Failed(session.id(), session.epoch(), problem, workerId));
+    }
+
     /** Frees a session on this stage only. */
     private void free(StageSession session) {
         scheduler.remove(session);
         table.remove(session);
+    }
+
+    // Handovers
+
+    private void onHandover(HandoverMessage message, long arrivedNanos) {
+        StageSession session = table.findIncludingCached(message.ticket().ticket().session());
+        long now = nanoClock.getAsLong();
+        switch (message) {
+            case StandbyOpen(Open open) -> onStandbyOpen(open, session);
+            case StandbyRequest request when session != null ->
+                    standby.serve(session, request, arrivedNanos, now);
+            case StandbyRows rows when session != null ->
+                    onStandbyRows(session, rows, arrivedNanos);
+            case HandoverReport report when report.status() == HandoverReport.Status.LEAVING ->
+                    onCachedStageLeaving(session, report);
+            case HandoverReport report when session != null ->
+                    replace(session, handovers.onReport(session, report, now));
+            case HandoverReply reply when session != null ->
+                    migration.setPending(session.id(), reply.pending(), now);
+            case StandbyRequest _, StandbyRows _, HandoverReport _, HandoverReply _ ->
+                    meter.droppedMessages.incrementAndGet();
+        }
+    }
+
+    private void onStandbyOpen(Open received, @Nullable StageSession existing) {
+        if (shape.isHead()
+                || received.ticket().ticket().epoch() < 2
+                || (existing != null && existing.epoch() >= received.ticket().ticket().epoch())) {
+            meter.droppedMessages.incrementAndGet(); // the next route has overtaken it
+            return;
+        }
+        Open open = StandbyReplay.localOpen(received);
+        if ((existing == null ? admission.checkOpen(open) : admission.reopen(existing, open))
+                != null) {
+            outbox.send(List.of(StandbyReplay.refusal(received.ticket(), received.stage())));
+            return;
+        }
+        StageSession session =
+                existing == null ? table.open(open, nanoClock.getAsLong()) : existing;
+        session.restoreKv();
+        scheduler.remove(session);
+        session.touch(nanoClock.getAsLong());
+        standby.report(session, nanoClock.getAsLong());
+    }
+
+    private void onStandbyRows(StageSession session, StandbyRows rows, long arrivedNanos) {
+        if (session.isCached() || !StandbyReplay.isNext(session, rows)) {
+            meter.droppedMessages.incrementAndGet();
+            return;
+        }
+        Frame frame = session.cipher().decrypt(rows.frame());
+        Problem problem = FrameTensors.validate(frame, shape, session);
+        if (problem != null) {
+            outbox.send(fail(session, problem, ""));
+        } else if (session.accept(frame, arrivedNanos)) {
+            session.touch(arrivedNanos);
+            scheduler.markReady(session);
+            standby.pull(session, nanoClock.getAsLong());
+        }
+    }
+
+    /** A standby that has caught up waits for the next round or the switch, and is then cached. */
+    private void tickStandby(StageSession session, long idleNanos, long nowNanos) {
+        long timeoutNanos =
+                StandbyReplay.hasCaughtUp(session)
+                        ? limits.scaleTimeout(ORPHAN_TIMEOUT_NANOS)
+                        : idleNanos;
+        if (nowNanos - session.lastActiveNanos() > timeoutNanos) {
+            cacheOrFree(session, session.profile().cacheMillis());
+        } else {
+            standby.pull(session, nowNanos);
+        }
+    }
+
+    private void onCachedStageLeaving(@Nullable StageSession session, HandoverReport report) {
+        RouteStage leaving = report.ticket().ticket().stages().get(report.sender());
+        if (session != null
+                && HandoverController.isOnRoute(leaving, session.ticket())
+                && !leaving.workerId().equals(session.self().workerId())) {
+            onWorkerLeaving(session, leaving.workerId());
+        } else {
+            outbox.send(leaving, new HandoverReply(report.ticket(), report.sender(), false));
+        }
+    }
+
+    /** The gateway moves a session whose head's own worker is leaving. */
+    private void onWorkerLeaving(StageSession session, String workerId) {
+        if (session.index() == 0
+                && !session.profile().standby()
+                && !workerId.equals(session.self().workerId())) {
+            replace(session, handovers.onLeaving(session, workerId, nanoClock.getAsLong()));
+        }
+    }
+
+    /** Asks for a route without these workers, whose successors are as ready as they can be. */
+    private void replace(StageSession session, Set<String> leaving) {
+        HeadGeneration generation = session.generation();
+        if (generation != null && !generation.isDone() && !leaving.isEmpty()) {
+            long now = nanoClock.getAsLong();
+            applyRepair(session, generation.repair().onWorkersLeaving(leaving, now), now);
+        }
     }
 
     // Failure detection and route repair, on the head
@@ -885,13 +1019,6 @@ public final class StageCore {
                     session,
                     generation.repair().onWorkerLost(workerId, reason, nowNanos),
                     nowNanos);
-        }
-    }
-
-    private void onWorkerLeaving(StageSession session, String workerId, long nowNanos) {
-        HeadGeneration generation = session.generation();
-        if (generation != null && !generation.isDone()) {
-            applyRepair(session, generation.repair().onWorkerLeaving(workerId, nowNanos), nowNanos);
         }
     }
 
@@ -969,7 +1096,9 @@ public final class StageCore {
                         session.id(),
                         lost,
                         cause.message());
-                routes.request(session.id(), newest, lost, cause);
+                routes.accept(
+                        new RouteRequest(
+                                newest, lost, cause, handovers.successors(session.id()), false));
             }
             case RouteRepair.Reopen reopen -> switchRoute(session, reopen, nowNanos);
             case RouteRepair.GiveUp(Problem problem, String workerId, boolean noSpare) -> {
@@ -1013,6 +1142,7 @@ public final class StageCore {
             return;
         }
         meter.repairs.incrementAndGet();
+        handovers.onRouteSwitched(next.ticket());
         generations.withGeneration(
                 session,
                 running -> running.onRerouted(next, session.held(), step.repairNanos(), nowNanos));
@@ -1024,11 +1154,7 @@ public final class StageCore {
     /** Closes the session on the stages that the new route no longer uses. */
     private void closeDropped(Ticket old, Ticket next) {
         for (RouteStage stage : old.stages()) {
-            boolean kept =
-                    next.stages().stream()
-                            .filter(other -> other.workerId().equals(stage.workerId()))
-                            .anyMatch(other -> other.span().equals(stage.span()));
-            if (!kept) {
+            if (!HandoverController.isOnRoute(stage, next)) {
                 outbox.send(stage, new Close(old.session(), old.epoch(), 0, true));
             }
         }

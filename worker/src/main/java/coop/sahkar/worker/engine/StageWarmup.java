@@ -82,7 +82,7 @@ public final class StageWarmup {
                         BatchPolicy.DEFAULT.withDrafts(0),
                         meter,
                         nanoClock,
-                        (_, _, _, _) -> {});
+                        _ -> {});
         this.executor =
                 new BatchExecutor(core, loaded.stage(), discard, meter, nanoClock, nanoClock);
     }

@@ -8,7 +8,7 @@ public sealed interface RerouteResult {
     /**
      * A route was found.
      *
-     * @param ticket verified and registered at this worker
+     * @param ticket verified and, unless it is for a standby, registered at this worker
      */
     record Found(SealedTicket ticket) implements RerouteResult {}
 

@@ -71,14 +71,8 @@ public final class RouteRepair {
     public record RequestRoute(SealedTicket newest, Set<String> lost, Problem cause)
             implements Action {}
 
-    /**
-     * Open the ring along {@code next}.
-     *
-     * @param leavingWorkers workers that are about to leave but still run, so their state can be
-     *     fetched
-     */
-    public record Reopen(SealedTicket next, long repairNanos, Set<String> leavingWorkers)
-            implements Action {}
+    /** Open the ring along {@code next}. */
+    public record Reopen(SealedTicket next, long repairNanos) implements Action {}
 
     /** Fail the generation. */
     public record GiveUp(Problem problem, String workerId, boolean noSpareRoute)
@@ -148,13 +142,17 @@ public final class RouteRepair {
         return requestRoute(nowNanos);
     }
 
-    /**
-     * Handles a worker's notice that it will leave; it keeps working until the session has moved.
-     */
-    public Action onWorkerLeaving(String workerId, long nowNanos) {
-        leavingNanos.put(workerId, nowNanos);
-        if (state != State.HEALTHY || !routeContains(current, workerId) || isHead(workerId)) {
-            return NO_ACTION; // the receiver of the event stream migrates away from a leaving head
+    /** Replaces workers that will leave; they keep working until the session has moved. */
+    public Action onWorkersLeaving(Set<String> workerIds, long nowNanos) {
+        workerIds.forEach(worker -> leavingNanos.put(worker, nowNanos));
+        // The receiver of the event stream migrates away from a leaving head.
+        String workerId =
+                workerIds.stream()
+                        .filter(worker -> routeContains(current, worker) && !isHead(worker))
+                        .findFirst()
+                        .orElse(null);
+        if (state != State.HEALTHY || workerId == null) {
+            return NO_ACTION;
         }
         String message = "Worker %s is leaving.".formatted(workerId);
         begin(workerId, Problem.of(Problem.Kind.WORKER_LOST, message), nowNanos);
@@ -213,11 +211,10 @@ public final class RouteRepair {
                     ? requestRoute(nowNanos)
                     : giveUp(cause, true);
         }
-        Set<String> leavingWorkers = proactive ? Set.copyOf(leavingNanos.keySet()) : Set.of();
         state = State.HEALTHY;
         proactive = false;
         current = next;
-        return new Reopen(next, nowNanos - startNanos, leavingWorkers);
+        return new Reopen(next, nowNanos - startNanos);
     }
 
     /** Keeps the working route because no replacement is available. */

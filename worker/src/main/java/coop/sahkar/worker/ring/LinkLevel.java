@@ -1,6 +1,7 @@
 package coop.sahkar.worker.ring;
 
 import coop.sahkar.proto.v1.LinkWelcome;
+import coop.sahkar.worker.stage.HandoverMessage;
 import coop.sahkar.worker.stage.StageMessage;
 
 /**
@@ -36,7 +37,7 @@ enum LinkLevel {
                             StageMessage.CostSurvey _,
                             StageMessage.DraftsLost _ ->
                             PIPELINING;
-                    case StageMessage.Credit _ -> FLOW_CONTROL;
+                    case StageMessage.Credit _, HandoverMessage _ -> FLOW_CONTROL;
                     default -> BASIC;
                 });
     }

@@ -2,6 +2,7 @@ package coop.sahkar.worker.ring;
 
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.SessionId;
+import coop.sahkar.worker.stage.HandoverMessage;
 import coop.sahkar.worker.stage.StageMessage;
 import coop.sahkar.worker.stage.StageMessage.DraftFrame;
 import coop.sahkar.worker.stage.StageMessage.DraftFrames;
@@ -185,6 +186,8 @@ public final class LinkScheduler<E> {
         return switch (message) {
             case StageMessage.Open open -> open.ticket().ticket().session();
             case StageMessage.Close close -> close.session();
+            case HandoverMessage.StandbyOpen open -> open.ticket().ticket().session();
+            case HandoverMessage.StandbyRows rows -> rows.frame().session();
             case StageMessage.CostSurvey survey -> survey.session();
             default -> null;
         };

@@ -8,6 +8,7 @@ import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.tls.Revocations;
 import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.worker.stage.HandoverMessage;
 import coop.sahkar.worker.stage.Links;
 import coop.sahkar.worker.stage.StageMessage;
 import io.grpc.netty.shaded.io.netty.channel.ChannelFuture;
@@ -113,6 +114,8 @@ final class OutboundLinks implements Links {
     public void send(RouteStage to, StageMessage message) {
         if (message instanceof StageMessage.Close close) {
             directory.onCloseSent(close.session(), close.epoch(), to.span().first());
+        } else if (message instanceof HandoverMessage handover) {
+            directory.onHandoverSent(handover.ticket());
         }
         AddressedMessage addressed = new AddressedMessage(message, to.span().first());
         PeerAddress address = PeerAddress.of(to);

@@ -16,6 +16,7 @@ import coop.sahkar.proto.v1.DraftFrames;
 import coop.sahkar.proto.v1.DraftsLost;
 import coop.sahkar.proto.v1.Frame;
 import coop.sahkar.proto.v1.Frames;
+import coop.sahkar.proto.v1.Handover;
 import coop.sahkar.proto.v1.NeedFrom;
 import coop.sahkar.proto.v1.OpenSession;
 import coop.sahkar.proto.v1.Probe;
@@ -30,6 +31,7 @@ import coop.sahkar.proto.v1.TailSecrets;
 import coop.sahkar.proto.v1.Token;
 import coop.sahkar.proto.v1.Tokens;
 import coop.sahkar.worker.ring.SessionRouter.Action;
+import coop.sahkar.worker.stage.HandoverMessage;
 import coop.sahkar.worker.stage.Links;
 import coop.sahkar.worker.stage.MtpDrafts;
 import coop.sahkar.worker.stage.StageInbox;
@@ -78,6 +80,7 @@ public final class RingMessageDecoder {
             case PROGRESS -> route(progress(wire.getProgress(), block, sender), block, sender);
             case NEED_FROM -> route(needFrom(wire.getNeedFrom(), block, sender), block, sender);
             case CREDIT -> route(credit(wire.getCredit(), block, sender), block, sender);
+            case HANDOVER -> route(handover(wire.getHandover(), sender, codec), block, sender);
             case CLOSE -> route(close(wire.getClose(), block, sender), block, sender);
             case FAILED -> route(failed(wire.getFailed(), block, sender), block, sender);
             case LEAVING -> route(leaving(wire.getLeaving(), block, sender), block, sender);
@@ -140,8 +143,23 @@ public final class RingMessageDecoder {
         return perform(actions);
     }
 
-    /** Admits a session with a valid ticket. Only the tail decrypts its secrets. */
+    /** Admits a session with a valid ticket. */
     private List<Action> admit(OpenSession wire, SealedTicket sealed, String sender)
+            throws LinkViolation {
+        StageMessage.Open open = readOpen(wire, sealed);
+        if (open != null) {
+            return directory.onMessage(open, SessionStages.ANY, sender);
+        }
+        Problem problem =
+                Problem.of(
+                        Problem.Kind.WORKER_LOST,
+                        "Worker %s cannot decrypt the session's parameters; it may have restarted. Request a new route."
+                                .formatted(workerId));
+        return directory.refuseOpen(sealed.ticket(), wire.getStage(), sender, problem);
+    }
+
+    /** Only the tail decrypts the secrets; null if it cannot. */
+    private StageMessage.@Nullable Open readOpen(OpenSession wire, SealedTicket sealed)
             throws LinkViolation {
         SamplingMessage sampling = wire.getSampling();
         boolean encrypted = !wire.getTailSecrets().isEmpty();
@@ -150,12 +168,7 @@ public final class RingMessageDecoder {
             TailSecrets secrets =
                     directory.tailKey().decrypt(wire.getTailSecrets(), sealed).orElse(null);
             if (secrets == null || secrets.getTokenKey().size() != TokenKey.KEY_BYTES) {
-                Problem problem =
-                        Problem.of(
-                                Problem.Kind.WORKER_LOST,
-                                "Worker %s cannot decrypt the session's parameters; it may have restarted. Request a new route."
-                                        .formatted(workerId));
-                return directory.refuseOpen(sealed.ticket(), wire.getStage(), sender, problem);
+                return null;
             }
             sampling = secrets.getSampling();
             key =
@@ -163,25 +176,51 @@ public final class RingMessageDecoder {
                             secrets.getTokenKey(),
                             secrets.getPrefixList().stream().mapToInt(Integer::intValue).toArray());
         }
-        StageMessage.Open open =
-                new StageMessage.Open(
-                        sealed,
-                        wire.getStage(),
-                        SamplingAdapter.fromWire(sampling),
-                        CachedPrefixAdapter.read(wire, sealed.ticket()),
-                        encrypted && key == null ? new Encrypted(wire.getTailSecrets()) : key,
-                        CachedPrefixAdapter.readProfile(wire, sealed.ticket()));
-        return directory.onMessage(open, SessionStages.ANY, sender);
+        return new StageMessage.Open(
+                sealed,
+                wire.getStage(),
+                SamplingAdapter.fromWire(sampling),
+                CachedPrefixAdapter.read(wire, sealed.ticket()),
+                encrypted && key == null ? new Encrypted(wire.getTailSecrets()) : key,
+                CachedPrefixAdapter.readProfile(wire, sealed.ticket()));
+    }
+
+    /** The router checks who may send the message. */
+    private @Nullable StageMessage handover(Handover wire, String sender, HiddenCodec codec)
+            throws LinkViolation {
+        Tickets.Opened opened = directory.verify(wire.getTicket());
+        SealedTicket ticket = authentic(opened);
+        if (wire.hasOpen()) {
+            StageMessage.Open open =
+                    opened instanceof Tickets.Valid ? readOpen(wire.getOpen(), ticket) : null;
+            return open == null ? null : new HandoverMessage.StandbyOpen(open);
+        }
+        if (!wire.hasRows()) {
+            return HandoverAdapter.fromWire(wire, ticket, sender);
+        }
+        RingSession stage = directory.standbyStage(ticket, wire.getSender() + 1);
+        Frame rows = wire.getRows().toBuilder().clearWantToken().clearDrafts().build();
+        return stage == null
+                ? null
+                : new HandoverMessage.StandbyRows(
+                        ticket,
+                        wire.getSender(),
+                        wire.getTurn(),
+                        frame(rows, stage, sender, codec));
     }
 
     private StageMessage probe(Probe wire) throws LinkViolation {
-        SealedTicket ticket =
-                switch (directory.verify(wire.getTicket())) {
-                    case Tickets.Refused refused -> throw new LinkViolation(refused.problem());
-                    case Tickets.Expired(SealedTicket sealed, Problem _) -> sealed;
-                    case Tickets.Valid(SealedTicket sealed) -> sealed;
-                };
-        return new StageMessage.Probe(ticket, wire.getStage(), wire.getRound());
+        return new StageMessage.Probe(
+                authentic(directory.verify(wire.getTicket())), wire.getStage(), wire.getRound());
+    }
+
+    /** Returns a ticket that a coordinator has signed, even if it has expired. */
+    private static SealedTicket authentic(Tickets.Opened opened) throws LinkViolation {
+        return switch (opened) {
+            case Tickets.Refused refused -> throw new LinkViolation(refused.problem());
+            case Tickets.Expired(SealedTicket sealed, Problem _) -> sealed;
+            case Tickets.Valid(SealedTicket sealed) -> sealed;
+        };
     }
 
     private @Nullable StageMessage probeAnswer(ProbeAnswer wire, int block, String sender)

@@ -23,10 +23,12 @@ import coop.sahkar.proto.v1.TailSecrets;
 import coop.sahkar.proto.v1.Token;
 import coop.sahkar.proto.v1.TokenChance;
 import coop.sahkar.proto.v1.Tokens;
+import coop.sahkar.worker.stage.HandoverMessage;
 import coop.sahkar.worker.stage.StageMessage;
 import coop.sahkar.worker.stage.TailSecrets.Encrypted;
 import coop.sahkar.worker.stage.TailSecrets.TokenKey;
 import java.util.Arrays;
+import java.util.List;
 
 /** Encodes stage messages as protobuf. Hidden states are wrapped, not copied. */
 public final class RingMessageEncoder {
@@ -79,6 +81,12 @@ public final class RingMessageEncoder {
                                     .setSessionLow(l.session().low())
                                     .setEpoch(l.epoch()));
             case StageMessage.Credit c -> wire.setCredit(credit(c));
+            case HandoverMessage handover ->
+                    wire.setHandover(
+                            HandoverAdapter.toWire(
+                                    handover,
+                                    RingMessageEncoder::open,
+                                    frame -> frame(frame, codec)));
             case StageMessage.Failed f -> wire.setFailed(failed(f));
             case StageMessage.Probe p -> wire.setProbe(probe(p));
             case StageMessage.ProbeResponse a -> wire.setProbeAnswer(probeAnswer(a));
@@ -108,6 +116,12 @@ public final class RingMessageEncoder {
                             + open.sampling().grammar().length()
                             + secretBytes(open)
                             + (long) ENVELOPE_BYTES;
+            case HandoverMessage.StandbyOpen(StageMessage.Open open) -> queuedBytes(open);
+            case HandoverMessage.StandbyRows rows ->
+                    rows.ticket().bytes().length
+                            + queuedBytes(new StageMessage.Frames(List.of(rows.frame())));
+            case HandoverMessage handover ->
+                    handover.ticket().bytes().length + (long) ENVELOPE_BYTES;
             case StageMessage.Probe probe -> probe.ticket().bytes().length + (long) ENVELOPE_BYTES;
             case StageMessage.Tokens tokens -> {
                 long bytes = 0;
@@ -201,15 +215,16 @@ public final class RingMessageEncoder {
 
     private static Frames frames(StageMessage.Frames frames, HiddenCodec codec) {
         Frames.Builder wire = Frames.newBuilder();
-        for (StageMessage.Frame frame : frames.frames()) {
-            // Replayed rows keep their bits. A Q8 link accepts every codec, and an F16 link no Q8.
-            wire.addFrames(
-                    frame(
-                            codec == HiddenCodec.Q8 && frame.codec() != HiddenCodec.F32
-                                    ? frame
-                                    : frame.encodedFor(codec)));
-        }
+        frames.frames().forEach(frame -> wire.addFrames(frame(frame, codec)));
         return wire.build();
+    }
+
+    /** Replayed rows keep their bits. A Q8 link accepts every codec, and an F16 link no Q8. */
+    private static Frame.Builder frame(StageMessage.Frame frame, HiddenCodec codec) {
+        return frame(
+                codec == HiddenCodec.Q8 && frame.codec() != HiddenCodec.F32
+                        ? frame
+                        : frame.encodedFor(codec));
     }
 
     private static Frame.Builder frame(StageMessage.Frame frame) {

@@ -125,15 +125,6 @@ public final class SessionDirectory {
         return Tickets.open(wire, keys, clock.earliestUnixMillis());
     }
 
-    /** Returns the ticket if a coordinator signed it, even if it has expired; otherwise null. */
-    @Nullable SealedTicket verifyIgnoringExpiry(SignedTicket wire) {
-        return switch (verify(wire)) {
-            case Tickets.Refused _ -> null;
-            case Tickets.Expired(SealedTicket sealed, Problem _) -> sealed;
-            case Tickets.Valid(SealedTicket sealed) -> sealed;
-        };
-    }
-
     private synchronized Optional<Problem> checkRoute(Ticket ticket, int stage, String sender) {
         return router.checkRoute(ticket, stage, sender);
     }
@@ -150,8 +141,16 @@ public final class SessionDirectory {
         router.onCloseSent(id, epoch, firstBlock);
     }
 
+    synchronized void onHandoverSent(SealedTicket ticket) {
+        router.onHandoverSent(ticket);
+    }
+
     synchronized @Nullable RingSession find(SessionId id, int epoch, int firstBlock) {
         return router.find(id, epoch, firstBlock, clock.monotonicMillis());
+    }
+
+    synchronized @Nullable RingSession standbyStage(SealedTicket sealed, int stage) {
+        return router.standbyStage(sealed, stage);
     }
 
     synchronized @Nullable SealedTicket findTicketFor(String peerId) {

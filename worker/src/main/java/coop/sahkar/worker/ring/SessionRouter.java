@@ -6,6 +6,7 @@ import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.Ticket;
+import coop.sahkar.worker.stage.HandoverMessage;
 import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.StageInbox;
 import coop.sahkar.worker.stage.StageMessage;
@@ -33,8 +34,10 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.SequencedMap;
 import java.util.function.Function;
 import java.util.function.Predicate;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -64,7 +67,7 @@ import org.jspecify.annotations.Nullable;
  * </pre>
  *
  * <p>Other session messages are delivered if the stage is open in exactly their epoch, and are
- * dropped otherwise. A probe carries a ticket and needs no open session.
+ * dropped otherwise. Probes and the messages of a handover carry a ticket and need no open session.
  */
 public final class SessionRouter {
     /** An action that the driver must perform. */
@@ -85,6 +88,8 @@ public final class SessionRouter {
     /** The request is malformed or not authorized by its ticket; close the sender's link. */
     public record Reject(Problem problem) implements Action {}
 
+    private static final int MAX_HANDOVER_TICKETS = 64;
+
     private record ModelSpan(String modelId, Span span) {}
 
     private record Shard(StageShape shape, StageInbox inbox) {}
@@ -94,6 +99,9 @@ public final class SessionRouter {
     private final long idleMillis;
     private final Map<ModelSpan, Shard> shards = new LinkedHashMap<>();
     private final Map<SessionId, SessionStages> sessions = new LinkedHashMap<>();
+
+    /** The tickets of recent handovers, which have no open session but may need a relay. */
+    private final SequencedMap<SessionId, SealedTicket> handoverTickets = new LinkedHashMap<>();
 
     /** Creates a router without shards. */
     public SessionRouter(RingOptions options) {
@@ -133,6 +141,7 @@ public final class SessionRouter {
         return switch (message) {
             case Open open -> onOpen(open, sender, nowMillis);
             case Probe probe -> List.of(onProbe(probe, sender, nowMillis));
+            case HandoverMessage handover -> onHandover(handover, sender);
             case Frames(List<Frame> frames) ->
                     split(frames, f -> find(f.session(), f.epoch(), block, nowMillis), Frames::new);
             case Tokens(List<Token> tokens) ->
@@ -215,11 +224,21 @@ public final class SessionRouter {
         return session;
     }
 
+    /** Remembers the ticket of a handover message that a local stage sends. */
+    void onHandoverSent(SealedTicket sealed) {
+        handoverTickets.putLast(sealed.ticket().session(), sealed);
+        if (handoverTickets.size() > MAX_HANDOVER_TICKETS) {
+            handoverTickets.pollFirstEntry();
+        }
+    }
+
     /** Returns the latest-expiring ticket whose route includes the peer; null if there is none. */
     @Nullable SealedTicket findTicketFor(String peerId) {
-        return sessions.values().stream()
-                .flatMap(stages -> stages.all().stream())
-                .map(session -> session.sealed)
+        Stream<SealedTicket> open =
+                sessions.values().stream()
+                        .flatMap(stages -> stages.all().stream())
+                        .map(session -> session.sealed);
+        return Stream.concat(open, handoverTickets.values().stream())
                 .filter(sealed ->
                         sealed.ticket().stages().stream()
                                 .anyMatch(stage -> stage.workerId().equals(peerId)))
@@ -342,7 +361,8 @@ public final class SessionRouter {
     /** Only the head of the ticket's route may probe a stage, which restarts the idle timeout. */
     private Action onProbe(Probe probe, String sender, long nowMillis) {
         Ticket ticket = probe.ticket().ticket();
-        if (!isDownstreamStageOf(workerId, ticket, probe.stage())
+        if (probe.stage() == 0
+                || !isStageOf(workerId, ticket, probe.stage())
                 || !ticket.head().workerId().equals(sender)) {
             return new Reject(
                     Problem.of(
@@ -358,8 +378,45 @@ public final class SessionRouter {
                 : new Deliver(shard.inbox(), probe);
     }
 
-    private static boolean isDownstreamStageOf(String worker, Ticket ticket, int stage) {
-        return stage > 0
+    /** Sender and receiver must be the stages of the ticket's route that the message names. */
+    private List<Action> onHandover(HandoverMessage message, String sender) {
+        Ticket ticket = message.ticket().ticket();
+        if (!isStageOf(sender, ticket, message.sender())
+                || !isStageOf(workerId, ticket, message.receiver())) {
+            return List.of(
+                    new Reject(
+                            Problem.of(
+                                    Problem.Kind.UNAUTHORIZED,
+                                    "The ticket does not allow worker %s to take part in this handover."
+                                            .formatted(sender))));
+        }
+        Shard shard = shardAt(ticket, message.receiver());
+        if (shard != null && message instanceof HandoverMessage.StandbyOpen(Open open)) {
+            Optional<Problem> invalid =
+                    SamplingAdapter.check(open.sampling(), shard.shape().vocabularySize());
+            if (invalid.isPresent()) {
+                return List.of(new Reject(invalid.get()));
+            }
+        }
+        return shard == null ? List.of() : List.of(new Deliver(shard.inbox(), message));
+    }
+
+    /**
+     * Returns a stage of a ticket's route that is not open, to validate its rows; null if it is not
+     * served.
+     */
+    @Nullable RingSession standbyStage(SealedTicket sealed, int stage) {
+        Shard shard =
+                isStageOf(workerId, sealed.ticket(), stage)
+                        ? shardAt(sealed.ticket(), stage)
+                        : null;
+        return shard == null
+                ? null
+                : new RingSession(sealed, stage, shard.shape(), shard.inbox(), 0);
+    }
+
+    private static boolean isStageOf(String worker, Ticket ticket, int stage) {
+        return stage >= 0
                 && stage < ticket.stages().size()
                 && ticket.stages().get(stage).workerId().equals(worker);
     }

@@ -40,6 +40,12 @@ public record GenerationProfile(
                 count, cacheMillis, background, checkpoints, images, wantsMtp, standby);
     }
 
+    /** Returns the profile of a standby stage, whose rows wait for those of other sessions. */
+    public GenerationProfile forStandby() {
+        return new GenerationProfile(
+                tokens, cacheMillis, true, checkpoints, images, wantsMtp, true);
+    }
+
     /**
      * Returns how many rows may be computed after {@code held} before a checkpoint is due, or a
      * tile starts or ends.

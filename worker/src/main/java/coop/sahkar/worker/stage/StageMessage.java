@@ -12,7 +12,22 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /** A message between the stages of a route; the domain form of the protobuf {@code RingMessage}. */
-public sealed interface StageMessage {
+public sealed interface StageMessage
+        permits StageMessage.Open,
+                StageMessage.Frames,
+                StageMessage.DraftFrames,
+                StageMessage.DraftsLost,
+                StageMessage.CostSurvey,
+                StageMessage.Tokens,
+                StageMessage.Progress,
+                StageMessage.ResendRequest,
+                StageMessage.Credit,
+                StageMessage.Close,
+                StageMessage.Leaving,
+                StageMessage.Failed,
+                StageMessage.Probe,
+                StageMessage.ProbeResponse,
+                HandoverMessage {
 
     /** A message addressed to one epoch of one session. */
     interface SessionMessage {
@@ -79,7 +94,11 @@ public sealed interface StageMessage {
 
         /** Returns this message addressed to the next stage. */
         public Open forNextStage() {
-            return new Open(ticket, stage + 1, sampling, cachedPrefix, secrets, profile);
+            return forStage(stage + 1);
+        }
+
+        public Open forStage(int index) {
+            return new Open(ticket, index, sampling, cachedPrefix, secrets, profile);
         }
     }
 

@@ -196,7 +196,7 @@ public final class RingWarmup {
                             EngineLimits.DEFAULT,
                             LogStorage.inMemory(LogStorage.MEMORY_BYTES),
                             BatchPolicy.DEFAULT.withDrafts(0),
-                            (_, _, _, _) -> {},
+                            (_, _) -> {},
                             nanoClock);
             directory.register(MODEL, shape, engine);
         }

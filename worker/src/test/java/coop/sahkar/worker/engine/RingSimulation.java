@@ -3,7 +3,6 @@ package coop.sahkar.worker.engine;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
-import coop.sahkar.proto.SessionId;
 import coop.sahkar.worker.boundarylog.FakeDisk;
 import coop.sahkar.worker.boundarylog.LogStorage;
 import coop.sahkar.worker.diskcache.DiskCache;
@@ -13,11 +12,13 @@ import coop.sahkar.worker.engine.session.StageMetrics;
 import coop.sahkar.worker.engine.session.StageStats;
 import coop.sahkar.worker.head.GenerationStart;
 import coop.sahkar.worker.head.RouteProvider;
+import coop.sahkar.worker.head.RouteRequest;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.CachedPrefix;
 import coop.sahkar.worker.stage.EngineLimits;
 import coop.sahkar.worker.stage.FakeStage;
 import coop.sahkar.worker.stage.GenerationProfile;
+import coop.sahkar.worker.stage.HandoverMessage;
 import coop.sahkar.worker.stage.Links;
 import coop.sahkar.worker.stage.LoadedStage;
 import coop.sahkar.worker.stage.Sampling;
@@ -187,13 +188,9 @@ public final class RingSimulation {
             return metrics.snapshot(kvCells, core.waitingRows(), nowNanos);
         }
 
-        private void requestRoute(
-                SessionId session, SealedTicket newest, Set<String> lost, Problem cause) {
+        private void requestRoute(RouteRequest request) {
             routing.requestRoute(
-                    newest,
-                    lost,
-                    cause,
-                    result -> callbacks.add(() -> core.onRerouted(session, result)));
+                    request, result -> callbacks.add(() -> core.onRerouted(request, result)));
         }
 
         private StageCore newCore() {
@@ -403,7 +400,8 @@ public final class RingSimulation {
     /** Queues a message. Each send to a killed worker reports the loss to the sender instead. */
     private void send(String from, String to, StageMessage message) {
         boolean unknown =
-                message instanceof StageMessage.Credit && (older.test(from) || older.test(to));
+                (message instanceof StageMessage.Credit || message instanceof HandoverMessage)
+                        && (older.test(from) || older.test(to));
         if (unknown || broken.contains(from) || !workers.containsKey(to)) {
             return;
         }

@@ -1,11 +1,11 @@
 package coop.sahkar.worker.engine;
 
-import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.worker.head.RerouteResult;
 import coop.sahkar.worker.head.RouteProvider;
+import coop.sahkar.worker.head.RouteRequest;
 import coop.sahkar.worker.stage.Routes;
 import java.util.ArrayList;
 import java.util.LinkedHashSet;
@@ -50,21 +50,22 @@ public final class SpareRouting implements RouteProvider {
     }
 
     @Override
-    public void requestRoute(
-            SealedTicket newest,
-            Set<String> lost,
-            Problem cause,
-            Consumer<RerouteResult> callback) {
+    public void requestRoute(RouteRequest request, Consumer<RerouteResult> callback) {
         requestCount++;
-        int epoch = newest.ticket().epoch() + 1;
+        Ticket newest = request.newest().ticket();
         callback.accept(
-                next(newest.ticket(), lost, epoch)
+                next(newest, request.lost(), request.preferred(), newest.epoch() + 1)
                         .<RerouteResult>map(RerouteResult.Found::new)
-                        .orElseGet(() -> new RerouteResult.Unavailable(cause)));
+                        .orElseGet(() -> new RerouteResult.Unavailable(request.cause())));
     }
 
     /** The next route; empty when a lost stage has no spare. */
     public Optional<SealedTicket> next(Ticket current, Set<String> lost, int epoch) {
+        return next(current, lost, List.of(), epoch);
+    }
+
+    private Optional<SealedTicket> next(
+            Ticket current, Set<String> lost, List<String> preferred, int epoch) {
         List<RouteStage> stages = new ArrayList<>();
         for (RouteStage stage : current.stages()) {
             boolean healthy = !lost.contains(stage.workerId()) && ring.isAlive(stage.workerId());
@@ -72,7 +73,12 @@ public final class SpareRouting implements RouteProvider {
             if (choice.isEmpty()) {
                 return Optional.empty();
             }
-            stages.add(choice.get(random.nextInt(choice.size())));
+            RouteStage any = choice.get(random.nextInt(choice.size()));
+            stages.add(
+                    choice.stream()
+                            .filter(s -> preferred.contains(s.workerId()))
+                            .findFirst()
+                            .orElse(any));
         }
         SealedTicket next =
                 Routes.ticket(

@@ -49,7 +49,7 @@ class RouteRepairTest {
         assertThat(repair.isInProgress()).isTrue();
         SealedTicket next = route(2, "s1", "w2");
         assertThat(repair.onReply(new RerouteResult.Found(next), millis(9)))
-                .isEqualTo(new RouteRepair.Reopen(next, millis(4), Set.of()));
+                .isEqualTo(new RouteRepair.Reopen(next, millis(4)));
         assertThat(repair.isInProgress()).isFalse();
         assertThat(assertRouteRequest(repair.onWorkerLost("s1", LOST, millis(20))).newest())
                 .isEqualTo(next);
@@ -79,7 +79,7 @@ class RouteRepairTest {
         assertThat(again.lost()).containsExactly("w1", "w2");
         SealedTicket next = route(3, "s1", "s2");
         assertThat(repair.onReply(new RerouteResult.Found(next), millis(8)))
-                .isEqualTo(new RouteRepair.Reopen(next, millis(3), Set.of()));
+                .isEqualTo(new RouteRepair.Reopen(next, millis(3)));
     }
 
     @Test
@@ -181,15 +181,17 @@ class RouteRepairTest {
     @Test
     void aLeavingWorkerIsReplacedWhileTheRouteKeepsRunning() {
         RouteRepair.RequestRoute request =
-                assertRouteRequest(repair.onWorkerLeaving("w1", millis(5)));
+                assertRouteRequest(repair.onWorkersLeaving(Set.of("w1"), millis(5)));
         assertThat(request.lost()).containsExactly("w1");
         assertThat(request.cause().message()).contains("w1 is leaving");
         assertThat(repair.isInProgress()).isFalse();
-        assertThat(repair.onWorkerLeaving("w1", millis(6))).isEqualTo(new RouteRepair.NoAction());
+        assertThat(repair.onWorkersLeaving(Set.of("w1"), millis(6)))
+                .isEqualTo(new RouteRepair.NoAction());
         SealedTicket next = route(2, "s1", "w2");
         assertThat(repair.onReply(new RerouteResult.Found(next), millis(9)))
-                .isEqualTo(new RouteRepair.Reopen(next, millis(4), Set.of("w1")));
-        assertThat(repair.onWorkerLeaving("w1", millis(10))).isEqualTo(new RouteRepair.NoAction());
+                .isEqualTo(new RouteRepair.Reopen(next, millis(4)));
+        assertThat(repair.onWorkersLeaving(Set.of("w1"), millis(10)))
+                .isEqualTo(new RouteRepair.NoAction());
     }
 
     @Test
@@ -202,21 +204,22 @@ class RouteRepairTest {
         long now = 0;
         for (RerouteResult result : none) {
             now += 2 * RouteRepair.SEARCH_TIMEOUT_NANOS;
-            assertRouteRequest(repair.onWorkerLeaving("w1", now));
+            assertRouteRequest(repair.onWorkersLeaving(Set.of("w1"), now));
             assertThat(repair.onReply(result, now + 1)).isEqualTo(new RouteRepair.NoAction());
             assertThat(repair.tick(now + RouteRepair.SEARCH_TIMEOUT_NANOS))
                     .isEqualTo(new RouteRepair.NoAction());
         }
         now += 2 * RouteRepair.SEARCH_TIMEOUT_NANOS;
-        assertRouteRequest(repair.onWorkerLeaving("w1", now));
+        assertRouteRequest(repair.onWorkersLeaving(Set.of("w1"), now));
         assertThat(repair.tick(now + RouteRepair.REPLY_TIMEOUT_NANOS))
                 .isEqualTo(new RouteRepair.NoAction());
-        assertRouteRequest(repair.onWorkerLeaving("w1", now + RouteRepair.REPLY_TIMEOUT_NANOS + 1));
+        assertRouteRequest(
+                repair.onWorkersLeaving(Set.of("w1"), now + RouteRepair.REPLY_TIMEOUT_NANOS + 1));
     }
 
     @Test
     void aLossWhileAWorkerLeavesIsRepairedAndMayKeepIt() {
-        assertRouteRequest(repair.onWorkerLeaving("w1", millis(5)));
+        assertRouteRequest(repair.onWorkersLeaving(Set.of("w1"), millis(5)));
         assertThat(repair.onWorkerLost("w2", LOST, millis(6)))
                 .isEqualTo(new RouteRepair.NoAction());
         assertThat(repair.isInProgress()).isTrue();
@@ -226,8 +229,8 @@ class RouteRepairTest {
         assertThat(request.lost()).containsExactly("w2");
         SealedTicket next = route(3, "w1", "s2");
         assertThat(repair.onReply(new RerouteResult.Found(next), millis(8)))
-                .isEqualTo(new RouteRepair.Reopen(next, millis(2), Set.of()));
-        assertThat(assertRouteRequest(repair.onWorkerLeaving("w1", millis(500))).lost())
+                .isEqualTo(new RouteRepair.Reopen(next, millis(2)));
+        assertThat(assertRouteRequest(repair.onWorkersLeaving(Set.of("w1"), millis(500))).lost())
                 .containsExactly("w1", "w2");
     }
 

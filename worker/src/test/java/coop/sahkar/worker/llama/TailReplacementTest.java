@@ -196,7 +196,7 @@ class TailReplacementTest {
                 EngineLimits.DEFAULT,
                 LogStorage.inMemory(LogStorage.MEMORY_BYTES),
                 BatchPolicy.DEFAULT,
-                (_, _, _, callback) -> callback.accept(new RerouteResult.Found(ticket(2, SPARE))),
+                (_, callback) -> callback.accept(new RerouteResult.Found(ticket(2, SPARE))),
                 () -> nowNanos);
     }
 

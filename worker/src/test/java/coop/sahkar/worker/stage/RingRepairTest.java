@@ -104,11 +104,11 @@ class RingRepairTest {
         start();
         runUntil(() -> sink.tokens.size() == 8);
         ring.routing =
-                (newest, lost, why, answer) -> {
+                (request, answer) -> {
                     if (sink.tokens.size() < 20) {
-                        answer.accept(new RerouteResult.Unavailable(why));
+                        answer.accept(new RerouteResult.Unavailable(request.cause()));
                     } else {
-                        routing.requestRoute(newest, lost, why, answer);
+                        routing.requestRoute(request, answer);
                     }
                 };
         ring.worker("w1").core.leave();

@@ -16,6 +16,7 @@ import coop.sahkar.proto.v1.SignedTicket;
 import coop.sahkar.proto.v1.Ticket;
 import coop.sahkar.worker.head.RerouteResult;
 import coop.sahkar.worker.head.RouteProvider;
+import coop.sahkar.worker.head.RouteRequest;
 import coop.sahkar.worker.ring.SessionDirectory;
 import io.grpc.ManagedChannel;
 import io.grpc.Status;
@@ -24,7 +25,6 @@ import java.util.Iterator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
@@ -64,18 +64,17 @@ public final class RepairClient implements RouteProvider, AutoCloseable {
     }
 
     @Override
-    public void requestRoute(
-            SealedTicket newest,
-            Set<String> lost,
-            Problem cause,
-            Consumer<RerouteResult> callback) {
-        RepairRequest request =
-                RepairRequest.newBuilder()
-                        .setCurrent(Tickets.toWire(newest))
-                        .addAllLostWorkers(lost)
-                        .setWhy(Wire.toWire(cause))
-                        .build();
+    public void requestRoute(RouteRequest request, Consumer<RerouteResult> callback) {
         tryNext(request, coordinators.get().iterator(), callback, null);
+    }
+
+    private static RepairRequest toWire(RouteRequest request) {
+        return RepairRequest.newBuilder()
+                .setCurrent(Tickets.toWire(request.newest()))
+                .addAllLostWorkers(request.lost())
+                .setWhy(Wire.toWire(request.cause()))
+                .addAllPreferredWorkers(request.preferred())
+                .build();
     }
 
     /** Connects to a coordinator in advance, so that a repair does not wait for the handshake. */
@@ -87,7 +86,7 @@ public final class RepairClient implements RouteProvider, AutoCloseable {
     }
 
     private void tryNext(
-            RepairRequest request,
+            RouteRequest request,
             Iterator<String> remaining,
             Consumer<RerouteResult> callback,
             @Nullable Problem lastProblem) {
@@ -100,7 +99,7 @@ public final class RepairClient implements RouteProvider, AutoCloseable {
         }
         RoutesGrpc.newStub(channel)
                 .withDeadlineAfter(time.stretch(TIMEOUT_MILLIS), TimeUnit.MILLISECONDS)
-                .repair(request, new ReplyObserver(request, remaining, callback));
+                .repair(toWire(request), new ReplyObserver(request, remaining, callback));
     }
 
     private @Nullable ManagedChannel channel(String coordinator) {
@@ -143,13 +142,13 @@ public final class RepairClient implements RouteProvider, AutoCloseable {
 
     /** Handles one coordinator's reply. */
     private final class ReplyObserver implements StreamObserver<RepairReply> {
-        private final RepairRequest request;
+        private final RouteRequest request;
         private final Iterator<String> remaining;
         private final Consumer<RerouteResult> callback;
         private final AtomicBoolean handled = new AtomicBoolean();
 
         ReplyObserver(
-                RepairRequest request,
+                RouteRequest request,
                 Iterator<String> remaining,
                 Consumer<RerouteResult> callback) {
             this.request = request;
@@ -164,7 +163,7 @@ public final class RepairClient implements RouteProvider, AutoCloseable {
             }
             switch (reply.getReplyCase()) {
                 case NEXT -> {
-                    if (dropsRequirement(request.getCurrent(), reply.getNext())) {
+                    if (dropsRequirement(Tickets.toWire(request.newest()), reply.getNext())) {
                         tryNext(request, remaining, callback, outdatedCoordinator());
                     } else {
                         admit(reply);
@@ -186,7 +185,9 @@ public final class RepairClient implements RouteProvider, AutoCloseable {
         }
 
         private void admit(RepairReply reply) {
-            switch (directory.admitHead(reply.getNext())) {
+            switch (request.standby()
+                    ? directory.verifyHead(reply.getNext())
+                    : directory.admitHead(reply.getNext())) {
                 case SessionDirectory.Admitted(SealedTicket ticket) ->
                         callback.accept(new RerouteResult.Found(ticket));
                 case SessionDirectory.Denied(SealedTicket _, Problem problem) ->

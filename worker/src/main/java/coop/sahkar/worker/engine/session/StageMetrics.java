@@ -52,6 +52,10 @@ public final class StageMetrics {
     public final AtomicLong handoverFailures = new AtomicLong();
     public final AtomicLong rowsHandedOver = new AtomicLong();
     public final AtomicInteger sessions = new AtomicInteger();
+
+    /** The sessions, running or cached, that a leaving stage waits for. */
+    public final AtomicInteger awaitedSessions = new AtomicInteger();
+
     final AtomicInteger kvReserved = new AtomicInteger();
     final AtomicInteger cachedSessions = new AtomicInteger();
     final AtomicInteger cachedCells = new AtomicInteger();
@@ -237,7 +241,7 @@ public final class StageMetrics {
         return new StageStats(
                 kvCells,
                 kvReserved.get(),
-                sessions.get(),
+                Math.max(sessions.get(), awaitedSessions.get()),
                 queuedRows,
                 (int) Math.min(Integer.MAX_VALUE, TimeUnit.NANOSECONDS.toMicros(mean)),
                 rows.get(),

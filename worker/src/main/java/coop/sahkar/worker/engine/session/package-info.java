@@ -1,4 +1,4 @@
-/** Per-session state of a stage: admission, input frames, the prefix cache and KV transfer. */
+/** Per-session state of a stage: admission, input frames, credit and the prefix cache. */
 @NullMarked
 package coop.sahkar.worker.engine.session;
 

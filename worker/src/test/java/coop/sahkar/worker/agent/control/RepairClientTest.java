@@ -16,6 +16,7 @@ import coop.sahkar.proto.v1.RepairRequest;
 import coop.sahkar.proto.v1.RoutesGrpc;
 import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.head.RerouteResult;
+import coop.sahkar.worker.head.RouteRequest;
 import coop.sahkar.worker.ring.RingOptions;
 import coop.sahkar.worker.ring.SessionDirectory;
 import coop.sahkar.worker.stage.StageInbox;
@@ -82,7 +83,10 @@ class RepairClientTest {
                         Transport.OPEN,
                         TestDefaults.TIME)) {
             Problem cause = Problem.of(Problem.Kind.WORKER_LOST, "The tail was lost.");
-            client.requestRoute(ticket(1, extendedSampling), Set.of(), cause, result::complete);
+            client.requestRoute(
+                    new RouteRequest(
+                            ticket(1, extendedSampling), Set.of(), cause, List.of(), false),
+                    result::complete);
             return result.get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS);
         }
     }

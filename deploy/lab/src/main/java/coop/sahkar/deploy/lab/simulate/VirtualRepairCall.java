@@ -5,7 +5,9 @@ import coop.sahkar.coordinator.routing.RouteOutlook;
 import coop.sahkar.coordinator.routing.RouteResult;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SealedTicket;
+import coop.sahkar.proto.Ticket;
 import coop.sahkar.worker.head.RerouteResult;
+import coop.sahkar.worker.head.RouteRequest;
 import java.util.Iterator;
 import java.util.Optional;
 import java.util.Set;
@@ -16,19 +18,14 @@ final class VirtualRepairCall {
     private static final long TIMEOUT_MILLIS = 1_500;
 
     private final VirtualWorker worker;
-    private final SealedTicket currentTicket;
-    private final Set<String> lostWorkers;
+    private final RouteRequest request;
     private final Consumer<RerouteResult> callback;
     private final Iterator<ControlPath> remaining;
 
     VirtualRepairCall(
-            VirtualWorker worker,
-            SealedTicket currentTicket,
-            Set<String> lostWorkers,
-            Consumer<RerouteResult> callback) {
+            VirtualWorker worker, RouteRequest request, Consumer<RerouteResult> callback) {
         this.worker = worker;
-        this.currentTicket = currentTicket;
-        this.lostWorkers = lostWorkers;
+        this.request = request;
         this.callback = callback;
         this.remaining = worker.paths().iterator();
     }
@@ -52,11 +49,17 @@ final class VirtualRepairCall {
             worker.schedule(path.latencyMillis(), this::tryNextCoordinator);
             return;
         }
-        int epoch = currentTicket.ticket().epoch() + 1;
-        RepairQuery request =
-                new RepairQuery(
-                        currentTicket.ticket(), lostWorkers, epoch, RepairQuery.HeadPolicy.KEEP);
-        RouteResult response = coordinator.repairs().repair(request);
+        Ticket current = request.newest().ticket();
+        RouteResult response =
+                coordinator
+                        .repairs()
+                        .repair(
+                                new RepairQuery(
+                                        current,
+                                        request.lost(),
+                                        current.epoch() + 1,
+                                        RepairQuery.HeadPolicy.KEEP,
+                                        Set.copyOf(request.preferred())));
         if (path.isConnected()) {
             worker.schedule(path.latencyMillis(), () -> onResponse(response));
         } else {
@@ -68,7 +71,8 @@ final class VirtualRepairCall {
         switch (response) {
             case RouteResult.Found(var route) -> {
                 SealedTicket next = route.ticket();
-                Optional<Problem> denied = worker.directory().admitHead(next);
+                Optional<Problem> denied =
+                        request.standby() ? Optional.empty() : worker.directory().admitHead(next);
                 if (denied.isPresent()) {
                     reportNoRoute(denied.get());
                 } else {

@@ -62,11 +62,10 @@ final class VirtualStage implements StageInbox {
     }
 
     private RouteProvider rerouting() {
-        return (newest, lost, reason, callback) ->
+        return (request, callback) ->
                 new VirtualRepairCall(
                                 worker,
-                                newest,
-                                lost,
+                                request,
                                 (RerouteResult reroute) -> {
                                     callback.accept(reroute);
                                     step();
