@@ -396,13 +396,14 @@ public final class LeaseTable {
     /** Returns the absent workers that served a shard of the model when they last reported. */
     public synchronized List<Absence> absences(String modelId, long leaseMillis, long nowMillis) {
         List<Absence> absences = new ArrayList<>();
+        long timeoutMillis = leaseMillis * timeoutFactor;
         leases.forEach((id, lease) -> {
             long silenceMillis =
                     (lease.open ? nowMillis : lease.endedAtMillis) - lease.lastHeardMillis;
-            boolean absent = !lease.open || silenceMillis >= leaseMillis * timeoutFactor;
+            boolean absent = !lease.open || silenceMillis >= timeoutMillis;
             if (absent && !lease.leaving && lease.servedModels.contains(modelId)) {
                 absences.add(
-                        new Absence(id, lease.lastHeardMillis, silenceMillis > leaseMillis / 2));
+                        new Absence(id, lease.lastHeardMillis, silenceMillis > timeoutMillis / 2));
             }
         });
         return absences;

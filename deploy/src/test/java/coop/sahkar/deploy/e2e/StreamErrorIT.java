@@ -1,6 +1,7 @@
 package coop.sahkar.deploy.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.testing.CampaignOnly;
@@ -23,7 +24,7 @@ import tools.jackson.databind.json.JsonMapper;
 /**
  * The exact bytes that an HTTP client receives when a worker of the route is lost during generation
  * and no other worker serves its layers: an error event in the stream's format, then the end of the
- * stream.
+ * stream. A worker that is only suspended is awaited instead.
  */
 @SystemStage
 @StricterInCampaign
@@ -34,12 +35,6 @@ class StreamErrorIT {
 
     /** The gateway looks for a replacement worker for 10 s. */
     private static final Duration ERROR_BOUND = Duration.ofSeconds(20);
-
-    /**
-     * A stopped process keeps its connections open, so detection can take until its 10 s lease
-     * expires.
-     */
-    private static final Duration SILENCE_BOUND = Duration.ofSeconds(30);
 
     @TempDir private Path scratch = Path.of("");
     @AutoClose private @Nullable TestPool running;
@@ -80,7 +75,7 @@ class StreamErrorIT {
 
     @Test
     @CampaignOnly
-    void aTailThatIsStoppedIsAnError() throws Exception {
+    void aTailThatIsStoppedIsAwaited() throws Exception {
         running =
                 TestPool.tight(
                         TestPool.withoutCopies(
@@ -88,17 +83,21 @@ class StreamErrorIT {
                                 .withProxies(),
                         3);
         pool().slowLinks();
-        String tail = pool().chain().get(2);
+        StreamResult result = streamWithFault(2, this::stopUntilTheStreamIsQueued);
+        assertThat(result.events())
+                .endsWith(DATA + "[DONE]")
+                .noneMatch(event -> event.contains("\"error\""));
+    }
+
+    private void stopUntilTheStreamIsQueued(Node worker) throws IOException, InterruptedException {
+        Http http = new Http(pool().address());
+        worker.signal("STOP");
         try {
-            StreamResult result = streamWithFault(2, worker -> worker.signal("STOP"));
-            assertError(result.events());
-            TimeLimit.check("to the error", result.took(), SILENCE_BOUND);
+            await().until(() ->
+                    http.get("/metrics").body().contains("sahkar_generations_waiting 1.0"));
         } finally {
-            pool().node(tail).signal("CONT");
+            worker.signal("CONT");
         }
-        pool().awaitPresent(3);
-        pool().awaitServed();
-        assertStreamCompletes();
     }
 
     /** Asserts text events, then one error with all four keys, and nothing after it. */
