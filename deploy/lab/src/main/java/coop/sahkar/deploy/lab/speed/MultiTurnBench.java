@@ -103,8 +103,8 @@ public final class MultiTurnBench {
      * Each length has its own chat number, so that these prompts share no prefix with any other.
      */
     private int countPromptTokens(int words) {
-        int chat = -7 * (1 + words / CALIBRATION_WORDS);
-        ChatMessage message = ChatMessage.user(history(words, chat));
+        String label = words == CALIBRATION_WORDS ? "Chat 8" : "Chat 9";
+        ChatMessage message = ChatMessage.user(history(words, 0).replace("Chat 0", label));
         return client.complete(request(List.of(message))).usage().promptTokens();
     }
 
