@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.limits;
 import coop.sahkar.governance.Tier;
 import java.util.LinkedHashMap;
 import java.util.Map;
+import java.util.SequencedMap;
 
 /** The rate limit counters of one account. Not thread-safe. */
 final class AccountWindow {
@@ -18,6 +19,9 @@ final class AccountWindow {
      */
     private static final int EMBEDDING_REQUEST_FACTOR = 10;
 
+    /** How many expired reservations are remembered, in case their generations are only slow. */
+    private static final int MAX_OVERDUE = 64;
+
     private record Reservation(QuotaRequest request, long tokens, long atMillis) {
         boolean isExpired(long nowMillis) {
             return nowMillis - atMillis
@@ -29,6 +33,10 @@ final class AccountWindow {
     private final SlidingWindow embeddingRequests = new SlidingWindow();
     private final SlidingWindow tokens = new SlidingWindow();
     private final Map<String, Reservation> reservations = new LinkedHashMap<>();
+
+    /** Today's expired reservations, oldest first; their tokens still count. */
+    private final SequencedMap<String, Reservation> overdue = new LinkedHashMap<>();
+
     private long day;
     private long dayTokens;
 
@@ -122,6 +130,9 @@ final class AccountWindow {
     void settle(Settlement settlement, ClockReading now) {
         expire(now);
         Reservation reservation = reservations.remove(settlement.id());
+        if (reservation == null) {
+            reservation = overdue.remove(settlement.id());
+        }
         if (reservation != null && reservation.request().slot()) {
             return;
         }
@@ -235,6 +246,15 @@ final class AccountWindow {
         if (now.day() > day) { // Setting the clock back does not start a new day.
             day = now.day();
             dayTokens = reservedTokens();
+            overdue.clear();
+        }
+        for (Reservation reservation : reservations.values()) {
+            if (reservation.isExpired(now.millis()) && !reservation.request().slot()) {
+                overdue.put(reservation.request().id(), reservation);
+            }
+        }
+        while (overdue.size() > MAX_OVERDUE) {
+            overdue.pollFirstEntry();
         }
         reservations.values().removeIf(r -> r.isExpired(now.millis()));
     }
