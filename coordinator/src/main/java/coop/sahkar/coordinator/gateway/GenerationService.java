@@ -203,7 +203,7 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
             StreamListener listener) {
         var _ =
                 rateLimiter
-                        .acquire(caller, request, 1)
+                        .acquire(caller, request, 1, runner.cachedShare(caller, request))
                         .thenAccept(admission -> {
                             switch (admission) {
                                 case RateLimiter.Decision.Rejected(Problem problem, var _) ->

@@ -143,7 +143,7 @@ public final class CompletionDispatcher {
         OpenAiRequest request = resolved.clampToContext(runner.contextLength(model, caller));
         CompletableFuture<HttpResponse> pending =
                 rateLimiter
-                        .acquire(caller, request)
+                        .acquire(caller, request, runner.cachedShare(caller, request.generate()))
                         .thenApply(decision ->
                                 decision.headers()
                                         .applyTo(start(request, format, caller, decision)));

@@ -74,15 +74,6 @@ public final class RateLimiter {
         return acquire(caller, request, choices, 0, false, cachedShare);
     }
 
-    CompletableFuture<Decision> acquire(Caller caller, OpenAiRequest request) {
-        return acquire(caller, request, 0);
-    }
-
-    public CompletableFuture<Decision> acquire(
-            Caller caller, GenerateRequest request, int choices) {
-        return acquire(caller, request, choices, 0);
-    }
-
     private CompletableFuture<Decision> acquire(
             Caller caller,
             GenerateRequest request,
