@@ -72,6 +72,7 @@ public final class LedgerPages {
                                 .sum())
                 .setAccounts(ledger.accounts().size())
                 .setPromptPriceMicros(policy.promptPriceMicros())
+                .setCachedDiscountPercent(100 - policy.cachedPromptPercent())
                 .setAnswerPriceMicros(policy.completionPriceMicros())
                 .setUsageIntervalMillis(policy.usageIntervalMillis())
                 .build();

@@ -51,6 +51,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /**
  * This build opens the data that each released version left on disk; see released/README.md.
@@ -364,11 +365,20 @@ class ReleasedDataIT {
         Path backup = Path.of("src/test/resources/released/6/backup").toAbsolutePath();
         run(Map.of(), "coordinator", "restore", backup.toString(), "--id", "alpha");
 
-        withCoordinator(address -> {
+        withLog((address, log) -> {
             assertThat(runAsOperator(address, "models", "--json"))
                     .containsPattern("\"context_length\" : 384");
             assertThat(runAsOperator(address, "policy"))
                     .containsPattern("pool.resting_session_millis\\W+7200000");
+            assertThat(runAsOperator(address, "record", "verify")).contains("is valid");
+
+            await().until(() -> log.state().cluster().level() == FeatureLevel.SUPPORTED);
+            runAsOperator(
+                    address,
+                    "policy",
+                    "set",
+                    "pool.cache_on_disk=yes",
+                    "ledger.cached_prompt_percent=2");
             assertThat(runAsOperator(address, "record", "verify")).contains("is valid");
         });
     }
@@ -458,6 +468,29 @@ class ReleasedDataIT {
         });
     }
 
+    @Test
+    void format10KeepsTheDiskCacheAndThePriceOfCachedTokens() throws IOException {
+        Path backup = Path.of("src/test/resources/released/10/backup").toAbsolutePath();
+        run(Map.of(), "coordinator", "restore", backup.toString(), "--id", "alpha");
+
+        withCoordinator(address -> {
+            assertThat(runAsOperator(address, "policy").lines())
+                    .contains("pool.cache_on_disk=on", "ledger.cached_prompt_percent=7");
+            assertThat(runAsOperator(address, "ledger")).contains("7 % of that if cached");
+            assertThat(runAsOperator(address, "record", "verify")).contains("is valid");
+        });
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {1, 2, 3, 4, 5, 6, 7, 8, 9})
+    void anEarlierFormatKeepsChatsOffTheDisksAndChargesCachedTokensInFull(int format)
+            throws IOException {
+        Path backup = Path.of("src/test/resources/released/" + format, "backup");
+        assertThat(PoolBackup.read(Files.readAllBytes(backup)).settings().all())
+                .containsEntry("pool.cache_on_disk", "off")
+                .containsEntry("ledger.cached_prompt_percent", "100");
+    }
+
     /** The roots were computed from the fixtures with a separate implementation of RFC 9162. */
     @ParameterizedTest
     @CsvSource({
@@ -533,6 +566,8 @@ class ReleasedDataIT {
         assertRows(runAsOperator(address, "coordinator", "status"), List.of("alpha leads"));
         assertRows(runAsOperator(address, "vote"), List.of(fixture.proposal() + " asha"));
         String policy = runAsOperator(address, "policy");
+        assertThat(policy.lines())
+                .contains("pool.cache_on_disk=off", "ledger.cached_prompt_percent=100");
         fixture.policy()
                 .forEach((name, value) -> {
                     if (!fixture.voted().containsKey(name)) {

@@ -54,10 +54,11 @@ final class LedgerReport {
                                 head.getSumMicros() == 0
                                         ? "are zero"
                                         : "are " + credits(head.getSumMicros()))
-                + "Price per token and layer: %d micro-credits for completions, %d for prompts. As of %s.\n"
+                + "Price per token and layer: %d micro-credits for completions, %d for prompts (%d %% of that if cached). As of %s.\n"
                         .formatted(
                                 head.getAnswerPriceMicros(),
                                 head.getPromptPriceMicros(),
+                                100 - head.getCachedDiscountPercent(),
                                 formatTime(head.getAtMillis()));
     }
 
@@ -141,6 +142,7 @@ final class LedgerReport {
         fields.put("sum_micros", ledger.head().getSumMicros());
         fields.put("earned_micros", ledger.head().getEarnedMicros());
         fields.put("prompt_price_micros", ledger.head().getPromptPriceMicros());
+        fields.put("cached_prompt_percent", 100 - ledger.head().getCachedDiscountPercent());
         fields.put("answer_price_micros", ledger.head().getAnswerPriceMicros());
         fields.put("accounts", ledger.accounts().stream().map(LedgerReport::fields).toList());
         fields.put("postings", ledger.postings().stream().map(LedgerReport::fields).toList());
