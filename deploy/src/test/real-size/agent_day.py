@@ -289,7 +289,7 @@ class AgentDay:
         victim, usual = self.prepare(stage)
         process = self.pool.workers[victim]
         with self.phase(f"drain of the {stage}", replaced=stage):
-            turns = [self.agent_turn(during=process.terminate)]
+            turns = [self.agent_turn(during=lambda: self.pool.drain(victim))]
             while process.poll() is None:
                 turns.append(self.agent_turn())
             log(f"w{victim} has exited.")

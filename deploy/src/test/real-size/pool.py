@@ -121,24 +121,25 @@ class Pool:
         output = self.command("keys", "create", "--account", account)
         return re.search(r"sk-sahkar-[\w-]+", output)[0]
 
+    def as_donor(self, n, *arguments):
+        launcher = os.path.abspath("donor/.local/lib/sahkar/current/bin/sahkar")
+        return [
+            *self.network.enter(n),
+            launcher,
+            *arguments,
+            "--data",
+            os.path.abspath(f"w{n}"),
+        ]
+
+    def drain(self, n):
+        self.spawn("drain", self.as_donor(n, "drain"))
+
     def add_worker(self, memory_mb, row_millis, relayed):
         n = len(self.workers) + 1
         if n >= len(self.network.namespaces):
             raise SetupError("No home is left for another worker.")
-        command = [
-            *self.network.enter(n),
-            os.path.abspath("donor/.local/lib/sahkar/current/bin/sahkar"),
-            "worker",
-            *self.node_options,
-        ]
-        command += [
-            "--id",
-            f"w{n}",
-            "--data",
-            os.path.abspath(f"w{n}"),
-            "--listen",
-            f"{homes.address(n)}:7400",
-        ]
+        command = self.as_donor(n, "worker", *self.node_options)
+        command += ["--id", f"w{n}", "--listen", f"{homes.address(n)}:7400"]
         command += [
             "--memory",
             f"{memory_mb}M",
