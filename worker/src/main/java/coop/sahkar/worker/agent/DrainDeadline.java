@@ -3,7 +3,7 @@ package coop.sahkar.worker.agent;
 import coop.sahkar.proto.v1.PoolNotice;
 
 /** The deadline of a drain, which moves while the handover makes progress. Has no clock. */
-final class DrainDeadline {
+public final class DrainDeadline {
     private final long timeoutMillis;
     private final long latestMillis;
     private long deadlineMillis;
@@ -15,7 +15,7 @@ final class DrainDeadline {
      * @param timeoutMillis how long the drain may last without progress
      * @param maxMillis how long it may last in all
      */
-    DrainDeadline(long nowMillis, long timeoutMillis, long maxMillis) {
+    public DrainDeadline(long nowMillis, long timeoutMillis, long maxMillis) {
         this.timeoutMillis = timeoutMillis;
         this.latestMillis = nowMillis + Math.max(timeoutMillis, maxMillis);
         this.deadlineMillis = nowMillis + timeoutMillis;
@@ -27,7 +27,7 @@ final class DrainDeadline {
      *
      * @param movingSessions the sessions on shards that accept no new ones
      */
-    void observe(PoolNotice notice, int movingSessions, long nowMillis) {
+    public void observe(PoolNotice notice, int movingSessions, long nowMillis) {
         if (notice.getReplacementBytes() != remainingBytes
                 || notice.getReplacementLoading()
                 || movingSessions > 0) {
@@ -36,7 +36,7 @@ final class DrainDeadline {
         remainingBytes = notice.getReplacementBytes();
     }
 
-    long millis() {
+    public long millis() {
         return deadlineMillis;
     }
 }

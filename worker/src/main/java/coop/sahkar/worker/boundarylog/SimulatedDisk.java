@@ -4,6 +4,9 @@ import java.io.EOFException;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.Arrays;
+import java.util.Map;
+import java.util.NavigableMap;
+import java.util.TreeMap;
 import java.util.concurrent.Executor;
 
 /**
@@ -11,6 +14,9 @@ import java.util.concurrent.Executor;
  * happen and when the disk is full.
  */
 public final class SimulatedDisk {
+    private static final int BLOCK_BYTES = 64;
+    private static final byte[] ZEROS = new byte[16_384];
+
     private final LogStorage storage;
     private boolean full;
     private int pagesWritten;
@@ -51,8 +57,10 @@ public final class SimulatedDisk {
         return pagesRead;
     }
 
+    /** A sparse file: the wide rows of a simulated model are almost all zeros. */
     private final class MemoryFile implements PageFile {
-        private byte[] bytes = new byte[0];
+        private final NavigableMap<Long, byte[]> blocks = new TreeMap<>();
+        private long length;
 
         @Override
         public void write(ByteBuffer from, long offset) throws IOException {
@@ -60,25 +68,66 @@ public final class SimulatedDisk {
                 throw new IOException("No space left on device");
             }
             pagesWritten++;
-            int end = (int) offset + from.remaining();
-            if (bytes.length < end) {
-                bytes = Arrays.copyOf(bytes, end);
+            ByteBuffer rest = from.slice();
+            long end = offset + rest.remaining();
+            from.position(from.limit());
+            length = Math.max(length, end);
+            splitAt(offset);
+            splitAt(end);
+            blocks.subMap(offset, end).clear();
+            while (skipZeros(rest)) {
+                byte[] block = new byte[Math.min(BLOCK_BYTES, rest.remaining())];
+                blocks.put(offset + rest.position(), block);
+                rest.get(block);
             }
-            from.get(bytes, (int) offset, from.remaining());
+        }
+
+        /** Returns false if only zeros remained. */
+        private static boolean skipZeros(ByteBuffer bytes) {
+            while (bytes.hasRemaining()) {
+                int count = Math.min(bytes.remaining(), ZEROS.length);
+                int zeros =
+                        bytes.slice(bytes.position(), count)
+                                .mismatch(ByteBuffer.wrap(ZEROS, 0, count));
+                bytes.position(bytes.position() + (zeros < 0 ? count : zeros));
+                if (zeros >= 0) {
+                    return true;
+                }
+            }
+            return false;
+        }
+
+        private void splitAt(long offset) {
+            Map.Entry<Long, byte[]> entry = blocks.lowerEntry(offset);
+            if (entry != null && entry.getKey() + entry.getValue().length > offset) {
+                byte[] block = entry.getValue();
+                int kept = (int) (offset - entry.getKey());
+                blocks.put(entry.getKey(), Arrays.copyOf(block, kept));
+                blocks.put(offset, Arrays.copyOfRange(block, kept, block.length));
+            }
         }
 
         @Override
         public void read(ByteBuffer into, long offset) throws IOException {
-            if (offset + into.remaining() > bytes.length) {
-                throw new EOFException("the file ends at " + bytes.length);
+            long end = offset + into.remaining();
+            if (end > length) {
+                throw new EOFException("the file ends at " + length);
             }
             pagesRead++;
-            into.put(bytes, (int) offset, into.remaining());
+            ByteBuffer target = into.slice();
+            while (into.hasRemaining()) {
+                into.put(ZEROS, 0, Math.min(into.remaining(), ZEROS.length));
+            }
+            splitAt(offset);
+            splitAt(end);
+            blocks.subMap(offset, end)
+                    .forEach((at, block) -> target.put((int) (at - offset), block));
         }
 
         @Override
         public void close() {
-            bytes = new byte[0];
+            blocks.clear();
+            length = 0;
         }
     }
 }

@@ -176,6 +176,11 @@ public final class SteppedEngine extends EngineInbox {
         return core.waitingRows();
     }
 
+    /** Returns the rows in the mailbox and in the queues after it. */
+    public int queuedRows() {
+        return mailbox.queuedRows();
+    }
+
     /** Returns the open sessions. */
     public List<SessionSnapshot> sessions() {
         return core.sessions().stream().map(SteppedEngine::snapshot).toList();
@@ -192,6 +197,11 @@ public final class SteppedEngine extends EngineInbox {
      */
     public long idleNanos() {
         return core.idleNanos();
+    }
+
+    /** True if the engine is working and within its batch's deadline. */
+    public boolean isBusy() {
+        return meter.isBusy(nanoClock.getAsLong());
     }
 
     /** True if no session is open. */

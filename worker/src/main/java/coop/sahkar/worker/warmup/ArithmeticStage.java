@@ -33,7 +33,7 @@ import org.jspecify.annotations.Nullable;
  * depends on the whole history.
  */
 public class ArithmeticStage implements Stage {
-    /** The number of floats in one hidden state. */
+    /** The number of floats in one hidden state. A wider shape pads them with zeros. */
     public static final int WIDTH = 4;
 
     /** The vocabulary size. Token 0 ends a generation. */
@@ -89,7 +89,7 @@ public class ArithmeticStage implements Stage {
             kv.add(new ArrayList<>());
         }
         long rows = shape.maxRows();
-        this.hidden = Arena.ofAuto().allocate(rows * WIDTH * Float.BYTES, 64);
+        this.hidden = Arena.ofAuto().allocate(rows * shape.width() * Float.BYTES, 64);
         long logitRows = shape.isTail() ? rows : 1;
         this.logits = Arena.ofAuto().allocate(logitRows * VOCABULARY_SIZE * Float.BYTES, 64);
     }
@@ -438,7 +438,7 @@ public class ArithmeticStage implements Stage {
     private void write(int row, long state) {
         for (int i = 0; i < WIDTH; i++) {
             long bits = (state >>> (i * BITS_PER_FLOAT)) & 0xffff;
-            hidden.setAtIndex(FLOAT, (long) row * WIDTH + i, (float) bits);
+            hidden.setAtIndex(FLOAT, (long) row * shape.width() + i, (float) bits);
         }
     }
 

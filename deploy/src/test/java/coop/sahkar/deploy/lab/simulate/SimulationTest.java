@@ -107,7 +107,8 @@ class SimulationTest {
                 usual.planIntervalMillis(),
                 false,
                 Policy.DEFAULT.withKvPositions(512),
-                false);
+                false,
+                null);
     }
 
     @Test
@@ -386,7 +387,7 @@ class SimulationTest {
                 message -> message instanceof StageMessage.Tokens ? null : message;
         assertThatThrownBy(() -> runWithInterceptor(dropping))
                 .isInstanceOf(SimulationFailure.class)
-                .hasMessageContaining("the world has healed, and session");
+                .hasMessageContaining("must succeed, but fails");
     }
 
     private static void runWithInterceptor(MessageInterceptor interceptor) {

@@ -44,6 +44,7 @@ class SmallPoolTest {
                 rough.planIntervalMillis(),
                 false,
                 rough.policy(),
-                false);
+                false,
+                null);
     }
 }

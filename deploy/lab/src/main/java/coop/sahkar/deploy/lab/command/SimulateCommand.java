@@ -35,6 +35,7 @@ import picocli.CommandLine.Option;
             "  sahkar simulate",
             "  sahkar simulate --seeds 1..1000",
             "  sahkar simulate --sessions --seeds 1..1000",
+            "  sahkar simulate --real-size --seeds 1..10",
             "  sahkar simulate --seeds 42 --trace",
             "  sahkar simulate --week --seeds 1",
             "  sahkar simulate --workers 10000 --models 100 --hours 1"
@@ -82,6 +83,12 @@ final class SimulateCommand extends Subcommand {
     private boolean kept;
 
     @Option(
+            names = "--real-size",
+            description =
+                    "An agent with up to 100,000 tokens on a large model, between homes with 20 Mbit/s, through a kill and a drain. No request may fail, no live worker may be declared lost, and no queue may exceed its bytes.")
+    private boolean realSize;
+
+    @Option(
             names = "--restricted",
             description =
                     "Give workers owners, and restrict half of the chats to some of them with served_by.")
@@ -119,7 +126,7 @@ final class SimulateCommand extends Subcommand {
     }
 
     private boolean run(long seed) {
-        if (week) {
+        if (week && !realSize) {
             out().println(WeekSimulation.run(seed, simulatedHours(PoolCapacity.WEEK_HOURS)).text());
             out().flush();
             return true;
@@ -141,6 +148,14 @@ final class SimulateCommand extends Subcommand {
 
     private Scenario scenario(long seed) {
         boolean sized = workers != null || models != null || hours != null;
+        if (realSize) {
+            if (sized || sessions || kept || restricted || week) {
+                throw new CommandFailure(
+                        ExitCode.USAGE,
+                        "--real-size takes only --seeds and --trace: its sizes depend on the seed.");
+            }
+            return Scenario.realSize(seed);
+        }
         if ((sessions && kept) || (sized && (sessions || kept))) {
             throw new CommandFailure(
                     ExitCode.USAGE,

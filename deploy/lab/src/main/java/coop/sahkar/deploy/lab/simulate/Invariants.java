@@ -14,6 +14,7 @@ import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.worker.engine.SteppedEngine.SessionSnapshot;
+import coop.sahkar.worker.stage.HeapBudget;
 import coop.sahkar.worker.stage.StageShape;
 import java.util.List;
 import java.util.Set;
@@ -129,6 +130,48 @@ final class Invariants {
                 "%s has %d shards",
                 worker.id,
                 worker.shards().size());
+    }
+
+    /**
+     * Checks a worker that a head or a gateway wants to replace. At real size the network never
+     * fails, so only a dead or a leaving worker qualifies.
+     */
+    void checkDeclaredLost(World world, String workerId, String reason) {
+        VirtualWorker worker = world.worker(workerId);
+        if (world.scenario().realSize() != null
+                && worker != null
+                && worker.isAvailableAndStaying()) {
+            world.reportViolation(
+                    "the live worker %s is declared lost: %s".formatted(workerId, reason));
+        }
+    }
+
+    /** Checks the rows that wait at a worker against the shares of its heap. */
+    void checkQueues(World world, VirtualWorker worker) {
+        RealSize size = world.scenario().realSize();
+        if (size == null) {
+            return;
+        }
+        // Counted in rows, so that the check does not rely on the engine's own count of bytes. A
+        // head's rows are tokens.
+        long rows =
+                worker.stages().stream()
+                        .filter(stage -> !stage.model().shape().isHead())
+                        .mapToLong(stage -> stage.engine().queuedRows())
+                        .sum();
+        long inbound = rows * size.width() * Float.BYTES + world.ring().unreadBytes(worker);
+        long outbound = world.ring().outboundBytes(worker);
+        world.stats().recordQueues(inbound, outbound);
+        HeapBudget budget = HeapBudget.DEFAULT;
+        if (inbound > budget.inboundBytes()) {
+            world.reportViolation(
+                    "%d received bytes wait at %s, whose budget is %d"
+                            .formatted(inbound, worker.id, budget.inboundBytes()));
+        } else if (outbound > budget.outboundBytes()) {
+            world.reportViolation(
+                    "%d bytes wait in the send queues of %s, whose budget is %d"
+                            .formatted(outbound, worker.id, budget.outboundBytes()));
+        }
     }
 
     /** Checks everything that can be recomputed from scratch. */

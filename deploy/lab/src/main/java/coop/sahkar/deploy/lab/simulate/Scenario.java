@@ -5,6 +5,7 @@ import coop.sahkar.worker.boundarylog.LogStorage;
 import coop.sahkar.worker.stage.EngineLimits;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The parameters of a simulation. Everything else is derived from the seed.
@@ -27,6 +28,8 @@ import java.util.concurrent.TimeUnit;
  *     reshard it
  * @param policy the pool's policy
  * @param servedBy whether accounts own workers, and some requests are restricted to them
+ * @param realSize the sizes of an agent's session, whose turns and faults replace the random ones;
+ *     null for small requests
  */
 public record Scenario(
         long seed,
@@ -44,13 +47,16 @@ public record Scenario(
         int planIntervalMillis,
         boolean publishersExit,
         Policy policy,
-        boolean servedBy) {
+        boolean servedBy,
+        @Nullable RealSize realSize) {
     /** Below this many workers, all invariants are checked after every event. */
     private static final int LARGE_POOL_WORKERS = 60;
 
     /** Large enough that simulated boundary logs never evict. */
     private static final long FULL_LOG_BYTES = LogStorage.MEMORY_BYTES;
 
+    private static final int SHORT_PREFIX_CACHE_MILLIS = 20_000;
+    private static final int LONG_PREFIX_CACHE_MILLIS = 300_000;
     private static final long IDLE_MILLIS = 60_000;
     private static final int MAX_WORKERS = 20_000;
     private static final int MAX_MODELS = 1000;
@@ -87,7 +93,8 @@ public record Scenario(
                 100,
                 false,
                 Policy.DEFAULT,
-                false);
+                false,
+                null);
     }
 
     /**
@@ -112,7 +119,8 @@ public record Scenario(
                 100,
                 true,
                 Policy.DEFAULT,
-                false);
+                false,
+                null);
     }
 
     /**
@@ -136,7 +144,8 @@ public record Scenario(
                 100,
                 false,
                 Policy.DEFAULT,
-                false);
+                false,
+                null);
     }
 
     /** A pool of a given size with steady churn and occasional faults. */
@@ -158,7 +167,34 @@ public record Scenario(
                 large ? 500 : 100,
                 false,
                 Policy.DEFAULT,
-                false);
+                false,
+                null);
+    }
+
+    /** An agent on a large model between homes, with sizes that differ for every seed. */
+    public static Scenario realSize(long seed) {
+        return realSize(seed, RealSize.random(new SeededRandom(seed)));
+    }
+
+    static Scenario realSize(long seed, RealSize size) {
+        return new Scenario(
+                seed,
+                RealSize.WORKERS,
+                1,
+                1,
+                MINUTE,
+                3 * MINUTE,
+                0,
+                0,
+                0,
+                0,
+                FULL_LOG_BYTES,
+                RealSize.LOG_PAGES,
+                1000,
+                false,
+                Policy.DEFAULT,
+                false,
+                size);
     }
 
     /** Returns a copy in which some requests have a {@code served_by} list. */
@@ -179,12 +215,20 @@ public record Scenario(
                 planIntervalMillis,
                 publishersExit,
                 policy,
-                true);
+                true,
+                realSize);
     }
 
-    /** The workers' engine limits: the defaults, with a shorter timeout for abandoned sessions. */
+    /** The workers' engine limits. Small scenarios drop abandoned sessions sooner. */
     EngineLimits engineLimits() {
-        return EngineLimits.builder().idleMillis(IDLE_MILLIS).build();
+        return realSize == null
+                ? EngineLimits.builder().idleMillis(IDLE_MILLIS).build()
+                : EngineLimits.DEFAULT;
+    }
+
+    /** How long workers cache a session for its next turn. Some random turns arrive later. */
+    int prefixCacheMillis() {
+        return realSize == null ? SHORT_PREFIX_CACHE_MILLIS : LONG_PREFIX_CACHE_MILLIS;
     }
 
     boolean checksEveryEvent() {

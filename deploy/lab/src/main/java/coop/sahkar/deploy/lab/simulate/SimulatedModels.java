@@ -38,6 +38,18 @@ final class SimulatedModels {
     /** Returns the model with this number and these sizes. */
     static ModelManifest of(
             int number, int blocks, long blockBytes, long embeddingBytes, int grain, long kvBytes) {
+        return of(number, blocks, blockBytes, embeddingBytes, grain, kvBytes, 4096, 8192);
+    }
+
+    static ModelManifest of(
+            int number,
+            int blocks,
+            long blockBytes,
+            long embeddingBytes,
+            int grain,
+            long kvBytes,
+            int width,
+            int contextTokens) {
         byte[] digest = new byte[SHA256_BYTES];
         digest[0] = (byte) (number >> 8);
         digest[1] = (byte) number;
@@ -47,9 +59,9 @@ final class SimulatedModels {
                         .setDigest(ByteString.copyFrom(digest))
                         .setArchitecture(kvBytes % HYBRID_ONE_IN == 0 ? HYBRID : "llama")
                         .setBlockCount(blocks)
-                        .setWidth(4096)
+                        .setWidth(width)
                         .setVocabulary(32_000)
-                        .setContextLength(8192)
+                        .setContextLength(contextTokens)
                         .setQuantization("Q4_K")
                         .setGrain(grain)
                         .setOldestLlama("b4916")

@@ -8,6 +8,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The results of one simulation run.
@@ -41,6 +42,7 @@ import java.util.TreeMap;
  * @param workersRejected how often the pool rejected a worker
  * @param reuse the recomputation that was avoided
  * @param restricted the generations with a {@code served_by} list
+ * @param queues the fullest queues; null unless the scenario has real sizes
  * @param routes the number of routes selected
  * @param multiStageRoutes routes in which one worker is several stages
  * @param faults injected faults, by kind
@@ -73,18 +75,19 @@ public record SimulationReport(
         int workersRejected,
         Reuse reuse,
         Restricted restricted,
+        @Nullable Queues queues,
         int routes,
         int multiStageRoutes,
         SortedMap<String, Integer> faults) {
 
     /**
-     * The recomputation avoided by prefix caching, KV cache migration and boundary logs.
+     * The recomputation avoided by prefix caching, handovers and boundary logs.
      *
      * @param turns follow-up turns of chats
      * @param rowsReused positions served from the prefix cache
-     * @param migrated sessions whose KV cache was migrated from a draining worker
+     * @param migrated sessions that moved to a standby route from a draining worker
      * @param rowsMigrated the positions of those sessions
-     * @param failedMigrations sessions whose migration failed
+     * @param failedMigrations sessions whose standby route failed
      * @param pagesWritten boundary log pages spilled to disk
      * @param pagesRead pages read back
      */
@@ -96,6 +99,30 @@ public record SimulationReport(
             long failedMigrations,
             int pagesWritten,
             int pagesRead) {}
+
+    /** The most bytes that waited at one worker, at the given sizes. */
+    public record Queues(RealSize size, long inboundBytes, long outboundBytes) {
+        private static @Nullable Queues of(World world) {
+            RealSize size = world.scenario().realSize();
+            SimulationStats stats = world.stats();
+            return size == null
+                    ? null
+                    : new Queues(size, stats.maxInboundBytes, stats.maxOutboundBytes);
+        }
+
+        private void addTo(Table table) {
+            table.row(
+                    "sizes",
+                    format(
+                            "width %d, %d tokens, up to %d ms per row",
+                            size.width(), size.tokens(), size.rowMillis()));
+            table.row(
+                    "fullest queues",
+                    format(
+                            "%s received, %s to send",
+                            ByteSizes.format(inboundBytes), ByteSizes.format(outboundBytes)));
+        }
+    }
 
     /** Counts restricted generations, and the frames whose receiver was checked. */
     public record Restricted(int started, int finished, int repaired, long frames) {
@@ -148,6 +175,7 @@ public record SimulationReport(
                         stats.pagesWritten,
                         stats.pagesRead),
                 world.owners().counts(),
+                Queues.of(world),
                 stats.routes,
                 stats.multiStageRoutes,
                 new TreeMap<>(stats.faults));
@@ -212,6 +240,9 @@ public record SimulationReport(
         table.row("workers rejected", workersRejected);
         addReuse(table);
         restricted.addTo(table);
+        if (queues != null) {
+            queues.addTo(table);
+        }
         table.row("trace", Long.toHexString(traceHash));
         return table.toString();
     }
@@ -223,7 +254,7 @@ public record SimulationReport(
                         "%d; %d positions came from the prefix cache, including shared prefixes",
                         reuse.turns, reuse.rowsReused));
         table.row(
-                "KV migrations",
+                "handovers",
                 format(
                         "%d sessions, %d positions; %d sessions were recomputed instead",
                         reuse.migrated, reuse.rowsMigrated, reuse.failedMigrations));

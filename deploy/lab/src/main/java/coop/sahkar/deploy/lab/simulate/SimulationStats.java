@@ -37,11 +37,19 @@ final class SimulationStats {
     long failedMigrations;
     int pagesWritten;
     int pagesRead;
+    long maxInboundBytes;
+    long maxOutboundBytes;
     int routes;
     int multiStageRoutes;
 
     void recordPlan(PlanTime time) {
         addSample(plans, time);
+    }
+
+    /** Records the bytes that wait at one worker. */
+    void recordQueues(long inboundBytes, long outboundBytes) {
+        maxInboundBytes = Math.max(maxInboundBytes, inboundBytes);
+        maxOutboundBytes = Math.max(maxOutboundBytes, outboundBytes);
     }
 
     void recordFetch(long bytes) {

@@ -93,8 +93,13 @@ final class VirtualFaults {
                 && !worker.isLeaving()) {
             world.resetGapTimers(worker);
             drainAndReplace(worker);
-            return;
+        } else {
+            killAndReplace(worker);
         }
+    }
+
+    /** Removes a worker, if there is one, without notice, and adds a replacement. */
+    void killAndReplace(@Nullable VirtualWorker worker) {
         if (worker != null) {
             recordFault(worker.id, "dies permanently");
             world.resetGapTimers(worker);
@@ -105,7 +110,7 @@ final class VirtualFaults {
     }
 
     /** Shuts a worker down gracefully and adds a replacement. */
-    private void drainAndReplace(VirtualWorker worker) {
+    void drainAndReplace(VirtualWorker worker) {
         if (worker.isLeaving()) {
             return;
         }

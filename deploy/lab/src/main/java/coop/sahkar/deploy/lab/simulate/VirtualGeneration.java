@@ -65,6 +65,7 @@ final class VirtualGeneration {
     private boolean repairPending;
     private boolean wasRepaired;
     private long lastTokenMillis;
+    private Runnable onFirstToken = () -> {};
 
     /** The simulator has no admission queue: a generation is created with its first route. */
     VirtualGeneration(
@@ -83,6 +84,7 @@ final class VirtualGeneration {
                         GenerateRequest.newBuilder()
                                 .setModel(request.modelId())
                                 .setMaxTokens(request.maxTokens())
+                                .addAllServedBy(firstRoute.ticket().ticket().servedBy())
                                 .build(),
                         request.positions(),
                         request.positions(),
@@ -112,6 +114,11 @@ final class VirtualGeneration {
 
     SessionId id() {
         return id;
+    }
+
+    /** Runs the action after the client has received its first token. */
+    void onFirstToken(Runnable action) {
+        onFirstToken = action;
     }
 
     void start() {
@@ -262,7 +269,7 @@ final class VirtualGeneration {
                                 new LetterVocabulary(), List.of(), checkpoint.deliveredBytes()),
                         headCall,
                         checkpoint.firstEpoch(),
-                        VirtualWorkload.PREFIX_CACHE_MILLIS));
+                        world.scenario().prefixCacheMillis()));
     }
 
     private static Sampling sampling(long seed) {
@@ -309,6 +316,9 @@ final class VirtualGeneration {
         if (tokens.isEmpty()) {
             return;
         }
+        if (received.isEmpty()) {
+            world.scheduler().after(0, onFirstToken);
+        }
         received.addAll(tokens);
         world.stats().recordTokens(tokens.size());
         if (repairPending) {
@@ -347,8 +357,7 @@ final class VirtualGeneration {
         trace("gives up: " + problem.message());
         if (request.mustSucceed()) {
             world.reportViolation(
-                    "the world has healed, and session %s fails: %s"
-                            .formatted(id, problem.message()));
+                    "session %s must succeed, but fails: %s".formatted(id, problem.message()));
         }
         world.stats().recordFailure(problem.kind());
     }
@@ -364,8 +373,9 @@ final class VirtualGeneration {
                     meter.onTokens(event.getDelta().getTokensCount(), world.nowMillis());
                 }
             }
-            case Report.WorkerFailed(var _, var problem, boolean violatedProtocol) -> {
+            case Report.WorkerFailed(var workerId, var problem, boolean violatedProtocol) -> {
                 trace("lost a worker: " + problem.message());
+                world.invariants().checkDeclaredLost(world, workerId, problem.message());
                 if (violatedProtocol) {
                     world.reportViolation("session %s: %s".formatted(id, problem.message()));
                 }

@@ -22,6 +22,7 @@ import java.util.function.Consumer;
  */
 final class VirtualHeadCall implements GenerationSink {
     private static final long RETRY_MILLIS = 20;
+    private static final long HEARTBEAT_MILLIS = 1000;
 
     private final VirtualGeneration generation;
     private final Call call;
@@ -35,6 +36,8 @@ final class VirtualHeadCall implements GenerationSink {
     private int requested;
     private boolean awaitingRequest;
     private boolean flushScheduled;
+    private int prefilled;
+    private long lastEventMillis;
     private boolean closed;
 
     VirtualHeadCall(
@@ -79,6 +82,19 @@ final class VirtualHeadCall implements GenerationSink {
         } else if (stage == null || !stage.start(start)) {
             onFailed(
                     Problem.of(Problem.Kind.OVERLOADED, "The stage's mailbox is full."), worker.id);
+        } else {
+            sendHeartbeats(stage);
+        }
+    }
+
+    /** Reports for an engine that is in a long batch, as the head's service does. */
+    private void sendHeartbeats(VirtualStage stage) {
+        if (!closed) {
+            if (world.nowMillis() - lastEventMillis >= HEARTBEAT_MILLIS
+                    && stage.engine().isBusy()) {
+                onAlive(0, 0);
+            }
+            worker.schedule(HEARTBEAT_MILLIS, () -> sendHeartbeats(stage));
         }
     }
 
@@ -140,6 +156,7 @@ final class VirtualHeadCall implements GenerationSink {
     private void emit(GenerationEvent event) {
         if (!closed) {
             events.addLast(event);
+            lastEventMillis = world.nowMillis();
             scheduleFlush(path.latencyMillis());
         }
     }
@@ -185,7 +202,15 @@ final class VirtualHeadCall implements GenerationSink {
 
     @Override
     public void onPrefill(int positions) {
+        prefilled = positions;
         emit(GenerationEvents.prefilled(positions));
+    }
+
+    @Override
+    public void onAlive(int position, int target) {
+        if (events.isEmpty()) {
+            emit(GenerationEvents.heartbeat(prefilled, position, target));
+        }
     }
 
     @Override

@@ -1,18 +1,27 @@
 package coop.sahkar.deploy.lab.simulate;
 
 import coop.sahkar.worker.ring.AddressedMessage;
+import coop.sahkar.worker.ring.LinkScheduler;
+import coop.sahkar.worker.ring.LinkScheduler.Piece;
 import coop.sahkar.worker.ring.RecentCloses;
+import coop.sahkar.worker.ring.RingMessageEncoder;
+import coop.sahkar.worker.ring.RingOptions;
 import coop.sahkar.worker.ring.SessionRouter.Deliver;
 import coop.sahkar.worker.stage.StageMessage;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A simulated one-way connection between two workers. It preserves order. When it breaks, messages
  * in flight are lost and each end is notified after its own delay. An unreliable network also
  * delays or duplicates some messages, as happens when an old connection's messages overlap with
  * those of its successor.
+ *
+ * <p>At real size, the production {@link LinkScheduler} sends over the worker's {@link
+ * VirtualUplink}. It keeps the order only within a session, and messages are neither delayed nor
+ * duplicated.
  */
 final class VirtualLink {
     /** More queued messages than this at one end violate the invariant that queues are bounded. */
@@ -26,6 +35,7 @@ final class VirtualLink {
     private static final long MIN_BACKOFF_MILLIS = 200;
     private static final long MAX_BACKOFF_MILLIS = 5_000;
     private static final int JITTER_MILLIS = 3;
+    private static final int ACK_BYTES = 100;
     private static final int MAX_DELAY_MILLIS = 400;
 
     private enum State {
@@ -47,6 +57,9 @@ final class VirtualLink {
 
     /** The routed parts of one received message that no mailbox has accepted yet. */
     private final Deque<Deliver> undelivered = new ArrayDeque<>();
+
+    /** Null unless the scenario has real sizes. */
+    private @Nullable LinkScheduler<AddressedMessage> scheduler;
 
     private State state = State.CLOSED;
     private int connection;
@@ -119,6 +132,11 @@ final class VirtualLink {
     private void connect() {
         connection++;
         state = to.isUp() ? State.OPEN : State.DEAD;
+        if (ring.hasRealSize()) {
+            scheduler =
+                    new LinkScheduler<>(
+                            from.uplink.shared(), message -> message, VirtualLink::bytes);
+        }
         int attempt = connection;
         if (state == State.DEAD) {
             breakLater(2L * latencyMillis + 1, "the connection was refused");
@@ -136,7 +154,48 @@ final class VirtualLink {
         pendingCloses.toResend(nowNanos()).forEach(this::sendOrQueue);
     }
 
+    private static int bytes(AddressedMessage message) {
+        return Math.toIntExact(RingMessageEncoder.queuedBytes(message.message()));
+    }
+
+    private void sendPieces(LinkScheduler<AddressedMessage> source) {
+        int sentOn = connection;
+        for (var next = source.poll(nowNanos()); next != null; next = source.poll(nowNanos())) {
+            Piece<AddressedMessage> piece = next;
+            ring.at(
+                    from.uplink.transmit(piece.length(), nowNanos()),
+                    () -> onPiece(source, piece, sentOn));
+        }
+    }
+
+    private void onPiece(
+            LinkScheduler<AddressedMessage> source, Piece<AddressedMessage> piece, int sentOn) {
+        if (piece.wantsAck() && isOpen(sentOn)) {
+            long receivedNanos = nowNanos();
+            ring.at(
+                    to.uplink.transmit(ACK_BYTES, receivedNanos),
+                    () -> {
+                        if (isOpen(sentOn)) {
+                            source.onAck(receivedNanos, nowNanos());
+                            sendPieces(source);
+                        }
+                    });
+        }
+        if (piece.isLast()) {
+            arrive(piece.message(), sentOn);
+        }
+    }
+
+    private boolean isOpen(int connectionId) {
+        return connectionId == connection && isOpen();
+    }
+
     private void transmit(AddressedMessage message) {
+        if (scheduler != null) {
+            scheduler.add(message, nowNanos());
+            sendPieces(scheduler);
+            return;
+        }
         int sentOn = connection;
         long arrival = ring.nowMillis() + latencyMillis + random.below(JITTER_MILLIS);
         if (ring.shouldReorder(random)) {
@@ -151,7 +210,7 @@ final class VirtualLink {
     }
 
     private void arrive(AddressedMessage message, int sentOn) {
-        if (sentOn == connection && state == State.OPEN && to.isUp()) {
+        if (isOpen(sentOn) && to.isUp()) {
             failures = 0;
             inbox.addLast(message);
             deliver();
@@ -169,6 +228,13 @@ final class VirtualLink {
                 deliverLater();
                 return;
             }
+        }
+    }
+
+    private void clearUnsent() {
+        outbox.clear();
+        if (scheduler != null) {
+            scheduler.clear();
         }
     }
 
@@ -219,7 +285,7 @@ final class VirtualLink {
 
     /** Marks the link dead; the surviving end notices after the given delay. */
     void onPeerDied(long detectionMillis) {
-        outbox.clear();
+        clearUnsent();
         clearReceived();
         if (state != State.CLOSED) {
             state = State.DEAD;
@@ -247,7 +313,7 @@ final class VirtualLink {
         long backoffMillis =
                 Math.min(MAX_BACKOFF_MILLIS, MIN_BACKOFF_MILLIS << Math.min(failures++, 10));
         notBeforeMillis = ring.nowMillis() + backoffMillis;
-        outbox.clear();
+        clearUnsent();
         if (random.happens(0.5)) {
             clearReceived(); // otherwise they are in the receiver's buffers and are still read
         }
@@ -267,6 +333,24 @@ final class VirtualLink {
 
     boolean isOpen() {
         return state == State.OPEN;
+    }
+
+    boolean isCongested() {
+        return scheduler != null && scheduler.isCongested(RingOptions.defaults(from.id));
+    }
+
+    boolean isDelivering() {
+        return scheduler != null && scheduler.isDelivering(nowNanos());
+    }
+
+    /** The bytes that the sender holds for this link. */
+    long outboundBytes() {
+        return scheduler != null ? scheduler.queuedBytes() : 0;
+    }
+
+    /** The bytes that the receiver has not read yet, because a mailbox is full. */
+    long unreadBytes() {
+        return inbox.stream().mapToLong(VirtualLink::bytes).sum();
     }
 
     int maxQueued() {

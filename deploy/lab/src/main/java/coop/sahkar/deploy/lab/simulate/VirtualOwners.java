@@ -8,6 +8,7 @@ import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Account;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.tls.Role;
+import coop.sahkar.worker.stage.HandoverMessage;
 import coop.sahkar.worker.stage.StageMessage;
 import java.util.HashMap;
 import java.util.List;
@@ -114,6 +115,8 @@ final class VirtualOwners {
                     tokens.forEach(token -> checkReceiver(workerId, token.session()));
             case StageMessage.Open open ->
                     checkReceiver(workerId, open.ticket().ticket().session());
+            case HandoverMessage.StandbyOpen(var open) -> checkMessage(workerId, open);
+            case HandoverMessage.StandbyRows rows -> checkFrame(workerId, rows.frame().session());
             default -> {} // carries neither tokens nor hidden states
         }
     }

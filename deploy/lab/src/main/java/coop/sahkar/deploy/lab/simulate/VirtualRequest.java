@@ -59,15 +59,18 @@ record VirtualRequest(
      * tokens.
      */
     VirtualRequest nextTurn(int blockCount, int extraTokens, int maxTokens, SeededRandom random) {
-        int[] history =
-                IntStream.concat(
-                                Arrays.stream(prompt),
-                                expected.stream().mapToInt(Integer::intValue))
-                        .toArray();
+        int[] history = history();
         boolean edited = random.happens(EDIT_PROBABILITY);
         int kept = edited ? (int) random.between(1, history.length) : history.length;
         int[] tokens = extend(history, kept, extraTokens, random);
         return of(modelId, blockCount, tokens, maxTokens, false, random);
+    }
+
+    /** The prompt, followed by the output. */
+    int[] history() {
+        return IntStream.concat(
+                        Arrays.stream(prompt), expected.stream().mapToInt(Integer::intValue))
+                .toArray();
     }
 
     private static VirtualRequest of(

@@ -5,6 +5,7 @@ import coop.sahkar.worker.stage.StageMessage;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
@@ -48,7 +49,37 @@ final class VirtualRing {
                             () -> deliverPeerLost(from, toId, "the worker is unknown"));
         } else {
             link(from, to).send(new AddressedMessage(intercepted, firstBlock));
+            world.invariants().checkQueues(world, from);
         }
+    }
+
+    /** The link to the worker that currently has this id; empty if it has never been used. */
+    Optional<VirtualLink> find(VirtualWorker from, String toId) {
+        return Optional.ofNullable(links.get(from.id + ">" + toId));
+    }
+
+    /** Workers of older releases neither grant nor understand credit. */
+    boolean supportsCredit(VirtualWorker from, String toId) {
+        VirtualWorker to = world.worker(toId);
+        return from.isCurrentRelease && (to == null || to.isCurrentRelease);
+    }
+
+    long outboundBytes(VirtualWorker worker) {
+        return links.values().stream()
+                .filter(link -> link.from == worker)
+                .mapToLong(VirtualLink::outboundBytes)
+                .sum();
+    }
+
+    long unreadBytes(VirtualWorker worker) {
+        return links.values().stream()
+                .filter(link -> link.to == worker)
+                .mapToLong(VirtualLink::unreadBytes)
+                .sum();
+    }
+
+    boolean hasRealSize() {
+        return world.scenario().realSize() != null;
     }
 
     private VirtualLink link(VirtualWorker from, VirtualWorker to) {

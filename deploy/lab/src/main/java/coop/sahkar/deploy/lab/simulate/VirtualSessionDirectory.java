@@ -10,6 +10,7 @@ import coop.sahkar.worker.ring.RingSession;
 import coop.sahkar.worker.ring.SessionRouter;
 import coop.sahkar.worker.ring.SessionRouter.Action;
 import coop.sahkar.worker.ring.SessionRouter.Deliver;
+import coop.sahkar.worker.stage.Links;
 import coop.sahkar.worker.stage.StageInbox;
 import coop.sahkar.worker.stage.StageMessage;
 import coop.sahkar.worker.stage.StageMessage.Close;
@@ -24,7 +25,7 @@ import org.jspecify.annotations.Nullable;
  * Drives the production {@link SessionRouter} over the simulated network and clock. Tickets are not
  * signed and do not expire.
  */
-final class VirtualSessionDirectory {
+final class VirtualSessionDirectory implements Links {
     private final VirtualWorker worker;
     private final VirtualRing ring;
     private final SessionRouter router;
@@ -44,11 +45,27 @@ final class VirtualSessionDirectory {
     }
 
     /** Sends a message from a local stage. */
-    void send(RouteStage to, StageMessage message) {
+    @Override
+    public void send(RouteStage to, StageMessage message) {
         if (message instanceof Close close) {
             router.onCloseSent(close.session(), close.epoch(), to.span().first());
         }
         ring.send(worker, to.workerId(), to.span().first(), message);
+    }
+
+    @Override
+    public boolean isCongested(RouteStage to) {
+        return ring.find(worker, to.workerId()).filter(VirtualLink::isCongested).isPresent();
+    }
+
+    @Override
+    public boolean supportsCredit(RouteStage to) {
+        return ring.supportsCredit(worker, to.workerId());
+    }
+
+    @Override
+    public boolean isDelivering(RouteStage to) {
+        return ring.find(worker, to.workerId()).filter(VirtualLink::isDelivering).isPresent();
     }
 
     /** Removes a session whose head is this worker, unless a later epoch has started. */

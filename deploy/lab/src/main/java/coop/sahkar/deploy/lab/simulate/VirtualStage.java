@@ -3,6 +3,7 @@ package coop.sahkar.deploy.lab.simulate;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SessionId;
+import coop.sahkar.worker.agent.reconcile.ShardPhase;
 import coop.sahkar.worker.engine.SteppedEngine;
 import coop.sahkar.worker.engine.batch.BatchPolicy;
 import coop.sahkar.worker.head.GenerationStart;
@@ -11,8 +12,10 @@ import coop.sahkar.worker.head.RouteProvider;
 import coop.sahkar.worker.stage.LoadedStage;
 import coop.sahkar.worker.stage.StageInbox;
 import coop.sahkar.worker.stage.StageMessage;
+import coop.sahkar.worker.stage.StageShape;
 import coop.sahkar.worker.warmup.ArithmeticStage;
 import coop.sahkar.worker.warmup.LetterVocabulary;
+import java.util.TreeSet;
 import java.util.concurrent.TimeUnit;
 
 /**
@@ -43,9 +46,13 @@ final class VirtualStage implements StageInbox {
         ModelManifest manifest = world.model(shard.key.modelId()).manifest();
         this.model =
                 new ArithmeticStage(
-                        ArithmeticStage.shape(
+                        new StageShape(
                                 shard.key.span(),
                                 manifest.blockCount(),
+                                world.scenario().realSize() == null
+                                        ? ArithmeticStage.WIDTH
+                                        : manifest.width(),
+                                ArithmeticStage.VOCABULARY_SIZE,
                                 shard.kvCells,
                                 MAX_SEQUENCES,
                                 MAX_ROWS),
@@ -53,7 +60,7 @@ final class VirtualStage implements StageInbox {
         this.engine =
                 new SteppedEngine(
                         new LoadedStage(model, new LetterVocabulary()),
-                        (to, message) -> worker.directory().send(to, message),
+                        worker.directory(),
                         world.scenario().engineLimits(),
                         worker.logStorage(),
                         BatchPolicy.DEFAULT,
@@ -62,15 +69,19 @@ final class VirtualStage implements StageInbox {
     }
 
     private RouteProvider rerouting() {
-        return (request, callback) ->
-                new VirtualRepairCall(
-                                worker,
-                                request,
-                                (RerouteResult reroute) -> {
-                                    callback.accept(reroute);
-                                    step();
-                                })
-                        .tryNextCoordinator();
+        return (request, callback) -> {
+            for (String id : new TreeSet<>(request.lost())) {
+                world.invariants().checkDeclaredLost(world, id, request.cause().message());
+            }
+            new VirtualRepairCall(
+                            worker,
+                            request,
+                            (RerouteResult reroute) -> {
+                                callback.accept(reroute);
+                                step();
+                            })
+                    .tryNextCoordinator();
+        };
     }
 
     VirtualShard shard() {
@@ -91,6 +102,7 @@ final class VirtualStage implements StageInbox {
             return true; // dropped: the session ended with the stage
         }
         boolean accepted = engine.offer(message);
+        world.invariants().checkQueues(world, worker);
         step();
         return accepted;
     }
@@ -148,8 +160,8 @@ final class VirtualStage implements StageInbox {
             worker.schedule(millis, () -> onBatchDone(millis));
             return;
         }
-        if (engine.isIdle()) {
-            worker.onShardIdle(shard);
+        if (shard.phase == ShardPhase.DRAINING && engine.stats().sessions() == 0) {
+            worker.onShardDrained(shard);
         }
         long nanos = engine.idleNanos();
         if (!engine.isIdle()) {
@@ -177,8 +189,12 @@ final class VirtualStage implements StageInbox {
     }
 
     private long batchMillis(int rows) {
-        double micros =
-                shard.decodeMicros * worker.slowness() * (1 + (double) rows / ROWS_PER_DECODE_TIME);
+        RealSize size = world.scenario().realSize();
+        double decodes =
+                size == null
+                        ? 1 + (double) rows / ROWS_PER_DECODE_TIME
+                        : rows * size.depthFactor(model.usedCells());
+        double micros = shard.decodeMicros * worker.slowness() * decodes;
         return Math.max(1, Math.round(micros / 1000));
     }
 

@@ -10,7 +10,6 @@ import coop.sahkar.worker.agent.host.ShardStateMachine.Event;
 import coop.sahkar.worker.agent.host.ShardStateMachine.Instance;
 import coop.sahkar.worker.agent.host.ShardStateMachine.Output;
 import coop.sahkar.worker.agent.reconcile.DesiredState;
-import coop.sahkar.worker.agent.reconcile.ShardPhase;
 import coop.sahkar.worker.boundarylog.LogStorage;
 import coop.sahkar.worker.boundarylog.SimulatedDisk;
 import coop.sahkar.worker.store.piece.ShardKey;
@@ -45,6 +44,8 @@ final class VirtualWorker {
 
     /** Whether it can be several stages of one route, and grows its KV reservations. */
     final boolean isCurrentRelease;
+
+    final VirtualUplink uplink = new VirtualUplink();
 
     private final World world;
     private final SeededRandom random;
@@ -93,8 +94,9 @@ final class VirtualWorker {
 
     private SimulatedDisk newDisk() {
         Scenario scenario = world.scenario();
+        int pageBytes = scenario.realSize() == null ? LOG_PAGE_BYTES : RealSize.LOG_PAGE_BYTES;
         return new SimulatedDisk(
-                scenario.logBytes(), scenario.logPages(), LOG_PAGE_BYTES, this::writeLater);
+                scenario.logBytes(), scenario.logPages(), pageBytes, this::writeLater);
     }
 
     /** Runs disk writes sequentially, like the real disk thread. */
@@ -334,10 +336,8 @@ final class VirtualWorker {
     }
 
     /** Reports a draining shard that has no sessions left. */
-    void onShardIdle(VirtualShard shard) {
-        if (shard.phase == ShardPhase.DRAINING) {
-            handleAfter(1, new ShardStateMachine.Tick(List.of(shard.instance)));
-        }
+    void onShardDrained(VirtualShard shard) {
+        handleAfter(1, new ShardStateMachine.Tick(List.of(shard.instance)));
     }
 
     private void handleAfter(long millis, Event event) {

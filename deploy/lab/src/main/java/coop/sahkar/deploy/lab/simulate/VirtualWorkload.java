@@ -12,16 +12,17 @@ import coop.sahkar.proto.Ticket;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
+import java.util.IdentityHashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.TreeMap;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /** Generates the simulation's requests and tracks the running generations. */
 final class VirtualWorkload {
-    /** How long workers cache a session for its next turn. Some turns arrive later than this. */
-    static final int PREFIX_CACHE_MILLIS = 20_000;
 
     private static final long MAX_THINK_TIME_MILLIS = 30_000;
     private static final double NEXT_TURN_PROBABILITY = 0.4;
@@ -36,6 +37,10 @@ final class VirtualWorkload {
     private final SeededRandom random;
     private final Map<SessionId, VirtualGeneration> running = new LinkedHashMap<>();
     private final List<int[]> systemPrompts = new ArrayList<>();
+
+    /** What to do with the final route of each scripted request. */
+    private final IdentityHashMap<VirtualRequest, Consumer<Ticket>> callbacks =
+            new IdentityHashMap<>();
 
     /** The workers that served each agent's last chat, by shared prefix key. */
     private final Map<String, List<PreferredStage>> lastRouteByPrefix = new TreeMap<>();
@@ -82,6 +87,38 @@ final class VirtualWorkload {
                         : withPrefixAffinity(routeRequest, modelId + " agent " + agent));
     }
 
+    /**
+     * Submits a request that must succeed, and whose next turn is the caller's choice.
+     *
+     * @param cachedRoute the final route of the previous turn; null for a first turn
+     */
+    VirtualGeneration submitScripted(
+            VirtualRequest request,
+            String account,
+            @Nullable Ticket cachedRoute,
+            Consumer<Ticket> onFinished) {
+        // All accounts prefer the agent's route, so that they share its workers and uplinks.
+        RouteQuery query =
+                RouteQuery.newSession(request.modelId(), request.positions())
+                        .withCacheScope(account)
+                        .withSharedPrefix(
+                                lastRouteByPrefix.getOrDefault(VirtualAgent.ACCOUNT, List.of()));
+        callbacks.put(request, onFinished);
+        return Objects.requireNonNull(
+                submit(
+                        request,
+                        world.anyCoordinator(random),
+                        cachedRoute == null ? query : resuming(query, cachedRoute)));
+    }
+
+    private static RouteQuery resuming(RouteQuery query, Ticket cachedRoute) {
+        return query.withCacheScope(cachedRoute.account())
+                .resuming(
+                        cachedRoute.session(),
+                        cachedRoute.epoch(),
+                        PreferredStage.fromRoute(cachedRoute));
+    }
+
     /** Prefers the workers that last served the same shared prefix. */
     private RouteQuery withPrefixAffinity(RouteQuery routeRequest, String prefixKey) {
         return routeRequest
@@ -89,12 +126,13 @@ final class VirtualWorkload {
                 .withSharedPrefix(lastRouteByPrefix.getOrDefault(prefixKey, List.of()));
     }
 
-    private void submit(
+    /** Returns null if the request is rejected. */
+    private @Nullable VirtualGeneration submit(
             VirtualRequest request, @Nullable VirtualCoordinator gateway, RouteQuery routeRequest) {
         world.stats().recordRequest(request.expected().size());
         if (gateway == null) {
             onRejected(request, Problem.of(Problem.Kind.NOT_LEADER, "No coordinator is up."));
-            return;
+            return null;
         }
         switch (gateway.routeService()
                 .select(routeRequest.withKv(new KvTerms(request.prompt().length, 1, 0)))) {
@@ -102,12 +140,14 @@ final class VirtualWorkload {
             case RouteResult.Found(var route) -> {
                 world.owners()
                         .onStarted(route.ticket().ticket().session(), routeRequest.servedBy());
-                start(gateway, request, route);
+                return start(gateway, request, route);
             }
         }
+        return null;
     }
 
-    private void start(VirtualCoordinator gateway, VirtualRequest request, SignedRoute route) {
+    private VirtualGeneration start(
+            VirtualCoordinator gateway, VirtualRequest request, SignedRoute route) {
         SealedTicket ticket = route.ticket();
         VirtualGeneration generation = new VirtualGeneration(world, gateway, request, route);
         if (running.put(generation.id(), generation) != null) {
@@ -115,13 +155,14 @@ final class VirtualWorkload {
         }
         generation.start();
         lastRouteByPrefix.put(ticket.ticket().account(), PreferredStage.fromRoute(ticket.ticket()));
+        return generation;
     }
 
     private void onRejected(VirtualRequest request, Problem problem) {
         world.stats().recordRejection(problem.kind());
         if (request.mustSucceed()) {
             throw new InvariantViolation(
-                    "the world has healed, but a request is rejected: " + problem.message());
+                    "a request that must succeed is rejected: " + problem.message());
         }
     }
 
@@ -130,6 +171,11 @@ final class VirtualWorkload {
      */
     void onFinished(VirtualGeneration generation, Ticket route) {
         VirtualRequest previous = generation.request();
+        Consumer<Ticket> callback = callbacks.remove(previous);
+        if (callback != null) {
+            callback.accept(route);
+            return;
+        }
         boolean continues =
                 previous.positions() < MAX_CHAT_POSITIONS && random.happens(NEXT_TURN_PROBABILITY);
         if (continues && !previous.mustSucceed()) {
@@ -168,14 +214,7 @@ final class VirtualWorkload {
                     withPrefixAffinity(fresh, cachedRoute.account()));
             return;
         }
-        submit(
-                next,
-                gateway,
-                fresh.withCacheScope(cachedRoute.account())
-                        .resuming(
-                                cachedRoute.session(),
-                                cachedRoute.epoch(),
-                                PreferredStage.fromRoute(cachedRoute)));
+        submit(next, gateway, resuming(fresh, cachedRoute));
     }
 
     void onEnded(VirtualGeneration generation) {

@@ -7,6 +7,7 @@ import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.command.Command.AnnounceCoordinator;
 import coop.sahkar.coordinator.state.command.Command.PublishModel;
 import coop.sahkar.coordinator.state.command.Command.RaiseLevel;
+import coop.sahkar.coordinator.state.command.Command.SetContextLength;
 import coop.sahkar.coordinator.state.command.Command.SetPolicy;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.deploy.lab.common.EventScheduler;
@@ -48,6 +49,7 @@ final class World {
     private final GapMonitor gapMonitor;
     private final VirtualPublishers publishers;
     private final VirtualOwners owners;
+    private final @Nullable VirtualAgent agent;
     private final SeededRandom joinRandom;
     private final SeededRandom requestRandom;
 
@@ -98,7 +100,9 @@ final class World {
         this.owners =
                 new VirtualOwners(
                         this, new SeededRandom(scenario.seed() * 0x9E3779B97F4A7C15L + 5));
-        this.mixedVersions = capabilityRandom.happens(0.3);
+        RealSize size = scenario.realSize();
+        this.agent = size == null ? null : new VirtualAgent(this, size, requestRandom);
+        this.mixedVersions = capabilityRandom.happens(0.3) && size == null;
         this.shardAcrossAll =
                 capabilityRandom.happens(0.5) && scenario.workers() <= MAX_SHARD_ALL_WORKERS;
         for (int i = 1; i <= scenario.coordinators(); i++) {
@@ -110,7 +114,8 @@ final class World {
                     new VirtualCoordinator(id, this, replica, usagePoster, random.split()));
         }
         for (int i = 0; i < scenario.models(); i++) {
-            ModelManifest manifest = SimulatedModels.random(i, random);
+            ModelManifest manifest =
+                    size == null ? SimulatedModels.random(i, random) : size.manifest();
             scheduler.after(3 * SECOND + random.below(10_000), () -> publish(manifest, random));
         }
     }
@@ -130,6 +135,13 @@ final class World {
         }
         long faultsEndMillis = START_MILLIS + scenario.faultMillis();
         runUntil(faultsEndMillis);
+        if (agent != null) {
+            agent.start();
+            while (!agent.checkDone()) {
+                runUntil(scheduler.now() + 5 * SECOND);
+            }
+            faultsEndMillis = scheduler.now();
+        }
         trace.log("world", "heals");
         faults.heal();
         resetAllGapTimers();
@@ -142,7 +154,9 @@ final class World {
         gapMonitor.checkCovered();
         requestCoveredModels();
         awaitQuiescence();
-        runUntil(scheduler.now() + 2 * scenario.engineLimits().idleMillis());
+        long idleMillis = scenario.engineLimits().idleMillis();
+        long releaseMillis = idleMillis + Math.max(idleMillis, scenario.prefixCacheMillis());
+        runUntil(scheduler.now() + releaseMillis);
         workers.forEach(worker -> worker.stages().forEach(invariants::checkReleased));
         coordinators.stream()
                 .filter(VirtualCoordinator::isUp)
@@ -262,7 +276,10 @@ final class World {
         try {
             if (coordinator != null) {
                 int randomStages = random.happens(0.3) ? 1 + random.below(4) : 0;
-                int minStages = shardAcrossAll ? scenario.workers() : randomStages;
+                int minStages =
+                        agent != null
+                                ? RealSize.STAGES
+                                : shardAcrossAll ? scenario.workers() : randomStages;
                 PublishModel command =
                         new PublishModel(
                                 manifest,
@@ -273,6 +290,14 @@ final class World {
                 var refusal = coordinator.log().propose(command);
                 if (refusal.isPresent()) {
                     throw new InvariantViolation("a model is refused: " + refusal.get().message());
+                }
+                if (agent != null) {
+                    var _ =
+                            coordinator
+                                    .log()
+                                    .propose(
+                                            new SetContextLength(
+                                                    manifest.id(), RealSize.CONTEXT_TOKENS));
                 }
                 models.add(manifest.id());
                 trace.log(manifest.name(), "is published");
@@ -290,7 +315,8 @@ final class World {
     /** Starts a new worker after a delay. */
     void join(long afterMillis) {
         String digits = Integer.toString(100_000 + joined++).substring(1);
-        Hardware hardware = Hardware.random(joinRandom);
+        RealSize size = scenario.realSize();
+        Hardware hardware = size == null ? Hardware.random(joinRandom) : size.hardware(joinRandom);
         VirtualWorker worker =
                 new VirtualWorker(
                         "w" + digits,
@@ -422,6 +448,10 @@ final class World {
 
     VirtualWorkload workload() {
         return workload;
+    }
+
+    VirtualFaults faults() {
+        return faults;
     }
 
     VirtualRing ring() {
