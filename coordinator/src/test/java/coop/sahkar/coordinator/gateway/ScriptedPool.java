@@ -112,6 +112,7 @@ public final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepa
     public volatile int maxConcurrent;
     public volatile int maxWaiting;
     public volatile int waitMillis;
+    public volatile int contextLength = CONTEXT_LENGTH;
     public volatile int sessionCacheMillis;
     public volatile long sunsetAtMillis;
 
@@ -155,6 +156,7 @@ public final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepa
         maxConcurrent = 8;
         maxWaiting = 0;
         waitMillis = 10_000;
+        contextLength = CONTEXT_LENGTH;
         sessionCacheMillis = 0;
         sunsetAtMillis = 0;
         names = List.of(NAME);
@@ -201,7 +203,7 @@ public final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepa
         if (modelsNamed(model).isEmpty()) {
             return noRoute(Problem.Kind.MODEL_NOT_FOUND, "No model " + model + " is published.");
         }
-        if (query.positions() > CONTEXT_LENGTH) {
+        if (query.positions() > contextLength) {
             return noRoute(Problem.Kind.CONTEXT_LENGTH_EXCEEDED, "At most 512 tokens are allowed.");
         }
         for (Map.Entry<String, String> head : endpoints.entrySet()) {
@@ -279,7 +281,7 @@ public final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepa
                         6,
                         List.of(new RouteStage(worker, endpoint, new Span(0, 6))),
                         "",
-                        exactTickets && query.positions() > 0 ? query.positions() : CONTEXT_LENGTH,
+                        exactTickets && query.positions() > 0 ? query.positions() : contextLength,
                         Long.MAX_VALUE,
                         1);
         byte[] bytes = {1, 2, 3};
@@ -372,7 +374,7 @@ public final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepa
 
     @Override
     public int contextLength(String model) {
-        return model.equals(MODEL) || model.equals(NAME) ? CONTEXT_LENGTH : 0;
+        return model.equals(MODEL) || model.equals(NAME) ? contextLength : 0;
     }
 
     @Override

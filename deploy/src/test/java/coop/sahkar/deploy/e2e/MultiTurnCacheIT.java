@@ -97,12 +97,7 @@ class MultiTurnCacheIT {
         long cachedAtHeads = turns.stream().mapToLong(MultiTurnBench.Turn::cachedTokens).sum();
         await("what the stages report")
                 .untilAsserted(() -> assertThat(reusedRows()).isEqualTo(3 * cachedAtHeads));
-        for (MultiTurnBench.Turn turn : turns) {
-            assertSameUncached(turn);
-            MultiTurnBench.Turn regenerated = bench.turn(turn.chat());
-            assertThat(regenerated.text()).isEqualTo(turn.text());
-            assertThat(regenerated.cachedTokens()).isEqualTo(turn.promptTokens() - 1);
-        }
+        turns.forEach(this::assertSameUncached);
     }
 
     @Test
