@@ -6,6 +6,7 @@ import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.SequencedMap;
 
 /**
  * Corrects one worker's last load report for sessions that this coordinator routed to it: adds
@@ -21,8 +22,14 @@ final class Reservations {
     /** Beyond this the oldest session is dropped; reports already include it. */
     private static final int MAX_SESSIONS = 4096;
 
+    /** A close travels down the route, so this many reports may still include an ended session. */
+    private static final int STALE_REPORTS = 3;
+
     private final Map<SessionId, Reservation> active = new LinkedHashMap<>();
     private final Map<ShardKey, UnreportedLoad> ended = new HashMap<>();
+
+    /** Sessions that ended since the last {@link #STALE_REPORTS} reports. */
+    private final SequencedMap<SessionId, Reservation> released = new LinkedHashMap<>();
 
     private static final class Reservation {
         final int epoch;
@@ -30,6 +37,7 @@ final class Reservations {
         final int positions;
         final long routedAtMillis;
         boolean reported;
+        int reportsSinceRelease;
 
         Reservation(Ticket ticket, String workerId, long routedAtMillis) {
             this.epoch = ticket.epoch();
@@ -45,6 +53,7 @@ final class Reservations {
 
     void onRouted(Ticket ticket, String workerId, long nowMillis) {
         onReleased(ticket);
+        released.remove(ticket.session());
         active.put(ticket.session(), new Reservation(ticket, workerId, nowMillis));
         if (active.size() > MAX_SESSIONS) {
             active.remove(active.keySet().iterator().next());
@@ -58,6 +67,10 @@ final class Reservations {
             return;
         }
         active.remove(ticket.session());
+        released.put(ticket.session(), reservation);
+        if (released.size() > MAX_SESSIONS) {
+            released.pollFirstEntry();
+        }
         if (reservation.reported) {
             UnreportedLoad delta = new UnreportedLoad(-1, -reservation.positions);
             reservation.shards.forEach(shard -> ended.merge(shard, delta, UnreportedLoad::plus));
@@ -66,6 +79,7 @@ final class Reservations {
 
     void onReport(long nowMillis) {
         ended.clear();
+        released.values().removeIf(old -> ++old.reportsSinceRelease > STALE_REPORTS);
         for (Reservation reservation : active.values()) {
             reservation.reported |= nowMillis - reservation.routedAtMillis >= REPORT_LAG_MILLIS;
         }
@@ -74,12 +88,21 @@ final class Reservations {
     /** Drops all reservations: a worker that reattached holds none of these sessions. */
     void clear() {
         active.clear();
+        released.clear();
         ended.clear();
     }
 
-    /** Returns the KV positions that a session has reserved in a shard. */
+    /**
+     * Returns the KV positions that a session has reserved in a shard, or that the last report may
+     * still count for its previous turn. A long chat would otherwise find its own stage full, and
+     * move.
+     */
     int reservedPositions(SessionId session, ShardKey shard) {
         Reservation reservation = active.get(session);
+        Reservation previous = released.get(session);
+        if (previous != null && previous.reportsSinceRelease > 0) {
+            reservation = previous;
+        }
         return reservation != null && reservation.shards.contains(shard)
                 ? reservation.positions
                 : 0;

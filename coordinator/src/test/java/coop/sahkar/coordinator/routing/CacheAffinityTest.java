@@ -101,6 +101,21 @@ class CacheAffinityTest {
     }
 
     @Test
+    void anAgentStaysOnAStageWhoseReportStillCountsItsLastTurn() {
+        RouteQuery turn =
+                newChat()
+                        .resuming(lastTurn.session(), 1, PreferredStage.fromRoute(lastTurn, AGENT));
+        assertThat(select(turn)).isEqualTo("head tail");
+        report("tail", shard(BACK, Phase.SERVING, TOKEN_MICROS, 1, 0, CELLS));
+        assertThat(select(turn)).isEqualTo("head tail");
+
+        for (int i = 0; i < 4; i++) {
+            report("tail", shard(BACK, Phase.SERVING, TOKEN_MICROS, 1, 0, CELLS));
+        }
+        assertThat(select(turn)).as("another session fills the stage").isEqualTo("head spare");
+    }
+
+    @Test
     void anAgentReturnsToAShardThatWasUnloadedAndLoadedAgain() {
         report("tail");
         assertThat(nextTurn(AGENT)).isEqualTo("head spare");
