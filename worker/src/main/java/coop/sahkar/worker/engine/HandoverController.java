@@ -318,10 +318,10 @@ final class HandoverController {
 
     private static int fixedPositions(StageSession session) {
         HeadGeneration generation = session.generation();
-        PastTurn past = generation == null ? session.pastTurn() : null;
         if (generation != null) {
             return generation.fixedPositions();
         }
+        PastTurn past = session.pastTurn();
         return past == null ? 0 : Math.min(session.held(), past.tokens().length - 1);
     }
 

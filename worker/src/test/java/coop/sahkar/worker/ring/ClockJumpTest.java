@@ -23,7 +23,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 class ClockJumpTest {
     private static final long HOUR = 3_600_000;
     private static final long LIFETIME = 60_000;
-    private static final Span SPAN = new Span(0, 2);
+    private static final Span SPAN = new Span(0, 1);
 
     private final AtomicLong wallClock = new AtomicLong(1_800_000_000_000L);
     private final AtomicLong monotonicClock = new AtomicLong();
@@ -48,7 +48,10 @@ class ClockJumpTest {
     }
 
     private SignedTicket ticket(long session) {
-        List<RouteStage> route = List.of(new RouteStage("w", "127.0.0.1:1", SPAN));
+        List<RouteStage> route =
+                List.of(
+                        new RouteStage("w", "127.0.0.1:1", SPAN),
+                        new RouteStage("x", "127.0.0.1:2", new Span(1, 2)));
         return Tickets.toWire(
                 Tickets.seal(
                         new Ticket(

@@ -109,6 +109,17 @@ class SessionRouterTest {
         assertThat(receive(close)).isEmpty();
     }
 
+    /** A tail gets nothing else during the hours that an earlier stage may replay. */
+    @Test
+    void probesKeepASessionFromExpiring() {
+        Open open = open(1, 1);
+        receive(open);
+        long idleMillis = OPTIONS.sessionIdleMillis();
+        router.onMessage(new StageMessage.Probe(open.ticket(), 1, 1), 1, "head", idleMillis);
+        assertThat(router.idleSessions(2 * idleMillis)).isEmpty();
+        assertThat(router.idleSessions(2 * idleMillis + 1)).hasSize(1);
+    }
+
     @Test
     void aMessageRestartsTheIdleTimeout() {
         receive(open(1, 1));
