@@ -321,7 +321,9 @@ public final class HeadGeneration {
         if (done || position > known) {
             return;
         }
-        routeMonitor.onProgress(nowNanos);
+        if (position > acked || !routeMonitor.hasProgressed()) {
+            routeMonitor.onProgress(nowNanos);
+        }
         if (position > acked) {
             repair.onProgress();
             acked = position;

@@ -123,6 +123,9 @@ public final class RouteMonitor {
     /** The stage last blamed for a broken incoming link; cleared by the next round trip. */
     private int lastUnreachableStage;
 
+    /** Whether an idle route was retransmitted to since the last round trip. */
+    private boolean retransmitted;
+
     private boolean probing;
     private boolean diagnosingSlowness;
     private boolean allSilentOnce;
@@ -145,6 +148,7 @@ public final class RouteMonitor {
         previousReports = List.of();
         firstReportRound = 0;
         slowestPosition = 0;
+        retransmitted = false;
         probing = false;
         diagnosingSlowness = false;
         resetSuspicion(nowNanos);
@@ -181,6 +185,7 @@ public final class RouteMonitor {
             }
         }
         slowestPosition = 0;
+        retransmitted = false;
         if (!diagnosingSlowness) {
             probing = false;
             firstReportRound = 0;
@@ -374,7 +379,8 @@ public final class RouteMonitor {
         if (idleReports > 1 && canBackOff()) {
             backoffExponent++;
         }
-        if (idleReports == IDLE_REPORTS_BEFORE_RETRANSMIT) {
+        if (idleReports >= IDLE_REPORTS_BEFORE_RETRANSMIT && !retransmitted) {
+            retransmitted = true; // only once: the rows that it computes again look like an advance
             lastWorkNanos = nowNanos;
             return new Retransmit();
         }

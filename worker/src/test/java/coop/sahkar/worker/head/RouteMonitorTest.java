@@ -11,6 +11,7 @@ import coop.sahkar.worker.head.RouteMonitor.Stalled;
 import coop.sahkar.worker.head.RouteMonitor.Verdict;
 import coop.sahkar.worker.stage.StageMessage.Activity;
 import coop.sahkar.worker.stage.StageMessage.ProbeResponse;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
@@ -280,6 +281,21 @@ class RouteMonitorTest {
         }
         monitor.onProgress(now);
         assertThat(monitor.silenceTimeoutNanos()).isEqualTo(millis(10_000));
+    }
+
+    @Test
+    void theRowsOfARetransmissionDoNotCauseAnother() {
+        roundTrips(5, 10);
+        List<Verdict> verdicts = new ArrayList<>();
+        for (int round = 1; round <= 12; round++) {
+            assertThat(tickAfter(10_000)).isEqualTo(new ProbeAll(round));
+            for (int stage = 0; stage < 3; stage++) {
+                replyToProbe(round, stage, round == 4 ? 8 : 9, 9, round == 4 ? 8 : 9);
+            }
+            verdicts.add(tickAfter(0));
+        }
+        assertThat(verdicts).containsOnlyOnce(new Retransmit());
+        assertThat(verdicts.getLast()).isInstanceOf(Stalled.class);
     }
 
     /** Its rows wait behind those of other sessions, or crawl over a home's uplink. */
