@@ -32,6 +32,8 @@ GROWTH_TURNS = 10
 SHORT_PROMPT_TOKENS = 16
 RESPONSE_TOKENS = 64
 MAX_TEMPLATE_TOKENS = 64
+# So large that no worker can take over a second layer when another is offline.
+LAYER_BYTES = 12 << 20
 
 MAX_ROWS_PER_NEW_TOKEN = 1.05
 MAX_KILL_STALL_IN_REPLAYS = 1.2
@@ -96,7 +98,7 @@ class AgentDay:
     def __init__(self, options, pool):
         self.options, self.pool = options, pool
         self.phases, self.stage_of = [], {}
-        self.memory_mb = 330 if options.model else 110 + options.width // 200
+        self.memory_mb = 330 if options.model else 100 + options.width // 100
         log("Starting the coordinator and installing the donors' copy.")
         pool.start()
         # As with a large model, a worker has memory for only one stage.
@@ -114,8 +116,9 @@ class AgentDay:
         self.agent = Conversation(pool, "agent", words)
         self.chat = Conversation(pool, "chat", words)
         if not options.model:
+            ffn = LAYER_BYTES // 6 // options.width
             shaped_gguf.write(
-                "main.gguf", layers=3, width=options.width, ffn=32, context=65536
+                "main.gguf", layers=3, width=options.width, ffn=ffn, context=65536
             )
         pool.settle(0)
         self.publish(options.model or "main.gguf", "main")
