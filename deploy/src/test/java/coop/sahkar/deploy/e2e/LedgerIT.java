@@ -74,6 +74,6 @@ class LedgerIT extends WithPool {
                         completion.answering().route().stream()
                                 .map(stage -> "worker/" + stage.workerId())
                                 .toList());
-        assertThat(pool().run("ledger")).contains("asha");
+        assertThat(pool().run("ledger")).contains("asha", "2 % of that if cached");
     }
 }

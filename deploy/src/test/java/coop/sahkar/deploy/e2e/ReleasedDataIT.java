@@ -476,7 +476,6 @@ class ReleasedDataIT {
         withCoordinator(address -> {
             assertThat(runAsOperator(address, "policy").lines())
                     .contains("pool.cache_on_disk=on", "ledger.cached_prompt_percent=7");
-            assertThat(runAsOperator(address, "ledger")).contains("7 % of that if cached");
             assertThat(runAsOperator(address, "record", "verify")).contains("is valid");
         });
     }
