@@ -28,7 +28,11 @@ import org.junit.jupiter.api.Test;
 @SystemStage
 class HybridPrefixIT extends WithPool {
     private static final int WORKERS = 2;
-    private static final ChatMessage SYSTEM = ChatMessage.system("You help members. ".repeat(8));
+    private static final int CONTEXT = 1024;
+
+    /** So long that routing prefers the stages that have it, once the pool has a second chain. */
+    private static final ChatMessage SYSTEM = ChatMessage.system("You help members. ".repeat(60));
+
     private static final ChatMessage QUESTION = ChatMessage.user("Who lends?");
     private static final ChatMessage ANSWER = ChatMessage.assistant("Asha.");
 
@@ -40,8 +44,7 @@ class HybridPrefixIT extends WithPool {
     @Test
     void aNextTurnAnEditAndASecondChatResumeAtTheLastCommonMessage() throws Exception {
         Path model = pool().scratch().resolve("hybrid.gguf");
-        RandomModel.small(Architecture.QWEN35, TensorType.F32, 1)
-                .write(model, ProgressListener.NONE);
+        randomModel().write(model, ProgressListener.NONE);
         String template =
                 Files.readString(LlamaSources.orSkip().resolve("templates/Qwen3.5-4B.jinja"));
         // The random vocabulary has other special tokens.
@@ -77,6 +80,25 @@ class HybridPrefixIT extends WithPool {
                     .extracting(Completion::text, uncached -> uncached.usage().cachedTokens())
                     .containsExactly(edited.text(), 0);
         }
+    }
+
+    private static RandomModel randomModel() {
+        RandomModel small = RandomModel.small(Architecture.QWEN35, TensorType.F32, 1);
+        return new RandomModel(
+                small.architecture(),
+                small.blocks(),
+                small.width(),
+                small.heads(),
+                small.kvHeads(),
+                small.headLength(),
+                small.feedForward(),
+                small.vocabulary(),
+                CONTEXT,
+                small.experts(),
+                small.expertsUsed(),
+                small.type(),
+                small.tied(),
+                small.seed());
     }
 
     private static int computed(Completion completion) {
