@@ -1333,7 +1333,10 @@ export const TEXTS = {
     "",
     "समन्वयक के पास {model} की कॉपी ({copy_bytes}) है, पर यह मॉडल प्रकाशित नहीं है।",
   ],
-  remedy_copy_unpublished: ["", "उसकी मशीन पर: sahkar publish {model}, या sahkar models discard {model}"],
+  remedy_copy_unpublished: [
+    "",
+    "उसकी मशीन पर: sahkar publish {model}, या sahkar models discard {model}",
+  ],
   finding_backup_missing: ["", "कोई बैकअप नहीं है।"],
   remedy_backup_missing: ["", "sahkar coordinator backup FILE; हर दिन एक के लिए --backup देखें"],
 
