@@ -54,15 +54,21 @@ final class FlowControl {
 
     /** Updates the send windows of the sessions that have prefill rows waiting. */
     void refreshWindows() {
+        long windowBytes = 0;
         for (StageSession session : table.all()) {
             if (session.waitingRows() > 0 && !session.isDecoding()) {
-                refresh(session);
+                windowBytes = windowBytes > 0 ? windowBytes : windowBytes();
+                refresh(session, windowBytes);
             }
         }
     }
 
     /** Updates a session's send window. With an older peer, only the link's queue limits it. */
     void refresh(StageSession session) {
+        refresh(session, windowBytes());
+    }
+
+    private void refresh(StageSession session, long windowBytes) {
         RouteStage next = session.downstream();
         if (next == null) {
             return;
@@ -72,7 +78,7 @@ final class FlowControl {
         if (!congested && !links.supportsCredit(next)) {
             window.clear();
         }
-        window.limit(windowBytes(), rowBytes(next), congested);
+        window.limit(windowBytes, rowBytes(next), congested);
     }
 
     /** Returns the size of a row on the link to a peer. */

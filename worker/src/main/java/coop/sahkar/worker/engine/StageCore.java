@@ -233,7 +233,7 @@ public final class StageCore {
                 Frame frame = outbox.encode(next, outputs.frame(slice, micros));
                 log.append(frame);
                 Frame toSend = session.downstreamState().toSend(frame);
-                if (toSend != null && !session.profile().standby()) {
+                if (toSend != null && session.forwardsTo() != null) {
                     session.downstreamState().onSent(toSend, result.doneNanos());
                     outbox.add(next, session.cipher().encrypt(toSend));
                 }
@@ -852,8 +852,8 @@ public final class StageCore {
 
     /** Frees or caches a session on this stage and all downstream stages. */
     private void end(StageSession session, int cacheMillis) {
-        RouteStage next = session.downstream();
-        if (next != null && !session.profile().standby()) {
+        RouteStage next = session.forwardsTo();
+        if (next != null) {
             outbox.send(next, new Close(session.id(), session.epoch(), cacheMillis));
         }
         cacheOrFree(session, cacheMillis);
@@ -884,10 +884,10 @@ public final class StageCore {
         } else {
             messages.add(failureReport(session, problem, workerId));
         }
-        RouteStage next = session.downstream();
+        RouteStage next = session.forwardsTo();
         int cacheMillis =
                 HeadGeneration.mayTaintCache(problem) ? 0 : session.profile().cacheMillis();
-        if (next != null && !session.profile().standby()) {
+        if (next != null) {
             messages.add(new Envelope(next, new Close(session.id(), session.epoch(), cacheMillis)));
         }
         cacheOrFree(session, cacheMillis);

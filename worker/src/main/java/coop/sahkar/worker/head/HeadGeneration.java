@@ -37,7 +37,7 @@ import org.jspecify.annotations.Nullable;
  * its own stage only, and finishes without a token.
  */
 public final class HeadGeneration {
-    /** The client is told this often that a generation without other events is alive. */
+    /** Interval of heartbeats to the client while a generation has no other events. */
     private static final long HEARTBEAT_NANOS = TimeUnit.SECONDS.toNanos(1);
 
     private final Drafter drafter;

@@ -433,6 +433,14 @@ public final class StageSession {
         return next == ticket().stages().size() ? null : ticket().stages().get(next);
     }
 
+    /**
+     * Returns the stage that receives this session's rows and its {@code Close}: null on a tail,
+     * and on a standby stage, whose next stage is opened by the head and pulls its rows.
+     */
+    public @Nullable RouteStage forwardsTo() {
+        return profile().standby() ? null : downstream();
+    }
+
     /** True if the worker is this stage's neighbour, the head or, for the head itself, the tail. */
     public boolean dependsOn(String workerId) {
         RouteStage farEnd = index() == 0 ? ticket().tail() : ticket().head();
