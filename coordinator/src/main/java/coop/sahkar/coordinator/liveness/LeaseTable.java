@@ -14,11 +14,13 @@ import java.util.Collections;
 import java.util.Deque;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.SortedMap;
 import java.util.SortedSet;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.UnaryOperator;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -347,7 +349,7 @@ public final class LeaseTable {
     /** Moves a session's reservations to its new route and frees the workers it no longer uses. */
     public synchronized void onRerouted(Ticket previous, Ticket next, long nowMillis) {
         onRouted(next, nowMillis);
-        onReleased(previous);
+        reservationsOf(previous).forEach(reservations -> reservations.onRerouted(previous));
     }
 
     /**
@@ -355,12 +357,14 @@ public final class LeaseTable {
      * reports.
      */
     public synchronized void onReleased(Ticket ticket) {
-        for (RouteStage stage : ticket.stages()) {
-            Lease lease = leases.get(stage.workerId());
-            if (lease != null) {
-                lease.reservations.onReleased(ticket);
-            }
-        }
+        reservationsOf(ticket).forEach(reservations -> reservations.onReleased(ticket));
+    }
+
+    private Stream<Reservations> reservationsOf(Ticket ticket) {
+        return ticket.stages().stream()
+                .map(stage -> leases.get(stage.workerId()))
+                .filter(Objects::nonNull)
+                .map(lease -> lease.reservations);
     }
 
     /**

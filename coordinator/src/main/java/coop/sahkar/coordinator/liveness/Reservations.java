@@ -28,7 +28,7 @@ final class Reservations {
     private final Map<SessionId, Reservation> active = new LinkedHashMap<>();
     private final Map<ShardKey, UnreportedLoad> ended = new HashMap<>();
 
-    /** Sessions that ended since the last {@link #STALE_REPORTS} reports. */
+    /** Sessions that were rerouted, or ended since the last {@link #STALE_REPORTS} reports. */
     private final SequencedMap<SessionId, Reservation> released = new LinkedHashMap<>();
 
     private static final class Reservation {
@@ -38,6 +38,9 @@ final class Reservations {
         final long routedAtMillis;
         boolean reported;
         int reportsSinceRelease;
+
+        /** The old route of a handover runs on until its successors have caught up. */
+        boolean mayStillRun;
 
         Reservation(Ticket ticket, String workerId, long routedAtMillis) {
             this.epoch = ticket.epoch();
@@ -77,9 +80,23 @@ final class Reservations {
         }
     }
 
+    /**
+     * Releases the reservation of a route for which another has been signed, unless that one has
+     * replaced it here.
+     */
+    void onRerouted(Ticket previous) {
+        onReleased(previous);
+        SessionId session = previous.session();
+        Reservation reservation = active.getOrDefault(session, released.get(session));
+        if (reservation != null) {
+            reservation.mayStillRun = true;
+        }
+    }
+
     void onReport(long nowMillis) {
         ended.clear();
-        released.values().removeIf(old -> ++old.reportsSinceRelease > STALE_REPORTS);
+        released.values()
+                .removeIf(old -> ++old.reportsSinceRelease > STALE_REPORTS && !old.mayStillRun);
         for (Reservation reservation : active.values()) {
             reservation.reported |= nowMillis - reservation.routedAtMillis >= REPORT_LAG_MILLIS;
         }

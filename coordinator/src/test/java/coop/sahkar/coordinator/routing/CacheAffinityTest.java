@@ -116,6 +116,38 @@ class CacheAffinityTest {
     }
 
     @Test
+    void anAgentThatFillsALeavingStageStaysThereWhileItsSuccessorReplays() {
+        leases.onRouted(lastTurn, NOW);
+        leases.onLeaving("tail", requireNonNull(attachments.get("tail")));
+        assertThat(repair(Set.of("tail"), Set.of())).isEqualTo("head spare");
+        for (int i = 0; i < 10; i++) {
+            report("tail", shard(BACK, Phase.DRAINING, TOKEN_MICROS, 1, 0, CELLS));
+        }
+        leases.onReleased(lastTurn);
+
+        assertThat(nextTurn(AGENT)).isEqualTo("head tail");
+    }
+
+    @Test
+    void anAgentThatFillsAStageStaysThereAfterARoundOfAStandbyHead() {
+        leases.onRouted(lastTurn, NOW);
+        Ticket round =
+                lastTurn.withRoute(
+                        2,
+                        List.of(
+                                new RouteStage("standby", "standby.test:4000", FRONT),
+                                lastTurn.stages().getLast()));
+        leases.onRerouted(lastTurn, round, NOW);
+        leases.onReleased(round);
+        for (int i = 0; i < 10; i++) {
+            report("tail", shard(BACK, Phase.SERVING, TOKEN_MICROS, 1, 0, CELLS));
+        }
+        leases.onReleased(lastTurn);
+
+        assertThat(nextTurn(AGENT)).isEqualTo("head tail");
+    }
+
+    @Test
     void anAgentReturnsToAShardThatWasUnloadedAndLoadedAgain() {
         report("tail");
         assertThat(nextTurn(AGENT)).isEqualTo("head spare");
