@@ -8,8 +8,8 @@ import java.util.concurrent.TimeUnit;
  * Paces prefill while other sessions are decoding. A token that arrives during a chunk waits for it
  * at every stage, so chunks shrink to the duration of a few decode steps.
  *
- * <p>In a long context, fewer than 64 rows cost twice as much each. Such chunks stay whole if they
- * are quick, and the head pauses between runs of them instead.
+ * <p>In a long context, fewer than 64 rows cost two to five times as much each. Such chunks stay
+ * whole if they are quick, and the head pauses between runs of them instead.
  */
 final class PrefillPacer {
     /** A chunk's duration, in decode steps, unless far more sessions prefill than decode. */
@@ -18,13 +18,16 @@ final class PrefillPacer {
     /** Chunks are multiples of the matrix kernels' smallest tile. */
     private static final int TILE_ROWS = 4;
 
-    /** A chunk that takes longer shrinks whatever that costs. */
+    /** A chunk that takes longer shrinks, unless that makes its rows dearer by as much. */
     private static final long MAX_WHOLE_CHUNK_NANOS = TimeUnit.SECONDS.toNanos(1);
+
+    /** A chunk that takes this many times as long shrinks whatever that costs. */
+    private static final int MAX_SHRINK_PENALTY = 4;
 
     /** Chunks may delay a token by this many round trips before the head pauses them. */
     private static final int MAX_DELAY_ROUND_TRIPS = 3;
 
-    private static final long MAX_PAUSE_NANOS = TimeUnit.SECONDS.toNanos(5);
+    private static final long MAX_PAUSE_NANOS = TimeUnit.SECONDS.toNanos(30);
 
     /** The weight of a new batch in the moving averages. */
     private static final double WEIGHT = 0.25;
@@ -33,6 +36,7 @@ final class PrefillPacer {
     private double rowNanos;
     private double longContextRowNanos;
     private double wholeChunkNanos;
+    private double smallChunkRowNanos;
     private long fastestRoundTripNanos;
     private long rowsSincePause;
     private boolean decodedSincePause;
@@ -55,6 +59,8 @@ final class PrefillPacer {
         }
         if (longContext && rows >= ATTENTION_ROWS) {
             wholeChunkNanos = average(wholeChunkNanos, (double) nanos / rows * ATTENTION_ROWS);
+        } else if (longContext) {
+            smallChunkRowNanos = average(smallChunkRowNanos, (double) nanos / rows);
         }
     }
 
@@ -86,7 +92,9 @@ final class PrefillPacer {
     }
 
     private boolean keepsChunksWhole() {
-        return wholeChunkNanos <= MAX_WHOLE_CHUNK_NANOS;
+        double penalty = smallChunkRowNanos * ATTENTION_ROWS / Math.max(1, wholeChunkNanos);
+        return wholeChunkNanos
+                <= MAX_WHOLE_CHUNK_NANOS * Math.clamp(penalty, 1, MAX_SHRINK_PENALTY);
     }
 
     /**

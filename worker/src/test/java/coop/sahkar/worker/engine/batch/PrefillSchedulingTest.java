@@ -113,4 +113,26 @@ class PrefillSchedulingTest {
         assertThat(pacer.isPaused(pauseMillis * MILLIS - 1)).isEqualTo(pauseMillis > 0);
         assertThat(pacer.isPaused(pauseMillis * MILLIS)).isFalse();
     }
+
+    @ParameterizedTest
+    @CsvSource({
+        "1280, 450, 64, 10240", // SmolLM2 at 5,000 tokens: small chunks cost five times as much
+        "3200, 400, 4, 0", // twice as much does not justify a delay of 3.2 s
+        "6400, 4000, 4, 0" // nothing justifies 6.4 s
+    })
+    void aSlowChunkStaysWholeIfSmallOnesCostFarMore(
+            long chunkMillis, long smallChunkMillis, int maxRows, long pauseMillis) {
+        PrefillPacer pacer = new PrefillPacer();
+        pacer.onDecode(20 * MILLIS);
+        pacer.onRoundTrip(150 * MILLIS);
+        pacer.onPrefill(4, true, smallChunkMillis * MILLIS);
+        for (int chunk = 0; chunk <= ROUTE.size(); chunk++) {
+            pacer.onPrefill(64, true, chunkMillis * MILLIS);
+            pacer.pauseIfDue(ROUTE.size(), 0);
+        }
+
+        assertThat(pacer.maxRows(1, 1, true)).isEqualTo(maxRows);
+        assertThat(pacer.isPaused(pauseMillis * MILLIS - 1)).isEqualTo(pauseMillis > 0);
+        assertThat(pacer.isPaused(pauseMillis * MILLIS)).isFalse();
+    }
 }
