@@ -4,6 +4,8 @@ import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.PoolView;
 import coop.sahkar.governance.Policy;
 import java.util.SortedMap;
+import java.util.SortedSet;
+import java.util.TreeSet;
 import java.util.function.LongSupplier;
 
 /** Reports worker liveness by applying the current policy's timeouts to the lease table. */
@@ -51,6 +53,22 @@ public final class Liveness {
                 policy.leaseMillis(),
                 policy.detachGraceMillis(),
                 clockMillis.getAsLong());
+    }
+
+    /** Returns the ids of the models of which a registered worker fell silent within this time. */
+    public SortedSet<String> modelsInOutage(long maxMillis) {
+        PoolState state = pool.state();
+        long now = clockMillis.getAsLong();
+        SortedSet<String> models = new TreeSet<>();
+        for (String modelId : state.models().keySet()) {
+            if (leases.absences(modelId, state.policy().leaseMillis(), now).stream()
+                    .filter(absence -> state.workers().containsKey(absence.workerId()))
+                    .anyMatch(absence ->
+                            absence.silent() && now - absence.lastHeardMillis() < maxMillis)) {
+                models.add(modelId);
+            }
+        }
+        return models;
     }
 
     public LeaseTable leases() {

@@ -16,7 +16,8 @@ import java.util.stream.Collectors;
 /**
  * Postpones the part of a plan that would unload a shard in use, since its sessions would have to
  * be recomputed elsewhere. To the planner, that worker is merely slow to follow. Nothing is
- * postponed while a worker leaves, or while a planned model is not served. Soft state.
+ * postponed while a worker leaves, or while a planned model is not served, unless its long chats
+ * wait for a worker to return from an outage. Soft state.
  */
 final class BusyShards {
     /** A pool that is never idle still gets its better placement after this time. */
@@ -27,6 +28,9 @@ final class BusyShards {
 
     /** Fewer cached positions are quickly recomputed. */
     static final int LONG_CHAT_POSITIONS = 4096;
+
+    /** Half of the time that requests wait for a silent worker; the rest is for a new placement. */
+    static final long OUTAGE_MILLIS = 5 * 60_000;
 
     private record Delay(long sinceMillis, long busyAtMillis) {}
 
@@ -114,10 +118,22 @@ final class BusyShards {
             Set<Span> spans = served.getOrDefault(model.id(), Set.of());
             if (models.contains(model.id())
                     && !plan.shortfalls().containsKey(model.id())
-                    && Chains.minStages(model.manifest().blockCount(), spans) == 0) {
+                    && Chains.minStages(model.manifest().blockCount(), spans) == 0
+                    && !waitsOutOutage(model.id(), snapshot)) {
                 return true;
             }
         }
         return false;
+    }
+
+    /** New boundaries would cost the other stages their caches too. */
+    private static boolean waitsOutOutage(String modelId, PlacementSnapshot snapshot) {
+        return snapshot.modelsInOutage().contains(modelId)
+                && snapshot.presence().values().stream()
+                        .flatMap(worker -> worker.shards().stream())
+                        .filter(shard -> shard.modelId().equals(modelId))
+                        .anyMatch(shard ->
+                                shard.kvReserved() + shard.prefixCache().cells()
+                                        >= LONG_CHAT_POSITIONS);
     }
 }

@@ -112,7 +112,8 @@ public final class PlacementLoop implements PlanOutcome, AutoCloseable {
                             isLeader,
                             liveness.clockMillis(),
                             distances,
-                            time.unixMillis());
+                            time.unixMillis(),
+                            liveness.modelsInOutage(BusyShards.OUTAGE_MILLIS));
             var proposals = controller.decide(snapshot);
             shortfalls = controller.shortfalls();
             reasons = controller.reasons();

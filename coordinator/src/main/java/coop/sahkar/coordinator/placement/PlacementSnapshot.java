@@ -4,6 +4,7 @@ import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.state.PoolState;
 import java.util.SortedMap;
 import java.util.SortedSet;
+import java.util.TreeSet;
 
 /**
  * Everything that placement depends on, as a coordinator sees it at one instant.
@@ -16,6 +17,7 @@ import java.util.SortedSet;
  * @param nowMillis the monotonic time, on the same clock as {@code presence}
  * @param distances the latencies between workers; their changes cause no new plan
  * @param unixMillis the time on the clock of the replicated state
+ * @param modelsInOutage the ids of models that have lost a worker to what may be a short outage
  */
 public record PlacementSnapshot(
         PoolState state,
@@ -24,14 +26,23 @@ public record PlacementSnapshot(
         boolean isLeader,
         long nowMillis,
         Distances distances,
-        long unixMillis) {
-    /** Creates a snapshot without latencies, for a pool with a single clock. */
+        long unixMillis,
+        SortedSet<String> modelsInOutage) {
+    /** Creates a snapshot without latencies or outages, for a pool with a single clock. */
     public PlacementSnapshot(
             PoolState state,
             SortedMap<String, WorkerPresence> presence,
             SortedSet<String> modelsWithoutSource,
             boolean isLeader,
             long nowMillis) {
-        this(state, presence, modelsWithoutSource, isLeader, nowMillis, Distances.NONE, nowMillis);
+        this(
+                state,
+                presence,
+                modelsWithoutSource,
+                isLeader,
+                nowMillis,
+                Distances.NONE,
+                nowMillis,
+                new TreeSet<>());
     }
 }

@@ -176,6 +176,78 @@ class ShardsInUseTest {
         assertThat(unloaded).isEqualTo(!kept);
     }
 
+    /** Three workers hold a third each, and any two have the memory for the model. */
+    @ParameterizedTest
+    @CsvSource({
+        "40000, true, 60, true",
+        "40000, true, 400, false",
+        "40000, false, 60, false", // a crash
+        "500, true, 60, false"
+    })
+    void onlyLongChatsKeepTheirBoundariesThroughAShortOutage(
+            int cached, boolean silent, int outageSeconds, boolean kept) {
+        Map<String, Span> thirds =
+                Map.of("a", new Span(0, 2), "b", new Span(2, 4), "c", new Span(4, 6));
+        long memory = Footprints.of(AGENTS).memoryBytes(new Span(0, 4), CELLS, KvMode.LEGACY);
+        SortedMap<String, WorkerRecord> workers = new TreeMap<>();
+        SortedMap<String, List<AssignedShard>> before = new TreeMap<>();
+        thirds.forEach((id, span) -> {
+            workers.put(id, Fixtures.worker(id, memory, 1L << 30));
+            before.put(id, List.of(new AssignedShard(AGENTS.id(), span, CELLS)));
+        });
+        SortedMap<String, ModelRecord> models =
+                new TreeMap<>(Map.of(AGENTS.id(), model(AGENTS, true, ModelUsage.NONE)));
+        Placement placement = new Placement(1, 0, before);
+        PlacementController controller = new PlacementController();
+        boolean unloaded = false;
+        for (int second = 0; second < outageSeconds + 30; second++) {
+            long now = START_MILLIS + 1000L * second;
+            boolean offline = second < outageSeconds;
+            SortedMap<String, WorkerPresence> presence = new TreeMap<>();
+            for (String id : workers.keySet()) {
+                List<ShardStatus> shards =
+                        placement.of(id).stream().map(s -> serving(s.span(), 0, cached)).toList();
+                presence.put(
+                        id,
+                        offline && id.equals("b")
+                                ? new WorkerPresence(
+                                        id, State.GONE, START_MILLIS, List.of(), 0, Map.of())
+                                : new WorkerPresence(
+                                        id,
+                                        State.CONNECTED,
+                                        now,
+                                        shards,
+                                        placement.generation(),
+                                        Map.of()));
+            }
+            boolean outage = offline && silent && now - START_MILLIS < BusyShards.OUTAGE_MILLIS;
+            PoolState state =
+                    new PoolState(
+                            Policy.DEFAULT, workers, models, placement, new TreeMap<>(), List.of());
+            for (Command command :
+                    controller.decide(
+                            new PlacementSnapshot(
+                                    state,
+                                    presence,
+                                    new TreeSet<>(),
+                                    true,
+                                    now,
+                                    Distances.NONE,
+                                    now,
+                                    new TreeSet<>(outage ? Set.of(AGENTS.id()) : Set.of())))) {
+                placement = ((Command.AdoptPlacement) command).placement();
+            }
+            for (String id : List.of("a", "c")) {
+                unloaded |= !placement.of(id).containsAll(before.get(id));
+            }
+        }
+
+        assertThat(unloaded).isEqualTo(!kept);
+        if (kept) {
+            assertThat(placement.of("b")).extracting(AssignedShard::span).contains(thirds.get("b"));
+        }
+    }
+
     /** The other model waits from the moment at which the agents' model has loaded. */
     @ParameterizedTest
     @CsvSource({

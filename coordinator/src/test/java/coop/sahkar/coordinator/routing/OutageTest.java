@@ -23,6 +23,8 @@ import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Which requests wait for the only worker of a model, whose memory no other worker can replace. */
 class OutageTest {
@@ -143,6 +145,22 @@ class OutageTest {
         leases.onStreamClosed("a", stream, 500);
         now = 60_000;
         assertWaits(LONG, false);
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "false, 500, false",
+        "false, 59999, true",
+        "false, 60000, false",
+        "true, 30000, false"
+    })
+    void placementLearnsOnlyOfRecentSilence(boolean crashed, long millis, boolean inOutage) {
+        if (crashed) {
+            leases.onStreamClosed("a", stream, 500);
+        }
+
+        assertThat(new Liveness(() -> state, leases, () -> millis).modelsInOutage(60_000))
+                .isEqualTo(inOutage ? Set.of(model.id()) : Set.of());
     }
 
     @Test
