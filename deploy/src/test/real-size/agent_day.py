@@ -109,6 +109,9 @@ class AgentDay:
             f"pool.kv_positions={cells}",
             f"pool.min_kv_positions={cells}",
         )
+        if options.model:
+            # Probes of audits would count as the agent's rows, and weigh much in a short context.
+            pool.command("policy", "set", "pool.audit_interval_millis=0")
         log("Starting three workers, of which w2 is relayed.")
         for relayed in (False, True, False):
             pool.add_worker(self.memory_mb, options.row_millis, relayed)
@@ -170,12 +173,8 @@ class AgentDay:
         )
 
     def agent_worker(self, stage):
-        """The worker of a stage that computed the agent's turn, which must have run alone."""
-        turn = self.agent.turns[-1]
-        return max(
-            (n for n, _ in self.shards()[stage]),
-            key=lambda n: self.pool.computed(n, turn.started, turn.ended),
-        )
+        """The worker of a stage on the route of the agent's last turn."""
+        return self.agent.turns[-1].route[STAGES.index(stage)]
 
     def add_spare(self, stage):
         """Adds workers until the planner has given the stage a second replica."""

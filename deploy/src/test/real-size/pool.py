@@ -237,6 +237,7 @@ class Turn(threading.Thread):
         )
         self.tls, self.text, self.token_times, self.error = pool.tls, "", [], None
         self.prompt_tokens = self.cached_tokens = self.completion_tokens = 0
+        self.route = []  # the workers' numbers when the response began
         self.started, self.ended = time.monotonic(), None
         self.start()
 
@@ -245,6 +246,8 @@ class Turn(threading.Thread):
             with urllib.request.urlopen(
                 self.request, timeout=SILENCE_SECONDS, context=self.tls
             ) as lines:
+                route = lines.headers.get("x-sahkar-route", "")
+                self.route = [int(n) for n in re.findall(r"w(\d+);", route)]
                 for line in lines:
                     if line.startswith(b"data: {"):
                         self.on_event(json.loads(line[6:]))
