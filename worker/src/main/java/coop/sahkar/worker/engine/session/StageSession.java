@@ -604,8 +604,15 @@ public final class StageSession {
         int limit = Math.min(maxRows, profile().rowsToBoundary(held));
         Frame frame = waiting.first();
         if (frame.drafts() > 0 && frame.endPosition() - held > limit) {
-            dropWaiting(frame.confirmedEnd()); // draft tokens are not worth a separate batch
-            frame = waiting.first();
+            int rowsBeforeStep = frame.confirmedEnd() - 1 - held;
+            if (rowsBeforeStep > 0) {
+                // The decode step follows whole: the head waits for the token after a correct
+                // draft.
+                limit = Math.min(limit, rowsBeforeStep);
+            } else {
+                dropWaiting(frame.confirmedEnd());
+                frame = waiting.first();
+            }
         }
         int from = held - frame.firstPosition();
         int count = Math.min(frame.tokens().length - from, limit);

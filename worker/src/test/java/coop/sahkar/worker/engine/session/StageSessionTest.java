@@ -10,6 +10,7 @@ import coop.sahkar.worker.boundarylog.LogBudget;
 import coop.sahkar.worker.boundarylog.LogStorage;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.FakeStage;
+import coop.sahkar.worker.stage.FrameSlicer;
 import coop.sahkar.worker.stage.Routes;
 import coop.sahkar.worker.stage.SequencePool;
 import coop.sahkar.worker.stage.StageException;
@@ -92,6 +93,18 @@ class StageSessionTest {
         assertThat(session.waitingRows()).isEqualTo(3);
         assertThat(compute(9)).containsExactly(12, 13, 14);
         assertThat(session.waitingRows()).isZero();
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {1, 2, 4, 5, 6})
+    void aReplayThatExceedsTheBatchKeepsItsDrafts(int maxRows) throws StageException {
+        session.accept(FrameSlicer.join(List.of(frame(0, 7, 10)), 1, true, 2), 0);
+        while (!session.isDecoding()) {
+            assertThat(compute(maxRows)).isNotEmpty();
+        }
+
+        assertThat(compute(session.waitingRows())).containsExactly(14, 15, 16);
+        assertThat(session.drafts().first()).isEqualTo(5);
     }
 
     @Test
