@@ -176,6 +176,25 @@ class ShardsInUseTest {
         assertThat(unloaded).isEqualTo(!kept);
     }
 
+    /** Workers a, b and c serve what they are assigned, unless b is offline. */
+    private static SortedMap<String, WorkerPresence> presenceOf(
+            Placement placement, int cached, boolean offline, long now) {
+        SortedMap<String, WorkerPresence> presence = new TreeMap<>();
+        for (String id : List.of("a", "b", "c")) {
+            List<ShardStatus> shards =
+                    placement.of(id).stream().map(s -> serving(s.span(), 0, cached)).toList();
+            presence.put(
+                    id,
+                    new WorkerPresence(
+                            id, State.CONNECTED, now, shards, placement.generation(), Map.of()));
+        }
+        if (offline) {
+            presence.put(
+                    "b", new WorkerPresence("b", State.GONE, START_MILLIS, List.of(), 0, Map.of()));
+        }
+        return presence;
+    }
+
     /** Three workers hold a third each, and any two have the memory for the model. */
     @ParameterizedTest
     @CsvSource({
@@ -203,23 +222,8 @@ class ShardsInUseTest {
         for (int second = 0; second < outageSeconds + 30; second++) {
             long now = START_MILLIS + 1000L * second;
             boolean offline = second < outageSeconds;
-            SortedMap<String, WorkerPresence> presence = new TreeMap<>();
-            for (String id : workers.keySet()) {
-                List<ShardStatus> shards =
-                        placement.of(id).stream().map(s -> serving(s.span(), 0, cached)).toList();
-                presence.put(
-                        id,
-                        offline && id.equals("b")
-                                ? new WorkerPresence(
-                                        id, State.GONE, START_MILLIS, List.of(), 0, Map.of())
-                                : new WorkerPresence(
-                                        id,
-                                        State.CONNECTED,
-                                        now,
-                                        shards,
-                                        placement.generation(),
-                                        Map.of()));
-            }
+            SortedMap<String, WorkerPresence> presence =
+                    presenceOf(placement, cached, offline, now);
             boolean outage = offline && silent && now - START_MILLIS < BusyShards.OUTAGE_MILLIS;
             PoolState state =
                     new PoolState(
