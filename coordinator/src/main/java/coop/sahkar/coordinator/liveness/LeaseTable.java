@@ -394,20 +394,22 @@ public final class LeaseTable {
      * @param lastHeardMillis the time of its last message
      * @param silent whether it fell silent, as a suspended or offline machine does; otherwise its
      *     connection was closed, as by a crash
+     * @param modelIds the models of which it served a shard when it last reported
      */
-    public record Absence(String workerId, long lastHeardMillis, boolean silent) {}
+    public record Absence(
+            String workerId, long lastHeardMillis, boolean silent, List<String> modelIds) {}
 
-    /** Returns the absent workers that served a shard of the model when they last reported. */
-    public synchronized List<Absence> absences(String modelId, long leaseMillis, long nowMillis) {
+    /** Returns the absent workers. */
+    synchronized List<Absence> absences(long leaseMillis, long nowMillis) {
         List<Absence> absences = new ArrayList<>();
         long timeoutMillis = leaseMillis * timeoutFactor;
         leases.forEach((id, lease) -> {
             long silenceMillis =
                     (lease.open ? nowMillis : lease.endedAtMillis) - lease.lastHeardMillis;
             boolean absent = !lease.open || silenceMillis >= timeoutMillis;
-            if (absent && !lease.leaving && lease.servedModels.contains(modelId)) {
-                absences.add(
-                        new Absence(id, lease.lastHeardMillis, silenceMillis > timeoutMillis / 2));
+            if (absent && !lease.leaving) {
+                boolean silent = silenceMillis > timeoutMillis / 2;
+                absences.add(new Absence(id, lease.lastHeardMillis, silent, lease.servedModels));
             }
         });
         return absences;

@@ -1,15 +1,21 @@
 package coop.sahkar.coordinator.liveness;
 
+import coop.sahkar.coordinator.liveness.LeaseTable.Absence;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.PoolView;
 import coop.sahkar.governance.Policy;
+import java.util.List;
 import java.util.SortedMap;
 import java.util.SortedSet;
 import java.util.TreeSet;
 import java.util.function.LongSupplier;
+import java.util.stream.Collectors;
 
 /** Reports worker liveness by applying the current policy's timeouts to the lease table. */
 public final class Liveness {
+    /** How long after its last report requests wait for an absent worker. */
+    public static final long MAX_OUTAGE_MILLIS = 10 * 60_000;
+
     private final PoolView pool;
     private final LeaseTable leases;
     private final LongSupplier clockMillis;
@@ -55,20 +61,22 @@ public final class Liveness {
                 clockMillis.getAsLong());
     }
 
-    /** Returns the ids of the models of which a registered worker fell silent within this time. */
-    public SortedSet<String> modelsInOutage(long maxMillis) {
+    /** Returns the registered workers that are absent and were heard within this time. */
+    public List<Absence> absences(long maxMillis) {
         PoolState state = pool.state();
         long now = clockMillis.getAsLong();
-        SortedSet<String> models = new TreeSet<>();
-        for (String modelId : state.models().keySet()) {
-            if (leases.absences(modelId, state.policy().leaseMillis(), now).stream()
-                    .filter(absence -> state.workers().containsKey(absence.workerId()))
-                    .anyMatch(absence ->
-                            absence.silent() && now - absence.lastHeardMillis() < maxMillis)) {
-                models.add(modelId);
-            }
-        }
-        return models;
+        return leases.absences(state.policy().leaseMillis(), now).stream()
+                .filter(absence -> state.workers().containsKey(absence.workerId()))
+                .filter(absence -> now - absence.lastHeardMillis() < maxMillis)
+                .toList();
+    }
+
+    /** Returns the ids of the models of which a registered worker fell silent within this time. */
+    public SortedSet<String> modelsInOutage(long maxMillis) {
+        return absences(maxMillis).stream()
+                .filter(Absence::silent)
+                .flatMap(absence -> absence.modelIds().stream())
+                .collect(Collectors.toCollection(TreeSet::new));
     }
 
     public LeaseTable leases() {

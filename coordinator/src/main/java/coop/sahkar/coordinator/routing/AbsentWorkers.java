@@ -16,8 +16,6 @@ import java.util.Map;
  * waits for a worker that announced its departure, or was removed. Thread-safe.
  */
 final class AbsentWorkers {
-    /** How long after its last report a worker is waited for. */
-    static final long MAX_OUTAGE_MILLIS = 10 * 60_000;
 
     /** The time that a worker has after its return to be checked and placed again. */
     static final long RETURN_MILLIS = 15_000;
@@ -25,14 +23,12 @@ final class AbsentWorkers {
     /** The length from which a request also waits for a crashed worker. */
     static final int LONG_REQUEST_TOKENS = 4_096;
 
-    private record Key(String modelId, String workerId) {}
-
     private record Observation(Absence absence, long atMillis) {}
 
     private final Liveness liveness;
 
-    /** At most one entry for each worker and model. */
-    private final Map<Key, Observation> observations = new HashMap<>();
+    /** By worker id. */
+    private final Map<String, Observation> observations = new HashMap<>();
 
     AbsentWorkers(Liveness liveness) {
         this.liveness = liveness;
@@ -48,15 +44,14 @@ final class AbsentWorkers {
             PoolState state, String modelId, List<String> servedBy, int tokens) {
         long now = liveness.clockMillis();
         observations.values().removeIf(seen -> now - seen.atMillis() >= RETURN_MILLIS);
-        for (Absence absence :
-                liveness.leases().absences(modelId, state.policy().leaseMillis(), now)) {
-            observations.put(new Key(modelId, absence.workerId()), new Observation(absence, now));
+        for (Absence absence : liveness.absences(Liveness.MAX_OUTAGE_MILLIS)) {
+            observations.put(absence.workerId(), new Observation(absence, now));
         }
         AllowedWorkers allowed = new AllowedWorkers(state, servedBy);
-        return observations.entrySet().stream()
-                .filter(entry -> entry.getKey().modelId().equals(modelId))
-                .map(entry -> entry.getValue().absence())
-                .filter(absence -> now - absence.lastHeardMillis() < MAX_OUTAGE_MILLIS)
+        return observations.values().stream()
+                .map(Observation::absence)
+                .filter(absence -> absence.modelIds().contains(modelId))
+                .filter(absence -> now - absence.lastHeardMillis() < Liveness.MAX_OUTAGE_MILLIS)
                 .filter(absence -> absence.silent() || tokens >= LONG_REQUEST_TOKENS)
                 .map(Absence::workerId)
                 .anyMatch(id -> state.workers().containsKey(id) && allowed.contains(id));

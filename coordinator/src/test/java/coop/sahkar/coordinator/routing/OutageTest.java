@@ -113,7 +113,7 @@ class OutageTest {
         now = Policy.DEFAULT.leaseMillis();
         assertWaits(SHORT, true);
         leases.onStreamClosed("a", stream, 30_000);
-        now = AbsentWorkers.MAX_OUTAGE_MILLIS - 1;
+        now = Liveness.MAX_OUTAGE_MILLIS - 1;
         assertWaits(SHORT, true);
         now++;
         assertWaits(LONG, false);

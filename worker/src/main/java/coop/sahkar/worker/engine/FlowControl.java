@@ -40,10 +40,12 @@ final class FlowControl {
 
     /** Returns one session's share of the budget. */
     long windowBytes() {
-        long shares =
-                table.all().stream()
-                        .filter(s -> !s.isPastPrompt() || s.downstreamState().isResending())
-                        .count();
+        int shares = 0;
+        for (StageSession session : table.all()) {
+            if (!session.isPastPrompt() || session.downstreamState().isResending()) {
+                shares++;
+            }
+        }
         return queueBytes / BUDGET_DIVISOR / Math.max(MIN_SHARES, shares);
     }
 
@@ -54,10 +56,9 @@ final class FlowControl {
 
     /** Updates the send windows of the sessions that have prefill rows waiting. */
     void refreshWindows() {
-        long windowBytes = 0;
+        long windowBytes = windowBytes();
         for (StageSession session : table.all()) {
             if (session.waitingRows() > 0 && !session.isDecoding()) {
-                windowBytes = windowBytes > 0 ? windowBytes : windowBytes();
                 refresh(session, windowBytes);
             }
         }
