@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.placement;
 
+import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.state.AssignedShard;
@@ -27,10 +28,10 @@ final class BusyShards {
     static final long IDLE_MILLIS = 5 * 60_000;
 
     /** Fewer cached positions are quickly recomputed. */
-    static final int LONG_CHAT_POSITIONS = 4096;
+    private static final int LONG_CHAT_POSITIONS = 4096;
 
     /** Half of the time that requests wait for a silent worker; the rest is for a new placement. */
-    static final long OUTAGE_MILLIS = 5 * 60_000;
+    static final long OUTAGE_MILLIS = Liveness.MAX_OUTAGE_MILLIS / 2;
 
     private record Delay(long sinceMillis, long busyAtMillis) {}
 
@@ -71,8 +72,7 @@ final class BusyShards {
             delays.put(worker.id(), running ? new Delay(delay.sinceMillis(), now) : delay);
             boolean betweenTurns =
                     now - delay.busyAtMillis() < IDLE_MILLIS
-                            && unloaded.stream()
-                                    .anyMatch(s -> s.prefixCache().cells() >= LONG_CHAT_POSITIONS);
+                            && unloaded.stream().anyMatch(BusyShards::holdsLongChat);
             if ((running || betweenTurns) && now - delay.sinceMillis() < MAX_DELAY_MILLIS) {
                 next.put(worker.id(), current);
             }
@@ -132,8 +132,13 @@ final class BusyShards {
                 && snapshot.presence().values().stream()
                         .flatMap(worker -> worker.shards().stream())
                         .filter(shard -> shard.modelId().equals(modelId))
-                        .anyMatch(shard ->
-                                shard.kvReserved() + shard.prefixCache().cells()
-                                        >= LONG_CHAT_POSITIONS);
+                        .anyMatch(BusyShards::holdsLongChat);
+    }
+
+    /**
+     * Reserved cells count, because a turn that has just ended is cached only in the next report.
+     */
+    static boolean holdsLongChat(ShardStatus shard) {
+        return (long) shard.kvReserved() + shard.prefixCache().cells() >= LONG_CHAT_POSITIONS;
     }
 }

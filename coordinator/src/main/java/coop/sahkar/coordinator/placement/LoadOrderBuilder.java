@@ -174,8 +174,8 @@ final class LoadOrderBuilder {
                 if (shard.serving()) {
                     history.servedSpans.add(shard.span());
                     history.busy |= worker.sessions(shard) > 0;
-                    long positions = (long) shard.kvReserved() + shard.prefixCache().cells();
-                    if (!cacheOnDisk && positions >= BusyShards.LONG_CHAT_POSITIONS) {
+                    if (!cacheOnDisk && BusyShards.holdsLongChat(shard)) {
+                        long positions = (long) shard.kvReserved() + shard.prefixCache().cells();
                         history.losablePositions = Math.max(history.losablePositions, positions);
                     }
                 }

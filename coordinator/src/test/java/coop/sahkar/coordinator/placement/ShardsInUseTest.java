@@ -40,7 +40,8 @@ class ShardsInUseTest {
     private static final ModelManifest AGENTS = Fixtures.model("agents", 6);
     private static final ModelManifest OTHER = Fixtures.model("other", 6);
 
-    private static ShardStatus shard(ShardStatus.Phase phase, Span span, int sessions, int cached) {
+    private static ShardStatus shard(
+            ShardStatus.Phase phase, Span span, int sessions, int reserved, int cached) {
         return new ShardStatus(
                 AGENTS.id(),
                 span,
@@ -49,7 +50,7 @@ class ShardsInUseTest {
                 0,
                 "",
                 CELLS,
-                0,
+                reserved,
                 sessions,
                 0,
                 0,
@@ -62,7 +63,7 @@ class ShardsInUseTest {
     }
 
     private static ShardStatus serving(Span span, int sessions, int cached) {
-        return shard(ShardStatus.Phase.SERVING, span, sessions, cached);
+        return shard(ShardStatus.Phase.SERVING, span, sessions, 0, cached);
     }
 
     private static ModelRecord model(ModelManifest manifest, boolean pinned, ModelUsage usage) {
@@ -144,6 +145,24 @@ class ShardsInUseTest {
     void aShardIsUnloadedOnceItsChatsAreIdle(int busySeconds, int cached, long expectedSecond) {
         assertThat(unloadSecond(s -> serving(new Span(0, 3), s < busySeconds ? 1 : 0, cached)))
                 .isEqualTo(expectedSecond);
+    }
+
+    /** The coordinator subtracts an ended session at once, and its cells a report later. */
+    @Test
+    void aLongChatKeepsItsShardBetweenItsLastTokenAndTheNextReport() {
+        Span half = new Span(0, 3);
+        LongFunction<ShardStatus> reports =
+                second ->
+                        second <= 600
+                                ? shard(
+                                        ShardStatus.Phase.SERVING,
+                                        half,
+                                        second < 600 ? 1 : 0,
+                                        40_000,
+                                        0)
+                                : serving(half, 0, 40_000);
+
+        assertThat(unloadSecond(reports)).isEqualTo(890);
     }
 
     @Test
@@ -277,6 +296,7 @@ class ShardsInUseTest {
                                             ? ShardStatus.Phase.FETCHING
                                             : ShardStatus.Phase.LOADING,
                                     ALL,
+                                    0,
                                     0,
                                     0);
             List<ModelRecord> models =
