@@ -42,6 +42,7 @@ public final class BatchScheduler {
     private boolean lastWasPrefill;
     private boolean lastHadLongContext;
     private boolean paused;
+    private long lastBatchAtNanos;
 
     /** The rows by which short prompts have exceeded their share while long ones waited. */
     private int overtakingRows;
@@ -70,7 +71,7 @@ public final class BatchScheduler {
     public boolean hasWork(List<StageSession> all, long nowNanos) {
         ready.removeIf(session -> waitingRows(session) == 0);
         if (pacer.isPaused(nowNanos) && all.stream().noneMatch(StageSession::isPastPrompt)) {
-            pacer.resume();
+            pacer.onNoneDecoding(nowNanos - lastBatchAtNanos);
         }
         paused = pacer.isPaused(nowNanos);
         return !ready.stream().allMatch(this::isPaused);
@@ -150,6 +151,7 @@ public final class BatchScheduler {
 
     /** Records how long the last batch took. */
     public void onComputed(List<StageSession> all, long nanos, long nowNanos) {
+        lastBatchAtNanos = nowNanos;
         if (lastWasPrefill) {
             pacer.onPrefill(rows.count(), lastHadLongContext, nanos);
         } else {

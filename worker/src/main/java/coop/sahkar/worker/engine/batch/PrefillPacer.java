@@ -29,6 +29,12 @@ final class PrefillPacer {
 
     private static final long MAX_PAUSE_NANOS = TimeUnit.SECONDS.toNanos(30);
 
+    /** Above a half, because no pause follows the last chunks of a prompt. */
+    private static final double DECODE_SHARE = 0.6;
+
+    /** A client that has received a tool call or a response often sends its next turn at once. */
+    private static final long NEXT_TURN_NANOS = TimeUnit.SECONDS.toNanos(1);
+
     /** The weight of a new batch in the moving averages. */
     private static final double WEIGHT = 0.25;
 
@@ -99,7 +105,8 @@ final class PrefillPacer {
 
     /**
      * Starts a pause if a head has sent enough whole chunks to fill a route. The pause lets them
-     * reach the tail, and then gives the decoding sessions as much time as they took.
+     * reach the tail, and then lasts until the decoding sessions have kept {@link #DECODE_SHARE} of
+     * their speed.
      */
     void pauseIfDue(int stages, long nowNanos) {
         int chunks = stages + 1;
@@ -108,18 +115,22 @@ final class PrefillPacer {
                 && rowsSincePause >= (long) chunks * ATTENTION_ROWS
                 && stages * wholeChunkNanos > MAX_DELAY_ROUND_TRIPS * fastestRoundTripNanos) {
             pausedAtNanos = nowNanos;
-            pauseNanos =
-                    Math.min(
-                            MAX_PAUSE_NANOS,
-                            (long) ((chunks + 2 * (stages - 1)) * wholeChunkNanos));
+            double toTail = (stages - 1) * wholeChunkNanos;
+            double busy = chunks * wholeChunkNanos + toTail;
+            double shareWhileBusy =
+                    fastestRoundTripNanos / (fastestRoundTripNanos + stages * wholeChunkNanos);
+            double free = busy * (DECODE_SHARE - shareWhileBusy) / (1 - DECODE_SHARE);
+            pauseNanos = Math.min(MAX_PAUSE_NANOS, Math.round(toTail + free));
             rowsSincePause = 0;
             decodedSincePause = false;
         }
     }
 
-    /** Ends the pause, because no session is decoding. */
-    void resume() {
-        pauseNanos = 0;
+    /** Ends the pause once no session has been decoding or starting for a moment. */
+    void onNoneDecoding(long nanosSinceLastBatch) {
+        if (nanosSinceLastBatch >= NEXT_TURN_NANOS) {
+            pauseNanos = 0;
+        }
     }
 
     boolean isPaused(long nowNanos) {

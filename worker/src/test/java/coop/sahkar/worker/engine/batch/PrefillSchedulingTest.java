@@ -94,7 +94,7 @@ class PrefillSchedulingTest {
 
     @ParameterizedTest
     @CsvSource({
-        "250, 30, 64, 2000", // quick chunks stay whole, and the head pauses
+        "250, 30, 64, 2606", // quick chunks stay whole, and the head pauses
         "250, 300, 64, 0", // between homes, they hardly delay a token
         "3200, 30, 4, 0" // slow chunks shrink instead
     })
@@ -110,13 +110,26 @@ class PrefillSchedulingTest {
         }
 
         assertThat(pacer.maxRows(1, 1, true)).isEqualTo(maxRows);
-        assertThat(pacer.isPaused(pauseMillis * MILLIS - 1)).isEqualTo(pauseMillis > 0);
-        assertThat(pacer.isPaused(pauseMillis * MILLIS)).isFalse();
+        assertThat(pacer.isPaused((pauseMillis - 1) * MILLIS)).isEqualTo(pauseMillis > 0);
+        assertThat(pacer.isPaused((pauseMillis + 1) * MILLIS)).isFalse();
+    }
+
+    @Test
+    void aPauseOutlastsTheGapBetweenTwoTurnsOfAChat() {
+        PrefillPacer pacer = new PrefillPacer();
+        pacer.onDecode(10 * MILLIS);
+        pacer.onPrefill(256, true, 4 * 700 * MILLIS);
+        pacer.pauseIfDue(ROUTE.size(), 0);
+
+        pacer.onNoneDecoding(700 * MILLIS);
+        assertThat(pacer.isPaused(700 * MILLIS)).isTrue();
+        pacer.onNoneDecoding(1_000 * MILLIS);
+        assertThat(pacer.isPaused(1_000 * MILLIS)).isFalse();
     }
 
     @ParameterizedTest
     @CsvSource({
-        "1280, 450, 64, 10240", // SmolLM2 at 5,000 tokens: small chunks cost five times as much
+        "1280, 450, 64, 13358", // SmolLM2 at 5,000 tokens: small chunks cost five times as much
         "3200, 400, 4, 0", // twice as much does not justify a delay of 3.2 s
         "6400, 4000, 4, 0" // nothing justifies 6.4 s
     })
@@ -132,7 +145,7 @@ class PrefillSchedulingTest {
         }
 
         assertThat(pacer.maxRows(1, 1, true)).isEqualTo(maxRows);
-        assertThat(pacer.isPaused(pauseMillis * MILLIS - 1)).isEqualTo(pauseMillis > 0);
-        assertThat(pacer.isPaused(pauseMillis * MILLIS)).isFalse();
+        assertThat(pacer.isPaused((pauseMillis - 1) * MILLIS)).isEqualTo(pauseMillis > 0);
+        assertThat(pacer.isPaused((pauseMillis + 1) * MILLIS)).isFalse();
     }
 }
