@@ -241,7 +241,6 @@ class AgentDay:
     def grow(self):
         """Returns the chat's tokens per second alone, and during the agent's prompts."""
         self.chat_turn()  # warms up the links
-        alone = [gap for _ in range(2) for gap in self.chat_turn().gaps()]
         with self.phase("growth"):
             while (missing := self.tokens - self.agent.tokens) > 0:
                 self.agent_turn(
@@ -254,12 +253,14 @@ class AgentDay:
             for gap in turn.gaps()
             if any(gap[0] < end and gap[1] > start for start, end in prompts)
         ]
+        # Measured last, when the JIT compilers have finished.
+        alone = [gap for _ in range(2) for gap in self.chat_turn().gaps()]
         return tokens_per_second(alone), tokens_per_second(beside)
 
     def prepare(self, stage):
-        """Gives the stage a spare. Returns the agent's worker there, and a turn without a fault."""
+        """Gives the stage a spare. Returns the agent's worker there, and a turn beside the chat without a fault."""
         self.add_spare(stage)
-        with self.phase(f"spare {stage}", with_chat=False):
+        with self.phase(f"spare {stage}"):
             turn = self.agent_turn(max_tokens=16)
         return self.agent_worker(stage), turn
 
