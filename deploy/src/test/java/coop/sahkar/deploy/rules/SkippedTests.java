@@ -17,13 +17,16 @@ import org.w3c.dom.Element;
 import org.w3c.dom.NodeList;
 import org.xml.sax.SAXException;
 
-/** Prints at the end of a build which tests were skipped and why; Maven itself only counts them. */
+/**
+ * Prints at the end of a build which tests were skipped and why; Maven itself only counts them.
+ * {@code .ci/skips} checks these lines.
+ */
 public final class SkippedTests {
     private static final PathMatcher REPORT =
             FileSystems.getDefault().getPathMatcher("glob:**/target/*-reports/TEST-*.xml");
 
     /** The depth of a report file below the repository root. */
-    private static final int DEPTH = 4;
+    private static final int DEPTH = 5;
 
     /** What JUnit and AssertJ put before a reason. */
     private static final String PREAMBLE =
@@ -36,13 +39,10 @@ public final class SkippedTests {
         lines(Path.of(arguments[0]), Instant.parse(arguments[1])).forEach(System.out::println);
     }
 
-    /**
-     * Returns one line for each class with tests skipped since the given time, with the first
-     * reason.
-     */
+    /** Returns one line for each class and reason of the tests skipped since the given time. */
     static List<String> lines(Path top, Instant since)
             throws IOException, ParserConfigurationException, SAXException {
-        Map<String, List<String>> reasons = new TreeMap<>();
+        Map<String, Integer> counts = new TreeMap<>();
         for (Path report : reports(top, since)) {
             NodeList skipped =
                     DocumentBuilderFactory.newDefaultInstance()
@@ -51,13 +51,11 @@ public final class SkippedTests {
                             .getElementsByTagName("skipped");
             String name = report.getFileName().toString().replaceAll(".*\\.(.+)\\.xml", "$1");
             for (int i = 0; i < skipped.getLength(); i++) {
-                reasons.computeIfAbsent(name, _ -> new ArrayList<>())
-                        .add(reason((Element) skipped.item(i)));
+                counts.merge(name + ": " + reason((Element) skipped.item(i)), 1, Integer::sum);
             }
         }
         List<String> lines = new ArrayList<>();
-        reasons.forEach((name, all) ->
-                lines.add("SKIPPED: %d of %s: %s".formatted(all.size(), name, all.getFirst())));
+        counts.forEach((skip, count) -> lines.add("SKIPPED: %d of %s".formatted(count, skip)));
         return lines;
     }
 
