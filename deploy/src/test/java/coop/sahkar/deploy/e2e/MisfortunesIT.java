@@ -41,12 +41,12 @@ import org.junit.jupiter.api.io.TempDir;
  * many requests succeeded, and the duration and cause of each outage.
  *
  * <p>A round injects every kind of fault once, in random order, and the pool must then serve again.
- * {@code -Dsahkar.misfortunes.minutes} repeats rounds for that long, and {@code
+ * Rounds repeat for an hour, or for {@code -Dsahkar.misfortunes.minutes}; {@code
  * -Dsahkar.misfortunes.seed} repeats a sequence of faults.
  */
 @CampaignOnly
 class MisfortunesIT {
-    private static final int MINUTES = Integer.getInteger("sahkar.misfortunes.minutes", 0);
+    private static final int MINUTES = Integer.getInteger("sahkar.misfortunes.minutes", 60);
     private static final long SEED =
             Long.getLong("sahkar.misfortunes.seed", System.nanoTime() & 0xFFFF);
 

@@ -5,7 +5,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.within;
 import static org.junit.jupiter.api.Assumptions.assumeFalse;
 
-import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.testing.StricterInCampaign;
 import coop.sahkar.worker.boundarylog.FakeDisk;
 import coop.sahkar.worker.gguf.Architecture;
@@ -161,12 +160,7 @@ class KvRollbackTest {
     private LlamaModel load(LlamaLibrary library, Architecture architecture)
             throws IOException, StageException {
         Path file = folder.resolve("model.gguf");
-        RandomModel small = RandomModel.small(architecture, TensorType.F32, 1);
-        // With all experts, an indexer selects all positions, so that rounding changes no
-        // selection.
-        boolean selectsAll = architecture.oldestRelease() == LlamaRelease.V0_9;
-        (selectsAll ? small.withExperts(small.experts(), small.experts()) : small)
-                .write(file, ProgressListener.NONE);
+        RandomModel.small(architecture, TensorType.F32, 1).write(file, ProgressListener.NONE);
         return LlamaModel.load(library, file, 0);
     }
 
