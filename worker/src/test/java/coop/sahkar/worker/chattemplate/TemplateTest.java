@@ -3,15 +3,17 @@ package coop.sahkar.worker.chattemplate;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import coop.sahkar.testing.LlamaSources;
 import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
 import java.io.InputStream;
+import java.net.URL;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.LocalDateTime;
 import java.util.ArrayList;
-import java.util.HashMap;
+import java.util.Collection;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -21,7 +23,6 @@ import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.DynamicTest;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestFactory;
-import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import tools.jackson.core.type.TypeReference;
@@ -90,68 +91,69 @@ final class TemplateTest {
                                                 .isEqualTo(expected.get(i))));
     }
 
-    /**
-     * Templates of real models, which cannot be redistributed. Needs a folder with {@code
-     * templates.json}, {@code conversations.json}, {@code expected.json} and the templates.
-     */
+    /** What {@code render_chats.py} prints; the renderings are by template and chat. */
+    record Reference(
+            Map<String, Map<String, @Nullable Object>> chats,
+            Map<String, Map<String, Rendering>> renderings) {}
+
+    /** Both are null if Jinja2 fails for another reason than {@code raise_exception}. */
+    record Rendering(@Nullable String text, @Nullable String refusal) {}
+
+    /** Templates of real models, which cannot be redistributed, compared with Jinja2's output. */
     @TestFactory
     @SystemStage
-    @EnabledIfSystemProperty(
-            named = "sahkar.test.chatTemplates",
-            matches = ".+",
-            disabledReason = "needs real templates; set -Dsahkar.test.chatTemplates=DIR")
-    Stream<DynamicTest> realTemplates() throws IOException {
-        Path folder = Path.of(System.getProperty("sahkar.test.chatTemplates"));
-        Map<String, Map<String, Object>> conversations = read(folder, "conversations.json");
-        Map<String, Map<String, Object>> metadata = read(folder, "templates.json");
-        Map<String, Map<String, Object>> expected = read(folder, "expected.json");
+    Stream<DynamicTest> realTemplates() throws Exception {
+        Map<String, Path> templates = LlamaSources.chatTemplates();
+        Reference reference = renderWithJinja2(templates.values());
         List<DynamicTest> tests = new ArrayList<>();
-        for (String name : expected.keySet()) {
-            String source = Files.readString(folder.resolve(name + ".jinja"));
-            conversations.forEach((conversationName, conversation) -> {
-                Map<?, ?> wanted =
-                        (Map<?, ?>)
-                                Objects.requireNonNull(
-                                        Objects.requireNonNull(expected.get(name))
-                                                .get(conversationName));
-                Map<String, @Nullable Object> variables = new HashMap<>(conversation);
-                variables.putIfAbsent("tools", null);
-                variables.put("documents", null);
-                Objects.requireNonNull(metadata.get(name))
-                        .forEach((key, text) -> {
-                            if (key.endsWith("_token") && text != null) {
-                                variables.put(key, text);
-                            }
-                        });
-                if (conversation.get("variables") instanceof Map<?, ?> more) {
-                    more.forEach((key, value) -> variables.put((String) key, value));
-                }
-                tests.add(
-                        DynamicTest.dynamicTest(
-                                name + ", " + conversationName,
-                                () -> compare(source, variables, wanted)));
-            });
+        for (String name : templates.keySet()) {
+            String source = Files.readString(templates.get(name));
+            Map<String, Rendering> renderings =
+                    Objects.requireNonNull(reference.renderings().get(name));
+            reference
+                    .chats()
+                    .forEach((chat, variables) ->
+                            tests.add(
+                                    DynamicTest.dynamicTest(
+                                            name + ", " + chat,
+                                            () ->
+                                                    compare(
+                                                            source,
+                                                            variables,
+                                                            Objects.requireNonNull(
+                                                                    renderings.get(chat))))));
         }
-        assertThat(tests).isNotEmpty();
+        assertThat(
+                        reference.renderings().values().stream()
+                                .flatMap(chats -> chats.values().stream()))
+                .filteredOn(rendering -> rendering.text() != null)
+                .hasSizeGreaterThan(tests.size() / 2);
         return tests.stream();
     }
 
-    private static Map<String, Map<String, Object>> read(Path folder, String name)
-            throws IOException {
-        return JSON.readValue(Files.readString(folder.resolve(name)), new TypeReference<>() {});
+    private static Reference renderWithJinja2(Collection<Path> templates) throws Exception {
+        URL script = Objects.requireNonNull(TemplateTest.class.getResource("render_chats.py"));
+        ProcessBuilder command =
+                new ProcessBuilder("python3", "-B", Path.of(script.toURI()).toString());
+        templates.forEach(template -> command.command().add(template.toString()));
+        command.environment().put("PYTHONPATH", LlamaSources.orSkip().resolve("python").toString());
+        Process python = command.redirectErrorStream(true).start();
+        String output = new String(python.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
+        assertThat(python.waitFor()).as(output).isZero();
+        return JSON.readValue(output, Reference.class);
     }
 
-    private static void compare(String source, Map<String, ?> variables, Map<?, ?> wanted) {
-        LocalDateTime now = LocalDateTime.of(2026, 12, 21, 10, 30);
-        if (wanted.get("text") instanceof String text) {
-            assertThat(render(source, variables, now)).isEqualTo(text);
-        } else if ("template".equals(wanted.get("by"))) {
+    private static void compare(String source, Map<String, ?> variables, Rendering wanted) {
+        if (wanted.text() != null) {
+            assertThat(Template.parse(source).render(variables, NOW, MAX_OUTPUT_LENGTH))
+                    .isEqualTo(wanted.text());
+        } else if (wanted.refusal() != null) {
             assertThatThrownBy(
-                            () -> Template.parse(source).render(variables, now, MAX_OUTPUT_LENGTH))
+                            () -> Template.parse(source).render(variables, NOW, MAX_OUTPUT_LENGTH))
                     .isInstanceOf(TemplateException.class)
-                    .hasMessage(String.valueOf(wanted.get("refuses")));
+                    .hasMessage(wanted.refusal());
         } else {
-            render(source, variables, now); // Python fails here; not crashing is enough
+            render(source, variables, NOW); // Python fails here; not crashing is enough
         }
     }
 

@@ -4,15 +4,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
-import java.nio.file.Files;
-import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.DynamicTest;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestFactory;
-import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
@@ -199,33 +196,17 @@ final class HistoryRewriterTest {
 
     @Test
     void everyShortHistoryPassesAStrictTemplate() {
-        checkAllHistories(ALTERNATING);
+        checkAllHistories(ChatTemplate.of(ALTERNATING, "<s>", "</s>"));
     }
 
     @TestFactory
     @SystemStage
-    @EnabledIfSystemProperty(
-            named = "sahkar.test.chatTemplates",
-            matches = ".+",
-            disabledReason = "name real templates with -Dsahkar.test.chatTemplates=DIR")
     Stream<DynamicTest> everyShortHistoryPassesRealTemplates() throws IOException {
-        Path folder = Path.of(System.getProperty("sahkar.test.chatTemplates"));
-        try (Stream<Path> files = Files.list(folder)) {
-            return files
-                    .filter(file -> file.toString().endsWith(".jinja"))
-                    .sorted()
-                    .toList()
-                    .stream()
-                    .map(file ->
-                            DynamicTest.dynamicTest(
-                                    String.valueOf(file.getFileName()),
-                                    () -> checkAllHistories(Files.readString(file))));
-        }
+        return RealTemplates.test(HistoryRewriterTest::checkAllHistories);
     }
 
     /** Any three messages or tool rounds, then the user: no text may be refused or lost. */
-    private static void checkAllHistories(String source) {
-        ChatTemplate template = ChatTemplate.of(source, "<s>", "</s>");
+    private static void checkAllHistories(ChatTemplate template) {
         List<String> steps = List.of("", "s", "u", "a", "e", "ct", "ptt");
         int count = steps.size();
         for (int n = 0; n < count * count * count; n++) {

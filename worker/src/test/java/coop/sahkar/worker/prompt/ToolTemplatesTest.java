@@ -10,20 +10,16 @@ import coop.sahkar.testing.SystemStage;
 import coop.sahkar.worker.head.ByteVocabulary;
 import coop.sahkar.worker.stage.Vocabulary;
 import java.io.IOException;
-import java.nio.file.Files;
-import java.nio.file.Path;
 import java.time.LocalDateTime;
 import java.util.List;
 import java.util.Set;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.DynamicTest;
 import org.junit.jupiter.api.TestFactory;
-import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 
 /**
- * Tests tool calls with the templates of real models, which cannot be shipped here and are read
- * from any folder of {@code *.jinja} files. A model writes a call the way its template renders it,
- * so the rendered call must parse back to the same call.
+ * Tests tool calls with the templates of real models, which cannot be shipped here. A model writes
+ * a call the way its template renders it, so the rendered call must parse back to the same call.
  */
 final class ToolTemplatesTest {
     private static final LocalDateTime NOW = LocalDateTime.of(2026, 12, 21, 10, 30);
@@ -52,27 +48,11 @@ final class ToolTemplatesTest {
 
     @TestFactory
     @SystemStage
-    @EnabledIfSystemProperty(
-            named = "sahkar.test.chatTemplates",
-            matches = ".+",
-            disabledReason = "name real templates with -Dsahkar.test.chatTemplates=DIR")
     Stream<DynamicTest> aCallRenderedByATemplateParsesBackToTheSameCall() throws IOException {
-        Path folder = Path.of(System.getProperty("sahkar.test.chatTemplates"));
-        try (Stream<Path> files = Files.list(folder)) {
-            return files
-                    .filter(file -> file.toString().endsWith(".jinja"))
-                    .sorted()
-                    .toList()
-                    .stream()
-                    .map(file ->
-                            DynamicTest.dynamicTest(
-                                    String.valueOf(file.getFileName()), () -> check(file)));
-        }
+        return RealTemplates.test(ToolTemplatesTest::check);
     }
 
-    private static void check(Path file) throws IOException {
-        String source = Files.readString(file);
-        ChatTemplate template = ChatTemplate.of(source, "<s>", "</s>");
+    private static void check(ChatTemplate template) {
         assertThat(template.render(TURNS, List.of(TOOL), true, NOW))
                 .isInstanceOfSatisfying(
                         ChatTemplate.Rendered.class,

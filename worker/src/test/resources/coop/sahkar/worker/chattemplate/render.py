@@ -47,15 +47,19 @@ def to_json(value, ensure_ascii=False, indent=None, separators=None, sort_keys=F
     return json.dumps(value, ensure_ascii=ensure_ascii, indent=indent, separators=separators, sort_keys=sort_keys)
 
 
-def text(template):
+def chat_environment():
     environment = ImmutableSandboxedEnvironment(
         trim_blocks=True, lstrip_blocks=True, extensions=[Generation, "jinja2.ext.loopcontrols"]
     )
     environment.filters["tojson"] = to_json
     environment.globals["raise_exception"] = refuse
     environment.globals["strftime_now"] = NOW.strftime
+    return environment
+
+
+def text(template):
     try:
-        return environment.from_string(template).render(**VARIABLES)
+        return chat_environment().from_string(template).render(**VARIABLES)
     except Exception:  # whatever Jinja2 or Python says
         return None
 
