@@ -505,9 +505,11 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     /** Creates a single-line token with which one worker can join the co-operative. */
     @Override
     public String createJoinToken(Actor issuer, int minutes) {
-        return transport().tls().isPresent()
-                ? members.createJoinToken(issuer, Role.WORKER, "", minutes)
-                : GatewayPool.super.createJoinToken(issuer, minutes);
+        if (transport().tls().isEmpty()) {
+            throw new IllegalArgumentException(
+                    "This pool has no certificates: a machine joins it without a token.");
+        }
+        return members.createJoinToken(issuer, Role.WORKER, "", minutes);
     }
 
     @Override

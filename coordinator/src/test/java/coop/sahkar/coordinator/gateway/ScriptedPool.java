@@ -5,7 +5,7 @@ import coop.sahkar.coordinator.accounts.AccessControl;
 import coop.sahkar.coordinator.accounts.AccountService;
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.accounts.ApiKeyFormat;
-import coop.sahkar.coordinator.gateway.core.GatewayPool;
+import coop.sahkar.coordinator.gateway.core.StubGatewayPool;
 import coop.sahkar.coordinator.limits.LocalAccountLimiter;
 import coop.sahkar.coordinator.routing.PreferredStage;
 import coop.sahkar.coordinator.routing.RepairLog;
@@ -50,7 +50,7 @@ import org.jspecify.annotations.Nullable;
  * A fake pool of scripted heads, each a single-stage route. It selects the first head that the
  * query does not avoid.
  */
-public final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepairer {
+public final class ScriptedPool extends StubGatewayPool implements RouteSelector, RouteRepairer {
     private volatile RepairLog repairLog;
 
     public static final String NAME = "tiny-Q8_0";

@@ -55,30 +55,22 @@ public interface GatewayPool {
     UsageService usage();
 
     /** Counts of audit outcomes. */
-    default AuditCounts auditCounts() {
-        return new AuditCounts();
-    }
+    AuditCounts auditCounts();
 
     /** Reports that a request for a model hit a compute fault on every route. */
-    default void modelFailed(String modelId, String cause) {}
+    void modelFailed(String modelId, String cause);
 
     /** Reports that a model completed a response. */
-    default void modelResponded(String modelId) {}
+    void modelResponded(String modelId);
 
     /** Collects the requests that decide which models are loaded. */
-    default ModelDemand demand() {
-        return new ModelDemand(time()::unixMillis);
-    }
+    ModelDemand demand();
 
     /** How far a model, by id, has been loaded; empty unless it is loading. */
-    default OptionalInt loadPercent(String modelId) {
-        return OptionalInt.empty();
-    }
+    OptionalInt loadPercent(String modelId);
 
     /** The policy's aliases, each with its models in the order of preference. */
-    default Map<String, List<String>> aliases() {
-        return Map.of();
-    }
+    Map<String, List<String>> aliases();
 
     /** Every published model, by name. */
     List<ModelStatus> models();
@@ -93,14 +85,10 @@ public interface GatewayPool {
     }
 
     /** What the model with this id computes; generation if there is no such model. */
-    default ModelTask task(String modelId) {
-        return ModelTask.GENERATION;
-    }
+    ModelTask task(String modelId);
 
     /** True if the model with this id has a projector. */
-    default boolean readsImages(String modelId) {
-        return false;
-    }
+    boolean readsImages(String modelId);
 
     PoolStatus status();
 
@@ -108,33 +96,24 @@ public interface GatewayPool {
     boolean isReady();
 
     /** Free space on the disk that holds the coordinator's state; empty if it has no disk state. */
-    default OptionalLong freeDiskBytes() {
-        return OptionalLong.empty();
-    }
+    OptionalLong freeDiskBytes();
 
     /** How this process connects to workers and authenticates peers. */
-    default Transport transport() {
-        return Transport.OPEN;
-    }
+    Transport transport();
 
     /**
      * Creates a one-line join token for one worker. Blocks on the Raft log.
      *
      * @throws IllegalArgumentException if the pool needs no join tokens
      */
-    default String createJoinToken(Actor issuer, int minutes) {
-        throw new IllegalArgumentException(
-                "This pool has no certificates: a machine joins it without a token.");
-    }
+    String createJoinToken(Actor issuer, int minutes);
 
     /**
      * Creates a join token for one node that then belongs to an account. Blocks on the Raft log.
      *
      * @throws IllegalArgumentException if the pool needs no join tokens
      */
-    default String createAccountToken(Actor owner, Role role, int minutes) {
-        throw new IllegalArgumentException("This pool issues no join tokens.");
-    }
+    String createAccountToken(Actor owner, Role role, int minutes);
 
     /** Creates, lists and revokes invitation links. */
     default InvitationService invitations() {
@@ -147,39 +126,27 @@ public interface GatewayPool {
     /**
      * Returns the local address of a worker relayed by this coordinator; empty for other workers.
      */
-    default Optional<InetSocketAddress> relayAddress(String workerId) {
-        return Optional.empty();
-    }
+    Optional<InetSocketAddress> relayAddress(String workerId);
 
     /**
      * Returns the ticket if a coordinator of the pool signed it, even if it expired recently;
      * otherwise null.
      */
-    default @Nullable Ticket verifyTicket(SignedTicket signed) {
-        return null;
-    }
+    @Nullable Ticket verifyTicket(SignedTicket signed);
 
     /** Signs a ticket for resuming its session; null if no signing key is available. */
-    default @Nullable SealedTicket signTicket(Ticket ticket) {
-        return null;
-    }
+    @Nullable SealedTicket signTicket(Ticket ticket);
 
     /**
      * Signs a version of the public record; empty if it has no entries or there is no signing key.
      */
-    default Optional<Checkpoint> checkpoint(MerkleLog record) {
-        return Optional.empty();
-    }
+    Optional<Checkpoint> checkpoint(MerkleLog record);
 
     /** Publishes what the members adopt; empty if this pool cannot. */
-    default Optional<AdoptedModels> adoptedModels() {
-        return Optional.empty();
-    }
+    Optional<AdoptedModels> adoptedModels();
 
     /** The addresses of the pool's coordinators, as {@code host:port}. */
-    default List<String> coordinators() {
-        return List.of();
-    }
+    List<String> coordinators();
 
     /**
      * True if this coordinator has just started and the model's workers, which are probably still
@@ -187,18 +154,14 @@ public interface GatewayPool {
      *
      * @param model the model's id or unique name
      */
-    default boolean isAwaitingWorkers(String model) {
-        return false;
-    }
+    boolean isAwaitingWorkers(String model);
 
     /**
      * Returns the Unix time in milliseconds at which a model is withdrawn; 0 if none is scheduled.
      *
      * @param model the model's id or unique name
      */
-    default long sunsetAtMillis(String model) {
-        return 0;
-    }
+    long sunsetAtMillis(String model);
 
     /** The maximum number of generations running through this gateway. */
     int maxConcurrentGenerations();

@@ -3,7 +3,7 @@ package coop.sahkar.deploy.lab.load;
 import coop.sahkar.coordinator.accounts.AccessControl;
 import coop.sahkar.coordinator.accounts.AccountService;
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
-import coop.sahkar.coordinator.gateway.core.GatewayPool;
+import coop.sahkar.coordinator.gateway.core.StubGatewayPool;
 import coop.sahkar.coordinator.limits.LocalAccountLimiter;
 import coop.sahkar.coordinator.routing.RepairLog;
 import coop.sahkar.coordinator.routing.RepairQuery;
@@ -37,7 +37,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 
 /** A stub pool in which every route is the same single fake worker. Thread-safe. */
-final class OneHeadPool implements GatewayPool, RouteSelector, RouteRepairer {
+final class OneHeadPool extends StubGatewayPool implements RouteSelector, RouteRepairer {
     static final String MODEL = "made-up";
 
     private static final String MODEL_ID = MODEL + "@" + "0123456789abcdef".repeat(4);
