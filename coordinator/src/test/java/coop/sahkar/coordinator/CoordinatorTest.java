@@ -16,6 +16,7 @@ import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.governance.ledger.LedgerPolicy;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;
@@ -48,6 +49,7 @@ import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.OptionalLong;
 import java.util.Set;
@@ -460,10 +462,9 @@ class CoordinatorTest {
                         null,
                         0,
                         "",
-                        List.of("top_a"),
+                        Map.of(Capability.EXTENDED_SAMPLING, List.of("top_a")),
                         List.of(),
-                        KvTerms.FIXED,
-                        false);
+                        KvTerms.FIXED);
         assertThat(coordinator.routes().select(query))
                 .isInstanceOfSatisfying(
                         RouteResult.NoRoute.class,
@@ -472,7 +473,8 @@ class CoordinatorTest {
                                     .isEqualTo(Problem.Kind.INVALID_REQUEST);
                             assertThat(noRoute.problem().field()).isEqualTo("top_a");
                             assertThat(noRoute.problem().message())
-                                    .contains("need an upgrade: old.");
+                                    .isEqualTo(
+                                            "No route supports this use of top_a. Worker old: it is too old for extended samplers; upgrade it. Until then, leave that out.");
                         });
         assertThat(selectTicket(model, 64, Set.of()).ticket().extendedSampling()).isFalse();
 
@@ -484,6 +486,11 @@ class CoordinatorTest {
         Ticket ticket = ((RouteResult.Found) result).route().ticket().ticket();
         assertThat(ticket.stages()).allMatch(stage -> stage.workerId().equals("new"));
         assertThat(ticket.extendedSampling()).isTrue();
+        assertThat(coordinator.status().getWorkersList())
+                .filteredOn(
+                        worker -> worker.getMissingCapabilitiesList().contains("extended_sampling"))
+                .extracting(worker -> worker.getHello().getWorkerId())
+                .containsExactly("old");
     }
 
     private ModelRecord model(String id) {

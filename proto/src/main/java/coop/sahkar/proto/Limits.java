@@ -155,6 +155,9 @@ public final class Limits {
     /** Shards on disk that a worker reports; it typically has a handful. */
     public static final int MAX_HELD_SHARDS = 1024;
 
+    /** The most architectures that a coordinator keeps of those that a worker announces. */
+    public static final int MAX_ARCHITECTURES = 512;
+
     /** The oldest supported protocol version. Version 2 tails do not support draft tokens. */
     public static final int OLDEST_PROTOCOL_VERSION = 3;
 

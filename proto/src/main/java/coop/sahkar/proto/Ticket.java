@@ -1,7 +1,9 @@
 package coop.sahkar.proto;
 
 import com.google.protobuf.ByteString;
+import java.util.EnumSet;
 import java.util.List;
+import java.util.Set;
 
 /**
  * The authorization to open one session along one route. Coordinators sign it and workers verify
@@ -16,14 +18,12 @@ import java.util.List;
  * @param maxPositions the maximum length, prompt and completion together
  * @param expiresAtMillis the Unix time after which stages reject the session
  * @param generation the placement that the route was selected from
- * @param extendedSampling whether every worker of the route supports {@link ExtendedSampling};
- *     repairs must preserve this
+ * @param required the capabilities that every worker of the route has; repairs must preserve this
  * @param tailKey the public key to which the head encrypts what only the tail needs; empty if the
  *     route has no middle stage, or a worker that lacks this feature
  * @param servedBy the names of the accounts whose workers may serve the session; empty for any.
  *     Repairs must preserve this
  * @param kv how the session competes for KV cache
- * @param images whether the route can compute a prompt with images; repairs must preserve this
  */
 @Internal
 public record Ticket(
@@ -36,11 +36,10 @@ public record Ticket(
         int maxPositions,
         long expiresAtMillis,
         long generation,
-        boolean extendedSampling,
+        Set<Capability> required,
         ByteString tailKey,
         List<String> servedBy,
-        KvTerms kv,
-        boolean images) {
+        KvTerms kv) {
     /** A ticket whose maximum length is reserved. */
     public Ticket(
             SessionId session,
@@ -65,11 +64,10 @@ public record Ticket(
                 maxPositions,
                 expiresAtMillis,
                 generation,
-                extendedSampling,
+                extendedSampling ? Set.of(Capability.EXTENDED_SAMPLING) : Set.of(),
                 tailKey,
                 servedBy,
-                KvTerms.FIXED,
-                false);
+                KvTerms.FIXED);
     }
 
     /** A ticket without a tail key, which any worker may serve. */
@@ -131,6 +129,7 @@ public record Ticket(
      */
     public Ticket {
         stages = List.copyOf(stages);
+        required = Set.copyOf(required);
         servedBy = List.copyOf(servedBy);
         require(servedBy.size() <= Limits.MAX_SERVED_BY, "a ticket's served_by count");
         require(epoch >= 1, "a ticket's epoch starts at 1");
@@ -147,76 +146,31 @@ public record Ticket(
 
     /** Returns a copy with the given tail key. */
     public Ticket withTailKey(ByteString key) {
-        return new Ticket(
-                session,
-                epoch,
-                modelId,
-                blockCount,
-                stages,
-                account,
-                maxPositions,
-                expiresAtMillis,
-                generation,
-                extendedSampling,
-                key,
-                servedBy,
-                kv,
-                images);
+        return with(epoch, stages, required, key, servedBy, kv);
     }
 
     /** Returns a copy that only the workers of these accounts may serve. */
     public Ticket withServedBy(List<String> accounts) {
-        return new Ticket(
-                session,
-                epoch,
-                modelId,
-                blockCount,
-                stages,
-                account,
-                maxPositions,
-                expiresAtMillis,
-                generation,
-                extendedSampling,
-                tailKey,
-                accounts,
-                kv,
-                images);
+        return with(epoch, stages, required, tailKey, accounts, kv);
     }
 
     public Ticket withKv(KvTerms terms) {
-        return new Ticket(
-                session,
-                epoch,
-                modelId,
-                blockCount,
-                stages,
-                account,
-                maxPositions,
-                expiresAtMillis,
-                generation,
-                extendedSampling,
-                tailKey,
-                servedBy,
-                terms,
-                images);
+        return with(epoch, stages, required, tailKey, servedBy, terms);
     }
 
     public Ticket withImages(boolean newImages) {
-        return new Ticket(
-                session,
-                epoch,
-                modelId,
-                blockCount,
-                stages,
-                account,
-                maxPositions,
-                expiresAtMillis,
-                generation,
-                extendedSampling,
-                tailKey,
-                servedBy,
-                kv,
-                newImages);
+        Set<Capability> changed = EnumSet.of(Capability.IMAGE_ROWS);
+        changed.addAll(required);
+        changed.removeIf(capability -> capability == Capability.IMAGE_ROWS && !newImages);
+        return with(epoch, stages, changed, tailKey, servedBy, kv);
+    }
+
+    public boolean extendedSampling() {
+        return required.contains(Capability.EXTENDED_SAMPLING);
+    }
+
+    public boolean images() {
+        return required.contains(Capability.IMAGE_ROWS);
     }
 
     /** Returns the KV cells that a stage reserves while the session has this many tokens. */
@@ -226,6 +180,16 @@ public record Ticket(
 
     /** Returns a copy with another route, and therefore without a tail key. */
     public Ticket withRoute(int newEpoch, List<RouteStage> route) {
+        return with(newEpoch, route, required, ByteString.EMPTY, servedBy, kv);
+    }
+
+    private Ticket with(
+            int newEpoch,
+            List<RouteStage> route,
+            Set<Capability> capabilities,
+            ByteString key,
+            List<String> accounts,
+            KvTerms terms) {
         return new Ticket(
                 session,
                 newEpoch,
@@ -236,11 +200,10 @@ public record Ticket(
                 maxPositions,
                 expiresAtMillis,
                 generation,
-                extendedSampling,
-                ByteString.EMPTY,
-                servedBy,
-                kv,
-                images);
+                capabilities,
+                key,
+                accounts,
+                terms);
     }
 
     public RouteStage head() {

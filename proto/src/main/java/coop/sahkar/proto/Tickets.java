@@ -148,7 +148,7 @@ public final class Tickets {
     }
 
     private static coop.sahkar.proto.v1.Ticket encode(Ticket ticket) {
-        return coop.sahkar.proto.v1.Ticket.newBuilder()
+        return Capabilities.require(coop.sahkar.proto.v1.Ticket.newBuilder(), ticket.required())
                 .setSessionHigh(ticket.session().high())
                 .setSessionLow(ticket.session().low())
                 .setEpoch(ticket.epoch())
@@ -159,9 +159,7 @@ public final class Tickets {
                 .setMaxPositions(ticket.maxPositions())
                 .setExpiresAtMillis(ticket.expiresAtMillis())
                 .setGeneration(ticket.generation())
-                .setExtendedSampling(ticket.extendedSampling())
                 .setTailKey(ticket.tailKey())
-                .setImages(ticket.images())
                 .addAllServedBy(ticket.servedBy())
                 .setExpectedTokens(ticket.kv().expectedTokens())
                 .setRunningSessions(ticket.kv().runningSessions())
@@ -186,14 +184,13 @@ public final class Tickets {
                 wire.getMaxPositions(),
                 wire.getExpiresAtMillis(),
                 wire.getGeneration(),
-                wire.getExtendedSampling(),
+                Capabilities.requiredBy(wire),
                 wire.getTailKey(),
                 wire.getServedByList(),
                 new KvTerms(
                         wire.getExpectedTokens(),
                         wire.getRunningSessions(),
-                        wire.getCachedSessions()),
-                wire.getImages());
+                        wire.getCachedSessions()));
     }
 
     private static Refused refused(Problem.Kind kind, String message) {

@@ -26,6 +26,7 @@ import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.coordinator.state.rules.RecordRules;
 import coop.sahkar.governance.record.MerkleLog;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.MarkedText;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.AuditsStatus;
@@ -39,6 +40,7 @@ import coop.sahkar.proto.v1.ReachState;
 import coop.sahkar.proto.v1.RecordStatus;
 import coop.sahkar.proto.v1.RestoreStatus;
 import coop.sahkar.proto.v1.WorkerStatus;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -284,6 +286,9 @@ public final class PoolStatusView {
                     .addAllLatencies(
                             LatencyAdapter.of(latencies, worker.id(), liveness.clockMillis()))
                     .addAllShards(live.shards().stream().map(WorkerAdapter::report).toList());
+            Arrays.stream(Capability.values())
+                    .filter(capability -> live.isReporting() && !live.traits().has(capability))
+                    .forEach(capability -> status.addMissingCapabilities(capability.wireName()));
         }
         return status.build();
     }

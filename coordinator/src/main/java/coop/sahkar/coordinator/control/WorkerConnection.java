@@ -8,6 +8,7 @@ import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
 import coop.sahkar.coordinator.liveness.WorkerTraits;
 import coop.sahkar.coordinator.routing.LatencyProbePlan;
 import coop.sahkar.coordinator.state.WorkerRecord;
+import coop.sahkar.proto.Capabilities;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.ProtocolVersions;
@@ -61,15 +62,8 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
     private Phase phase = Phase.OPENED;
     private String workerId = "";
     private RelayWish relayMode = RelayWish.RELAY_WISH_UNSPECIFIED;
-    private boolean supportsMultipleStages;
-    private boolean extendedSampling;
-    private boolean growingReservations;
+    private WorkerTraits traits = WorkerTraits.NONE;
     private ByteString tailKey = ByteString.EMPTY;
-    private boolean flashAttention;
-    private boolean encoders;
-    private boolean v09Models;
-    private boolean imageRows;
-    private boolean imageEncoder;
     private PoolNotice sentNotice = PoolNotice.getDefaultInstance();
     private boolean directLinks;
     private long instance;
@@ -151,15 +145,13 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
             phase = Phase.REGISTERING;
             workerId = worker.id();
             relayMode = hello.getRelay();
-            supportsMultipleStages = hello.getSeveralStages();
-            extendedSampling = hello.getExtendedSampling();
-            growingReservations = hello.getGrowingReservations();
+            traits =
+                    new WorkerTraits(
+                            Capabilities.announcedBy(hello),
+                            Capabilities.architectures(hello),
+                            false,
+                            0);
             tailKey = hello.getTailKey();
-            flashAttention = hello.getFlashAttention();
-            encoders = hello.getEncoders();
-            v09Models = hello.getV09Models();
-            imageRows = hello.getImageRows();
-            imageEncoder = hello.getImageEncoder();
             instance = hello.getInstance();
             directLinks = hello.getDirectLinks() && relayMode != RelayWish.RELAY_WISH_ALWAYS;
         }
@@ -204,12 +196,10 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
         phase = Phase.ADMITTED;
         admittedAtMillis = service.liveness().clockMillis();
         synchronized (leases()) { // no snapshot may show an endpoint before it is checked
-            lease = leases().attached(id, supportsMultipleStages, admittedAtMillis);
+            lease = leases().attached(id, traits, admittedAtMillis);
             leases().setProbedReach(id, lease, Reach.TESTING);
         }
-        leases().setExtendedSampling(id, lease, extendedSampling);
         leases().setTailKey(id, lease, tailKey);
-        leases().setTraits(id, lease, traits(false, 0));
         clockSentAtMillis = admittedAtMillis;
         sentCoordinators = List.copyOf(welcome.getCoordinatorsList());
         send(CoordinatorMessage.newBuilder().setWelcome(welcome).build());
@@ -323,7 +313,7 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
         leases().setTraits(
                         workerId,
                         lease,
-                        traits(
+                        traits.withSchedule(
                                 stopNotice.isDue(report, service.models()),
                                 terms.getUnloadIdleSeconds()));
         boolean changed =
@@ -481,17 +471,5 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
 
     private LeaseTable leases() {
         return service.liveness().leases();
-    }
-
-    private WorkerTraits traits(boolean stopsSoon, int unloadIdleSeconds) {
-        return new WorkerTraits(
-                flashAttention,
-                stopsSoon,
-                growingReservations,
-                encoders,
-                imageRows,
-                imageEncoder,
-                v09Models,
-                unloadIdleSeconds);
     }
 }

@@ -48,8 +48,6 @@ public final class LeaseTable {
         long streamId;
         boolean open;
         boolean leaving;
-        boolean multiStage;
-        boolean lacksExtendedSampling;
         ByteString tailKey = ByteString.EMPTY;
         long lastHeardMillis;
         long endedAtMillis;
@@ -96,24 +94,23 @@ public final class LeaseTable {
         awaitStartMillis = nowMillis;
     }
 
-    /** Records a new control stream of a worker that supports only one stage per route. */
+    /** Records a new control stream of a worker without capabilities. */
     public long attached(String workerId, long nowMillis) {
-        return attached(workerId, false, nowMillis);
+        return attached(workerId, WorkerTraits.NONE, nowMillis);
     }
 
     /**
      * Records a worker's new control stream, which supersedes any older one.
      *
-     * @param multiStage whether the worker can serve several stages of one route
      * @return the id of this stream for later calls
      */
-    public synchronized long attached(String workerId, boolean multiStage, long nowMillis) {
+    public synchronized long attached(String workerId, WorkerTraits traits, long nowMillis) {
         Lease lease = leases.computeIfAbsent(workerId, id -> new Lease());
         lease.streamId = nextStreamId++;
         lease.open = true;
         lease.leaving = false;
         lease.donor = lease.donor.withPause(false, 0);
-        lease.multiStage = multiStage;
+        lease.traits = traits;
         lease.tailKey = ByteString.EMPTY;
         lease.lastHeardMillis = nowMillis;
         lease.attachedAtMillis.add(nowMillis);
@@ -124,15 +121,6 @@ public final class LeaseTable {
         lease.onDisk = List.of();
         lease.reservations.clear();
         return lease.streamId;
-    }
-
-    /** Records whether the worker on this stream supports extended sampling. */
-    public synchronized void setExtendedSampling(
-            String workerId, long streamId, boolean supported) {
-        Lease lease = currentLease(workerId, streamId);
-        if (lease != null) {
-            lease.lacksExtendedSampling = !supported;
-        }
     }
 
     /** Records the tail key that the worker on this stream has announced. */
@@ -154,18 +142,6 @@ public final class LeaseTable {
             key = lease.tailKey;
         }
         return route.size() > 2 ? key : ByteString.EMPTY;
-    }
-
-    /** Returns the workers that hold part of a model and are known to lack extended sampling. */
-    public synchronized SortedSet<String> withoutExtendedSampling(String modelId) {
-        SortedSet<String> outdated = new TreeSet<>();
-        for (String workerId : holders.getOrDefault(modelId, Collections.emptySortedSet())) {
-            Lease lease = leases.get(workerId);
-            if (lease != null && lease.lacksExtendedSampling) {
-                outdated.add(workerId);
-            }
-        }
-        return outdated;
     }
 
     /** Records a report that leaves the worker's on-disk shards unchanged. */
@@ -473,7 +449,6 @@ public final class LeaseTable {
                 lease.probedReach == Reach.DIRECT && !lease.directEndpoint.isEmpty()
                         ? lease.directEndpoint
                         : lease.relayEndpoint,
-                lease.multiStage,
                 state == State.CONNECTED || state == State.LEAVING ? lease.onDisk : List.of(),
                 lease.diskBytes,
                 lease.gpus,

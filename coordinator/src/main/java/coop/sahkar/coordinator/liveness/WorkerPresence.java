@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.liveness;
 
+import coop.sahkar.proto.Capability;
 import java.util.List;
 import java.util.Map;
 
@@ -14,11 +15,10 @@ import java.util.Map;
  * @param unreported the load that its last report does not reflect yet, by shard
  * @param reach how other workers reach it
  * @param endpoint the direct or relay address that this coordinator has checked; empty if none
- * @param multiStage whether it can serve several stages of a route whose workers all support that
  * @param onDisk the shards on its disk as last reported; empty unless it is connected
  * @param diskBytes its disk capacity for shards, including those stored; 0 if not reported
  * @param gpus the GPU memory it contributes
- * @param traits its memory formula and its schedule
+ * @param traits its capabilities and its schedule
  */
 public record WorkerPresence(
         String workerId,
@@ -29,7 +29,6 @@ public record WorkerPresence(
         Map<ShardKey, UnreportedLoad> unreported,
         Reach reach,
         String endpoint,
-        boolean multiStage,
         List<HeldShard> onDisk,
         long diskBytes,
         GpuMemory gpus,
@@ -92,35 +91,10 @@ public record WorkerPresence(
                 unreported,
                 reach,
                 endpoint,
-                multiStage,
                 onDisk,
                 diskBytes,
                 GpuMemory.NONE,
-                WorkerTraits.NONE);
-    }
-
-    /** Creates the status of a worker that supports only one stage per route. */
-    public WorkerPresence(
-            String workerId,
-            State state,
-            long lastHeardMillis,
-            List<ShardStatus> shards,
-            long generation,
-            Map<ShardKey, UnreportedLoad> unreported,
-            Reach reach,
-            String endpoint) {
-        this(
-                workerId,
-                state,
-                lastHeardMillis,
-                shards,
-                generation,
-                unreported,
-                reach,
-                endpoint,
-                false,
-                List.of(),
-                0);
+                multiStage ? WorkerTraits.of(Capability.SEVERAL_STAGES) : WorkerTraits.NONE);
     }
 
     /** Creates the status of a single-stage worker that is directly reachable. */
@@ -131,7 +105,18 @@ public record WorkerPresence(
             List<ShardStatus> shards,
             long generation,
             Map<ShardKey, UnreportedLoad> unreported) {
-        this(workerId, state, lastHeardMillis, shards, generation, unreported, Reach.DIRECT, "");
+        this(
+                workerId,
+                state,
+                lastHeardMillis,
+                shards,
+                generation,
+                unreported,
+                Reach.DIRECT,
+                "",
+                false,
+                List.of(),
+                0);
     }
 
     /**
@@ -161,6 +146,11 @@ public record WorkerPresence(
     /** True if the worker is connected, so that its shard list comes from its own reports. */
     public boolean isReporting() {
         return state == State.CONNECTED || state == State.LEAVING;
+    }
+
+    /** True if it can serve several stages of a route whose workers all support that. */
+    public boolean multiStage() {
+        return traits.has(Capability.SEVERAL_STAGES);
     }
 
     /** True if placement still counts on this worker. */

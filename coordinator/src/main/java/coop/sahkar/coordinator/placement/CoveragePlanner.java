@@ -1,11 +1,10 @@
 package coop.sahkar.coordinator.placement;
 
-import coop.sahkar.proto.LlamaRelease;
 import java.util.ArrayList;
-import java.util.EnumMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -24,8 +23,8 @@ final class CoveragePlanner {
     /** Re-sorted in place on each use, which is fast because it stays nearly sorted. */
     private final List<WorkerAllocation> byFreeMemory;
 
-    /** The number of workers that can load a model, by the llama.cpp release it requires. */
-    private final Map<LlamaRelease, Integer> capableByRelease = new EnumMap<>(LlamaRelease.class);
+    /** The number of workers that can load a model, by its architecture and llama.cpp release. */
+    private final Map<String, Integer> capableWorkers = new TreeMap<>();
 
     CoveragePlanner(PlanInput view, List<WorkerAllocation> workers) {
         this.view = view;
@@ -180,8 +179,8 @@ final class CoveragePlanner {
             return 1;
         }
         int count =
-                capableByRelease.computeIfAbsent(
-                        model.spec().oldestRelease(),
+                capableWorkers.computeIfAbsent(
+                        model.spec().architecture() + " " + model.spec().oldestRelease(),
                         _ ->
                                 (int)
                                         workers.stream()

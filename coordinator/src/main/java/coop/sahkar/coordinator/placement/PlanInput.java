@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.placement;
 
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Placement;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.memory.KvMode;
 import java.util.List;
 import java.util.SortedMap;
@@ -62,7 +63,9 @@ public record PlanInput(
 
     /** True if all reporting workers can serve several stages of one route. */
     boolean supportsMultiStage() {
-        return workers.stream().filter(PlanWorker::reporting).allMatch(PlanWorker::multiStage);
+        return workers.stream()
+                .filter(PlanWorker::reporting)
+                .allMatch(worker -> worker.traits().has(Capability.SEVERAL_STAGES));
     }
 
     /** True if all workers have reported their state. */
@@ -104,7 +107,9 @@ public record PlanInput(
                 workers.stream()
                         .filter(PlanWorker::reporting)
                         .map(worker ->
-                                worker.traits().flashAttention() ? KvMode.F16 : KvMode.LEGACY)
+                                worker.traits().has(Capability.FLASH_ATTENTION)
+                                        ? KvMode.F16
+                                        : KvMode.LEGACY)
                         .distinct()
                         .toList();
         return modes.isEmpty() ? List.of(KvMode.LEGACY) : modes;

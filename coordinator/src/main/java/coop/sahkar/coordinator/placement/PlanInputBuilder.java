@@ -35,7 +35,6 @@ final class PlanInputBuilder {
             WorkerRecord record,
             List<ShardStatus> shards,
             boolean reporting,
-            boolean multiStage,
             List<HeldShard> onDisk,
             List<AssignedShard> placed,
             List<AssignedShard> failed,
@@ -54,7 +53,6 @@ final class PlanInputBuilder {
             return record == otherRecord
                     && shards == presence.shards()
                     && reporting == presence.isReporting()
-                    && multiStage == presence.multiStage()
                     && onDisk == presence.onDisk()
                     && worker.diskBytes() == presence.diskBytes()
                     && worker.gpus().equals(presence.gpus())
@@ -129,7 +127,6 @@ final class PlanInputBuilder {
                         reporting ? servingShards(presence) : placed,
                         failed,
                         reporting,
-                        presence.multiStage(),
                         presence.onDisk(),
                         presence.diskBytes(),
                         presence.gpus(),
@@ -137,14 +134,7 @@ final class PlanInputBuilder {
         PlanWorker reused =
                 cached != null && cached.worker().equals(fresh) ? cached.worker() : fresh;
         return new CacheEntry(
-                worker,
-                presence.shards(),
-                reporting,
-                presence.multiStage(),
-                presence.onDisk(),
-                placed,
-                failed,
-                reused);
+                worker, presence.shards(), reporting, presence.onDisk(), placed, failed, reused);
     }
 
     /** True for a live worker, and for a briefly disconnected one that has assigned shards. */
@@ -188,6 +178,7 @@ final class PlanInputBuilder {
                                         new Span(0, draft.manifest().blockCount()),
                                         draftPositions,
                                         KvMode.F16),
-                !model.pinned());
+                !model.pinned(),
+                model.manifest().architecture());
     }
 }

@@ -20,6 +20,7 @@ import coop.sahkar.proto.memory.ModelFootprint;
  * @param sessionPositions the maximum positions of one session
  * @param draftBytes the memory for a draft model at each head; 0 without one
  * @param onDemand whether requests wait for it to load, so that shards on disk are preferred
+ * @param architecture its {@code general.architecture}
  */
 public record PlanModel(
         String id,
@@ -32,7 +33,8 @@ public record PlanModel(
         long demand,
         int sessionPositions,
         long draftBytes,
-        boolean onDemand) {
+        boolean onDemand,
+        String architecture) {
 
     /** Session length is limited only by the KV cache size. */
     private static final int UNLIMITED = Integer.MAX_VALUE;
@@ -41,33 +43,7 @@ public record PlanModel(
         minStages = Math.min(minStages, cuts.units());
     }
 
-    /** Creates a pinned model. */
-    public PlanModel(
-            String id,
-            String name,
-            ModelFootprint footprint,
-            Cuts cuts,
-            LlamaRelease oldestRelease,
-            int minStages,
-            boolean hasSource,
-            long demand,
-            int sessionPositions,
-            long draftBytes) {
-        this(
-                id,
-                name,
-                footprint,
-                cuts,
-                oldestRelease,
-                minStages,
-                hasSource,
-                demand,
-                sessionPositions,
-                draftBytes,
-                false);
-    }
-
-    /** Creates a model without a draft model or a session length limit. */
+    /** Creates a pinned model without a draft model or a session length limit. */
     public PlanModel(
             String id,
             String name,
@@ -77,7 +53,19 @@ public record PlanModel(
             int minStages,
             boolean hasSource,
             long demand) {
-        this(id, name, footprint, cuts, oldestRelease, minStages, hasSource, demand, UNLIMITED, 0);
+        this(
+                id,
+                name,
+                footprint,
+                cuts,
+                oldestRelease,
+                minStages,
+                hasSource,
+                demand,
+                UNLIMITED,
+                0,
+                false,
+                "");
     }
 
     /**
@@ -123,6 +111,7 @@ public record PlanModel(
                 demand,
                 positions,
                 bytes,
-                onDemand);
+                onDemand,
+                architecture);
     }
 }

@@ -18,11 +18,10 @@ import java.util.List;
  * @param failed shards it recently failed to download or load
  * @param reporting whether it is reporting; a briefly disconnected worker is assumed to serve its
  *     assigned shards
- * @param multiStage whether it can serve several stages of a route whose workers all support that
  * @param onDisk the shards on its disk, which it can load and others can download
  * @param diskBytes its disk capacity for shards, including those stored; 0 if not reported
  * @param gpus the GPU memory it contributes in addition
- * @param traits its memory formula and its schedule
+ * @param traits its capabilities and its schedule
  */
 public record PlanWorker(
         String id,
@@ -32,7 +31,6 @@ public record PlanWorker(
         List<AssignedShard> serving,
         List<AssignedShard> failed,
         boolean reporting,
-        boolean multiStage,
         List<HeldShard> onDisk,
         long diskBytes,
         GpuMemory gpus,
@@ -46,38 +44,25 @@ public record PlanWorker(
         failed = List.copyOf(failed);
     }
 
-    /** Creates a worker that supports only one stage per route. */
-    public PlanWorker(
-            String id,
-            long memoryBytes,
-            long bytesPerSecond,
-            LlamaRelease release,
-            List<AssignedShard> serving,
-            List<AssignedShard> failed,
-            boolean reporting) {
+    /** Creates a single-stage worker that serves nothing yet. */
+    public PlanWorker(String id, long memoryBytes, long bytesPerSecond, LlamaRelease release) {
         this(
                 id,
                 memoryBytes,
                 bytesPerSecond,
                 release,
-                serving,
-                failed,
-                reporting,
-                false,
+                List.of(),
+                List.of(),
+                true,
                 List.of(),
                 0,
                 GpuMemory.NONE,
                 WorkerTraits.NONE);
     }
 
-    /** Creates a single-stage worker that serves nothing yet. */
-    public PlanWorker(String id, long memoryBytes, long bytesPerSecond, LlamaRelease release) {
-        this(id, memoryBytes, bytesPerSecond, release, List.of(), List.of(), true);
-    }
-
     /** Returns a copy that serves these shards. */
     public PlanWorker serving(List<AssignedShard> shards) {
-        return with(shards, failed, multiStage, onDisk, gpus);
+        return with(shards, failed, onDisk, gpus, traits);
     }
 
     /** True if it serves this shard with this KV cache size. */
@@ -95,44 +80,27 @@ public record PlanWorker(
     }
 
     PlanWorker withoutFailures() {
-        return with(serving, List.of(), multiStage, onDisk, gpus);
-    }
-
-    /** Returns a copy that can serve several stages of one route. */
-    public PlanWorker withMultiStage() {
-        return with(serving, failed, true, onDisk, gpus);
+        return with(serving, List.of(), onDisk, gpus, traits);
     }
 
     public PlanWorker withOnDisk(List<HeldShard> stored) {
-        return with(serving, failed, multiStage, stored, gpus);
+        return with(serving, failed, stored, gpus, traits);
     }
 
     public PlanWorker withGpus(GpuMemory newGpus) {
-        return with(serving, failed, multiStage, onDisk, newGpus);
+        return with(serving, failed, onDisk, newGpus, traits);
     }
 
     public PlanWorker withTraits(WorkerTraits newTraits) {
-        return new PlanWorker(
-                id,
-                memoryBytes,
-                bytesPerSecond,
-                release,
-                serving,
-                failed,
-                reporting,
-                multiStage,
-                onDisk,
-                diskBytes,
-                gpus,
-                newTraits);
+        return with(serving, failed, onDisk, gpus, newTraits);
     }
 
     private PlanWorker with(
             List<AssignedShard> newServing,
             List<AssignedShard> newFailed,
-            boolean newMultiStage,
             List<HeldShard> newOnDisk,
-            GpuMemory newGpus) {
+            GpuMemory newGpus,
+            WorkerTraits newTraits) {
         return new PlanWorker(
                 id,
                 memoryBytes,
@@ -141,10 +109,9 @@ public record PlanWorker(
                 newServing,
                 newFailed,
                 reporting,
-                newMultiStage,
                 newOnDisk,
                 diskBytes,
                 newGpus,
-                traits);
+                newTraits);
     }
 }

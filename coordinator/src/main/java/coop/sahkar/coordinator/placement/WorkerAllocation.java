@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.placement;
 
 import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.state.AssignedShard;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.Span;
@@ -65,11 +66,11 @@ final class WorkerAllocation {
 
     /** True unless the worker is known to support only one stage per route. */
     boolean supportsMultiStage() {
-        return worker.multiStage() || !worker.reporting();
+        return mayHave(Capability.SEVERAL_STAGES);
     }
 
     boolean hasFlashAttention() {
-        return worker.traits().flashAttention();
+        return worker.traits().has(Capability.FLASH_ATTENTION);
     }
 
     /** Returns the host and GPU memory it contributes. */
@@ -141,9 +142,11 @@ final class WorkerAllocation {
     /** True if its llama.cpp and its release of Sahkar are new enough for the model. */
     boolean canLoad(PlanModel model) {
         boolean encoder = model.footprint().profile().encoder();
-        if (encoder || model.oldestRelease() == LlamaRelease.V0_9) {
+        if (encoder || model.oldestRelease().atLeast(LlamaRelease.V0_9)) {
             // A new leader knows a worker's shards before it knows its traits.
-            return (encoder ? worker.traits().encoders() : worker.traits().v09Models())
+            return (encoder
+                            ? worker.traits().has(Capability.ENCODERS)
+                            : worker.traits().architectures().contains(model.architecture()))
                     || worker.serving().stream()
                             .anyMatch(shard -> shard.modelId().equals(model.id()));
         }
@@ -173,11 +176,15 @@ final class WorkerAllocation {
     }
 
     boolean computesImageRows() {
-        return !worker.reporting() || worker.traits().imageRows();
+        return mayHave(Capability.IMAGE_ROWS);
     }
 
     boolean encodesImages() {
-        return !worker.reporting() || (computesImageRows() && worker.traits().imageEncoder());
+        return computesImageRows() && mayHave(Capability.IMAGE_ENCODER);
+    }
+
+    private boolean mayHave(Capability capability) {
+        return !worker.reporting() || worker.traits().has(capability);
     }
 
     /** Loaded weights are also on disk, so disk space matters only if it is smaller than memory. */

@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator.routing;
 
+import static coop.sahkar.coordinator.routing.RouteRequirements.RETRY_MILLIS;
+
 import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.ShardStatus;
@@ -21,22 +23,20 @@ import java.util.SortedSet;
 import java.util.function.Function;
 import java.util.function.LongSupplier;
 import java.util.stream.Collectors;
-import java.util.stream.Stream;
 
 /**
  * Selects replacement routes from the replicated state and worker reports, and signs tickets for
  * them.
  */
 public final class PoolRouteRepairer implements RouteRepairer {
-    private static final int RETRY_MILLIS = 1000;
-
     private final PoolView pool;
     private final Liveness liveness;
     private final LatencyTable latencies;
     private final RecentLosses losses;
     private final Function<String, String> shortfalls;
-    private final TicketSealer sealer;
-    private final LongSupplier unixMillis;
+    private final TicketIssuer issuer;
+
+    private record Repair(RepairQuery query, RouteRequirements needs) {}
 
     /**
      * Creates a repairer.
@@ -58,8 +58,7 @@ public final class PoolRouteRepairer implements RouteRepairer {
         this.latencies = latencies;
         this.losses = losses;
         this.shortfalls = shortfalls;
-        this.sealer = sealer;
-        this.unixMillis = unixMillis;
+        this.issuer = new TicketIssuer(liveness, sealer, unixMillis);
     }
 
     @Override
@@ -75,43 +74,35 @@ public final class PoolRouteRepairer implements RouteRepairer {
                                     .formatted(current.modelId())));
         }
         request.lost().forEach(id -> losses.recordLoss(current, id, liveness.clockMillis()));
-        List<RouteStage> surviving = surviving(state, current, request.lost());
         SortedMap<String, WorkerPresence> holders = liveness.holders(model.id());
-        AllowedWorkers allowed = new AllowedWorkers(state, current.servedBy());
-        List<StageOffer> forText =
-                outdated(current).removeFrom(allowed.filter(StageOffers.of(state, model, holders)));
-        List<StageOffer> all = images(current).filter(forText);
+        RouteRequirements needs =
+                new RouteRequirements(
+                        state,
+                        model,
+                        holders,
+                        current.required(),
+                        current.servedBy(),
+                        current.kv());
+        Repair repair = new Repair(request, needs);
+        List<RouteStage> surviving = surviving(repair, request.lost());
+        List<StageOffer> candidates = needs.candidates(ShardStatus.Phase.SERVING);
+        List<StageOffer> all = needs.capable(candidates);
         List<StageOffer> offers = without(all, request.lost());
         List<StageOffer> staying = StageOffers.withoutLeaving(offers, holders);
         Optional<List<StageOffer>> route =
-                route(request, surviving, staying).or(() -> route(request, surviving, offers));
+                route(repair, surviving, staying).or(() -> route(repair, surviving, offers));
         if (route.isPresent()) {
-            return new RouteResult.Found(sign(state, current, route.get(), request.epoch()));
+            return new RouteResult.Found(issuer.reissue(request, needs, route.get()));
         }
-        Problem problem =
-                outdated(current).explain(explainNoRoute(state, model, surviving, offers, current));
-        return new RouteResult.NoRoute(
-                problem.reworded(
-                        MarkedText.format(
-                                "%s%s", problem.marked(), images(current).advice(forText))),
-                outlook(state, request, surviving, all));
+        Problem problem = explainNoRoute(needs, surviving, offers, current.maxPositions());
+        MarkedText advised = MarkedText.format("%s%s", problem.marked(), needs.advice(candidates));
+        return new RouteResult.NoRoute(problem.reworded(advised), outlook(repair, surviving, all));
     }
 
-    private ImageSupport images(Ticket current) {
-        return new ImageSupport(liveness, current.modelId(), current.images());
-    }
-
-    private OutdatedWorkers outdated(Ticket current) {
-        return OutdatedWorkers.of(liveness, current.modelId(), current.extendedSampling());
-    }
-
-    private List<RouteStage> surviving(PoolState state, Ticket current, Set<String> excluded) {
-        Set<String> outdated = outdated(current).ids();
-        AllowedWorkers allowed = new AllowedWorkers(state, current.servedBy());
+    private List<RouteStage> surviving(Repair repair, Set<String> excluded) {
+        Ticket current = repair.query().current();
         return current.stages().stream()
-                .filter(stage -> allowed.contains(stage.workerId()))
-                .filter(stage -> !outdated.contains(stage.workerId()))
-                .filter(stage -> images(current).allows(stage.workerId(), stage.span()))
+                .filter(stage -> repair.needs().allows(stage.workerId(), stage.span()))
                 .filter(stage -> !excluded.contains(stage.workerId()))
                 .filter(stage -> stillHoldsSession(liveness.of(stage.workerId()), current, stage))
                 .map(stage -> withCurrentEndpoint(liveness.of(stage.workerId()), stage))
@@ -122,19 +113,16 @@ public final class PoolRouteRepairer implements RouteRepairer {
         return offers.stream().filter(offer -> !workers.contains(offer.workerId())).toList();
     }
 
-    private RouteOutlook outlook(
-            PoolState state,
-            RepairQuery request,
-            List<RouteStage> surviving,
-            List<StageOffer> all) {
+    private RouteOutlook outlook(Repair repair, List<RouteStage> surviving, List<StageOffer> all) {
+        RepairQuery request = repair.query();
         if (request.headPolicy() == RepairQuery.HeadPolicy.KEEP) {
-            if (route(request, surviving, without(all, request.lost()), false).isPresent()) {
+            if (route(repair, surviving, without(all, request.lost()), false).isPresent()) {
                 return RouteOutlook.ANOTHER_HEAD;
             }
-        } else if (hasRouteViaSuspects(state, request, all)) {
+        } else if (hasRouteViaSuspects(repair, all)) {
             return RouteOutlook.HEALING;
         }
-        return recoveryOutlook(state, request.current().modelId());
+        return recoveryOutlook(repair.needs().state(), request.current().modelId());
     }
 
     /**
@@ -142,46 +130,38 @@ public final class PoolRouteRepairer implements RouteRepairer {
      * several simultaneous failures the wrong worker can be blamed; it counts as lost only for a
      * while.
      */
-    private boolean hasRouteViaSuspects(
-            PoolState state, RepairQuery request, List<StageOffer> all) {
+    private boolean hasRouteViaSuspects(Repair repair, List<StageOffer> all) {
         Set<String> offline =
-                request.lost().stream()
+                repair.query().lost().stream()
                         .filter(id -> liveness.of(id).state() != State.CONNECTED)
                         .collect(Collectors.toSet());
-        return route(
-                        request,
-                        surviving(state, request.current(), offline),
-                        without(all, offline),
-                        false)
-                .isPresent();
+        return route(repair, surviving(repair, offline), without(all, offline), false).isPresent();
     }
 
     private Optional<List<StageOffer>> route(
-            RepairQuery request, List<RouteStage> surviving, List<StageOffer> offers) {
-        return switch (request.headPolicy()) {
-            case KEEP -> route(request, surviving, offers, true);
-            case MAY_REPLACE -> route(request, surviving, offers, false);
+            Repair repair, List<RouteStage> surviving, List<StageOffer> offers) {
+        return switch (repair.query().headPolicy()) {
+            case KEEP -> route(repair, surviving, offers, true);
+            case MAY_REPLACE -> route(repair, surviving, offers, false);
             case PREFER_REPLACE ->
-                    withoutHead(request, surviving, offers)
-                            .or(() -> route(request, surviving, offers, false));
+                    withoutHead(repair, surviving, offers)
+                            .or(() -> route(repair, surviving, offers, false));
         };
     }
 
     private Optional<List<StageOffer>> withoutHead(
-            RepairQuery request, List<RouteStage> surviving, List<StageOffer> offers) {
-        String head = request.current().head().workerId();
+            Repair repair, List<RouteStage> surviving, List<StageOffer> offers) {
+        String head = repair.query().current().head().workerId();
         return route(
-                request,
+                repair,
                 surviving.stream().filter(stage -> !stage.workerId().equals(head)).toList(),
                 without(offers, Set.of(head)),
                 false);
     }
 
     private Optional<List<StageOffer>> route(
-            RepairQuery request,
-            List<RouteStage> surviving,
-            List<StageOffer> offers,
-            boolean keepHead) {
+            Repair repair, List<RouteStage> surviving, List<StageOffer> offers, boolean keepHead) {
+        RepairQuery request = repair.query();
         Ticket current = request.current();
         long seed = current.session().low() + request.epoch();
         List<PreferredStage> prefer =
@@ -192,7 +172,7 @@ public final class PoolRouteRepairer implements RouteRepairer {
                                 prefer,
                                 RouteQuery.REQUIRED_BONUS_MICROS,
                                 seed)
-                        .withMultiStage(multiStageWorkers(current, surviving));
+                        .withMultiStage(multiStageWorkers(repair, surviving));
         long now = liveness.clockMillis();
         LinkCosts linkCosts = losses.withPenalties(new MeasuredLinkCosts(latencies, now), now);
         // A preferred worker's report already counts this session's reservation.
@@ -200,31 +180,19 @@ public final class PoolRouteRepairer implements RouteRepairer {
                 offers.stream()
                         .map(o -> terms.isPreferred(o) ? o.plusReserved(current.maxPositions()) : o)
                         .toList();
-        return growth(current)
-                .route(
-                        credited,
-                        usable ->
-                                RepairRouter.route(
-                                        current.blockCount(),
-                                        surviving,
-                                        usable,
-                                        keepHead,
-                                        terms,
-                                        linkCosts));
-    }
-
-    private GrowingOffers growth(Ticket current) {
-        return new GrowingOffers(
-                liveness.holders(current.modelId()), current.kv(), current.maxPositions());
+        int blocks = current.blockCount();
+        Function<List<StageOffer>, Optional<List<StageOffer>>> search =
+                usable -> RepairRouter.route(blocks, surviving, usable, keepHead, terms, linkCosts);
+        return repair.needs().route(credited, terms.positions(), search);
     }
 
     /**
      * Returns the multi-stage workers. For a worker that has not reported to this coordinator yet,
      * the current route shows whether it is one.
      */
-    private SortedSet<String> multiStageWorkers(Ticket current, List<RouteStage> surviving) {
-        SortedMap<String, WorkerPresence> holders = liveness.holders(current.modelId());
-        SortedSet<String> multiStage = StageOffers.multiStageWorkers(pool.state(), holders);
+    private SortedSet<String> multiStageWorkers(Repair repair, List<RouteStage> surviving) {
+        Ticket current = repair.query().current();
+        SortedSet<String> multiStage = repair.needs().multiStageWorkers();
         long workers = current.stages().stream().map(RouteStage::workerId).distinct().count();
         if (workers < current.stages().size()) {
             surviving.forEach(stage -> multiStage.add(stage.workerId()));
@@ -269,42 +237,16 @@ public final class PoolRouteRepairer implements RouteRepairer {
                 stage.workerId(), presence.endpointOr(stage.endpoint()), stage.span());
     }
 
-    private SignedRoute sign(PoolState state, Ticket current, List<StageOffer> route, int epoch) {
-        List<RouteStage> stages =
-                route.stream()
-                        .map(o -> new RouteStage(o.workerId(), o.endpoint(), o.span()))
-                        .toList();
-        Ticket next =
-                new Ticket(
-                                current.session(),
-                                epoch,
-                                current.modelId(),
-                                current.blockCount(),
-                                stages,
-                                current.account(),
-                                current.maxPositions(),
-                                unixMillis.getAsLong() + state.policy().ticketLifetimeMillis(),
-                                state.placement().generation(),
-                                current.extendedSampling())
-                        .withServedBy(current.servedBy())
-                        .withImages(current.images())
-                        .withKv(growth(current).termsFor(route));
-        liveness.leases().onRerouted(current, next, liveness.clockMillis());
-        return new SignedRoute(sealer.seal(next.withTailKey(liveness.leases().tailKey(stages))));
-    }
-
     private Problem explainNoRoute(
-            PoolState state,
-            ModelRecord model,
+            RouteRequirements needs,
             List<RouteStage> surviving,
             List<StageOffer> offers,
-            Ticket current) {
-        int positions = current.maxPositions();
+            int positions) {
+        ModelRecord model = needs.model();
         String name = model.manifest().name();
-        List<Span> missing = missing(model, surviving, offers);
-        if (!missing.isEmpty() && !current.servedBy().isEmpty()) {
-            return new AllowedWorkers(state, current.servedBy())
-                    .noRoute(model, missing, RETRY_MILLIS);
+        List<Span> missing = needs.missing(surviving, offers);
+        if (!missing.isEmpty() && !needs.servedBy().isEmpty()) {
+            return needs.notServedBy(missing);
         }
         if (!missing.isEmpty()) {
             String shortfall = shortfalls.apply(model.id());
@@ -315,10 +257,7 @@ public final class PoolRouteRepairer implements RouteRepairer {
                             name,
                             shortfall.isEmpty()
                                     ? NotReadyReasons.explain(
-                                            state,
-                                            model,
-                                            liveness.holders(model.id()).values(),
-                                            missing)
+                                            needs.state(), model, needs.holders().values(), missing)
                                     : shortfall);
             return new Problem(Problem.Kind.MODEL_INCOMPLETE, message, "", RETRY_MILLIS);
         }
@@ -326,7 +265,7 @@ public final class PoolRouteRepairer implements RouteRepairer {
                 offers.stream()
                         .filter(offer -> offer.withoutLoad().hasCapacity(positions))
                         .toList();
-        List<Span> tooSmall = missing(model, surviving, largeEnough);
+        List<Span> tooSmall = needs.missing(surviving, largeEnough);
         String message =
                 tooSmall.isEmpty()
                         ? "The workers that are left for %s are full, or their parts do not fit together."
@@ -334,13 +273,5 @@ public final class PoolRouteRepairer implements RouteRepairer {
                         : "The workers that are left for %s of %s have less KV cache than the %d tokens that this session may need."
                                 .formatted(Coverage.describe(tooSmall), name, positions);
         return new Problem(Problem.Kind.OVERLOADED, message, "", RETRY_MILLIS);
-    }
-
-    private static List<Span> missing(
-            ModelRecord model, List<RouteStage> surviving, List<StageOffer> offers) {
-        Stream<Span> kept = surviving.stream().map(RouteStage::span);
-        Stream<Span> offered = offers.stream().map(StageOffer::span);
-        return Coverage.missing(
-                model.manifest().blockCount(), Stream.concat(kept, offered).toList());
     }
 }

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.routing;
 
+import coop.sahkar.coordinator.liveness.ShardStatus.Phase;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
@@ -32,7 +33,7 @@ public record Readiness(boolean ready, int holders, List<Span> missing, MarkedTe
             ModelRecord model,
             SortedMap<String, WorkerPresence> presence,
             String shortfall) {
-        List<StageOffer> offers = StageOffers.of(state, model, presence);
+        List<StageOffer> offers = StageOffers.of(state, model, presence, Phase.SERVING);
         int blocks = model.manifest().blockCount();
         RouteCriteria anyCapacity =
                 RouteCriteria.capacityOnly(0)

@@ -1,9 +1,12 @@
 package coop.sahkar.coordinator.routing;
 
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.SessionId;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
+import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -20,10 +23,10 @@ import org.jspecify.annotations.Nullable;
  *     session
  * @param cacheScope identifies the session's owner in tickets; empty for none. Workers share cached
  *     prefixes among sessions with the same value
- * @param extendedSampling the request's parameters that need workers with extended sampling
+ * @param needs the capabilities that every worker must have, each with the request's parameters
+ *     that need it
  * @param servedBy the names of the accounts whose workers may be used; empty for any
  * @param kv how the session competes for KV cache
- * @param images whether the prompt has images
  */
 public record RouteQuery(
         String model,
@@ -33,10 +36,9 @@ public record RouteQuery(
         @Nullable SessionId session,
         int epoch,
         String cacheScope,
-        List<String> extendedSampling,
+        Map<Capability, List<String>> needs,
         List<String> servedBy,
-        KvTerms kv,
-        boolean images) {
+        KvTerms kv) {
 
     /**
      * The bonus for keeping a stage that holds the session, in microseconds per token, so that
@@ -53,7 +55,7 @@ public record RouteQuery(
     public RouteQuery {
         avoid = Set.copyOf(avoid);
         prefer = List.copyOf(prefer);
-        extendedSampling = List.copyOf(extendedSampling);
+        needs = Map.copyOf(needs);
         servedBy = List.copyOf(servedBy);
     }
 
@@ -74,10 +76,9 @@ public record RouteQuery(
                 session,
                 epoch,
                 cacheScope,
+                Map.of(),
                 List.of(),
-                List.of(),
-                KvTerms.FIXED,
-                false);
+                KvTerms.FIXED);
     }
 
     /** Returns a request for the first route of a new session. */
@@ -88,18 +89,7 @@ public record RouteQuery(
     /** Returns a copy that resumes a session cached on {@code holders}. */
     public RouteQuery resuming(
             SessionId cachedSession, int lastEpoch, List<PreferredStage> holders) {
-        return new RouteQuery(
-                model,
-                positions,
-                avoid,
-                holders,
-                cachedSession,
-                lastEpoch,
-                cacheScope,
-                extendedSampling,
-                servedBy,
-                kv,
-                images);
+        return with(holders, cachedSession, lastEpoch, needs, kv);
     }
 
     /**
@@ -107,99 +97,52 @@ public record RouteQuery(
      * sessions. It skips epoch 1, at which workers assume that nothing is cached.
      */
     public RouteQuery withSharedPrefix(List<PreferredStage> holders) {
-        return new RouteQuery(
-                model,
-                positions,
-                avoid,
-                holders,
-                session,
-                epoch + 1,
-                cacheScope,
-                extendedSampling,
-                servedBy,
-                kv,
-                images);
+        return with(holders, session, epoch + 1, needs, kv);
     }
 
     public RouteQuery withCacheScope(String scope) {
         return new RouteQuery(
-                model,
-                positions,
-                avoid,
-                prefer,
-                session,
-                epoch,
-                scope,
-                extendedSampling,
-                servedBy,
-                kv,
-                images);
+                model, positions, avoid, prefer, session, epoch, scope, needs, servedBy, kv);
     }
 
     public RouteQuery withKv(KvTerms terms) {
-        return new RouteQuery(
-                model,
-                positions,
-                avoid,
-                prefer,
-                session,
-                epoch,
-                cacheScope,
-                extendedSampling,
-                servedBy,
-                terms,
-                images);
+        return with(prefer, session, epoch, needs, terms);
     }
 
-    public RouteQuery withPositions(int newPositions) {
+    public RouteQuery withPositions(int length) {
         return new RouteQuery(
-                model,
-                newPositions,
-                avoid,
-                prefer,
-                session,
-                epoch,
-                cacheScope,
-                extendedSampling,
-                servedBy,
-                kv,
-                images);
+                model, length, avoid, prefer, session, epoch, cacheScope, needs, servedBy, kv);
     }
 
     public RouteQuery withServedBy(List<String> accounts) {
         return new RouteQuery(
-                model,
-                positions,
-                avoid,
-                prefer,
-                session,
-                epoch,
-                cacheScope,
-                extendedSampling,
-                accounts,
-                kv,
-                images);
+                model, positions, avoid, prefer, session, epoch, cacheScope, needs, accounts, kv);
     }
 
     long affinityBonusMicros() {
         if (prefer.stream().anyMatch(PreferredStage::isRequired)) {
             return REQUIRED_BONUS_MICROS;
         }
-        return images ? IMAGE_AFFINITY_BONUS_MICROS : AFFINITY_BONUS_MICROS;
+        return images() ? IMAGE_AFFINITY_BONUS_MICROS : AFFINITY_BONUS_MICROS;
     }
 
-    public RouteQuery withImages(boolean newImages) {
+    public boolean images() {
+        return needs.containsKey(Capability.IMAGE_ROWS);
+    }
+
+    public RouteQuery withImages(boolean images) {
+        Map<Capability, List<String>> changed = new TreeMap<>(needs);
+        changed.compute(Capability.IMAGE_ROWS, (_, _) -> images ? List.of("messages") : null);
+        return with(prefer, session, epoch, changed, kv);
+    }
+
+    private RouteQuery with(
+            List<PreferredStage> stages,
+            @Nullable SessionId id,
+            int last,
+            Map<Capability, List<String>> newNeeds,
+            KvTerms terms) {
         return new RouteQuery(
-                model,
-                positions,
-                avoid,
-                prefer,
-                session,
-                epoch,
-                cacheScope,
-                extendedSampling,
-                servedBy,
-                kv,
-                newImages);
+                model, positions, avoid, stages, id, last, cacheScope, newNeeds, servedBy, terms);
     }
 }

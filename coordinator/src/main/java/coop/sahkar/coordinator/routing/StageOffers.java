@@ -28,11 +28,6 @@ final class StageOffers {
 
     private StageOffers() {}
 
-    static List<StageOffer> of(
-            PoolState state, ModelRecord model, SortedMap<String, WorkerPresence> presence) {
-        return of(state, model, presence, ShardStatus.Phase.SERVING);
-    }
-
     /**
      * Returns the shards in one phase. Draining ones accept only sessions that they have cached.
      */

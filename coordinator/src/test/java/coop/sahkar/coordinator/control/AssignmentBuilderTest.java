@@ -176,7 +176,10 @@ class AssignmentBuilderTest {
                         1,
                         Map.of(),
                         reach,
-                        reach == Reach.RELAYED ? "relay/" + worker : ""));
+                        reach == Reach.RELAYED ? "relay/" + worker : "",
+                        false,
+                        List.of(),
+                        0));
     }
 
     private AssignmentBuilder assignments() {

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import coop.sahkar.coordinator.liveness.WorkerTraits;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Placement;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.ShardBuffers;
@@ -14,8 +15,10 @@ import coop.sahkar.proto.memory.LayerBytes;
 import coop.sahkar.proto.memory.MemoryProfile;
 import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.proto.memory.ProjectorProfile;
+import java.util.EnumSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.SortedSet;
 import java.util.TreeMap;
 import java.util.TreeSet;
@@ -29,8 +32,8 @@ class DonorPlacementTest {
     private static final long MB = 1_000_000;
     private static final int LAYERS = 30;
     private static final int SESSION_POSITIONS = 8192;
-    private static final WorkerTraits CURRENT = new WorkerTraits(true, false, true, true);
-    private static final WorkerTraits STOPPING = new WorkerTraits(true, true, true, true);
+    private static final WorkerTraits CURRENT = traits(Capability.ENCODERS);
+    private static final WorkerTraits STOPPING = CURRENT.withSchedule(true, 0);
 
     /** SmolLM2-135M in Q8_0. */
     private static final ModelFootprint FOOTPRINT =
@@ -54,10 +57,14 @@ class DonorPlacementTest {
     private int minStages;
     private ModelFootprint footprint = FOOTPRINT;
 
+    private static WorkerTraits traits(Capability... further) {
+        Set<Capability> all = EnumSet.of(Capability.SEVERAL_STAGES, Capability.FLASH_ATTENTION);
+        all.addAll(List.of(further));
+        return new WorkerTraits(all, Set.of(), false, 0);
+    }
+
     private static PlanWorker worker(String id, long bytes, WorkerTraits traits) {
-        return new PlanWorker(id, bytes, 4000 * MB, LlamaRelease.V0_5)
-                .withMultiStage()
-                .withTraits(traits);
+        return new PlanWorker(id, bytes, 4000 * MB, LlamaRelease.V0_5).withTraits(traits);
     }
 
     private static long needed(KvMode mode) {
@@ -77,7 +84,9 @@ class DonorPlacementTest {
                         true,
                         1,
                         SESSION_POSITIONS,
-                        0);
+                        0,
+                        false,
+                        "llama");
         Placement current = first;
         for (int step = 0; step < 8; step++) {
             Placement served = current;
@@ -99,7 +108,12 @@ class DonorPlacementTest {
     }
 
     private static PlanWorker imageWorker(String id, long bytes, boolean encoder) {
-        return worker(id, bytes, new WorkerTraits(true, false, true, true, true, encoder, true, 0));
+        return worker(
+                id,
+                bytes,
+                encoder
+                        ? traits(Capability.IMAGE_ROWS, Capability.IMAGE_ENCODER)
+                        : traits(Capability.IMAGE_ROWS));
     }
 
     private static List<String> heads(Placement placement) {
@@ -164,8 +178,7 @@ class DonorPlacementTest {
 
     @Test
     void anEncoderIsNeverAssignedToAWorkerThatDoesNotAnnounceSupport() {
-        PlanWorker released =
-                worker("released", 8000 * MB, new WorkerTraits(true, false, false, false));
+        PlanWorker released = worker("released", 8000 * MB, traits());
 
         Plan alone = planEncoder(released);
         Plan mixed = planEncoder(released, worker("current", 1000 * MB, CURRENT));
@@ -180,14 +193,27 @@ class DonorPlacementTest {
         Cuts cuts = new Cuts(LAYERS, List.of(0, 7, 11));
         PlanModel model =
                 new PlanModel(
-                        "n@" + "0".repeat(64), "n", FOOTPRINT, cuts, LlamaRelease.V0_9, 3, true, 1);
-        WorkerTraits upgraded = new WorkerTraits(true, false, true, true, false, false, true, 0);
+                        "n@" + "0".repeat(64),
+                        "n",
+                        FOOTPRINT,
+                        cuts,
+                        LlamaRelease.V0_9,
+                        3,
+                        true,
+                        1,
+                        Integer.MAX_VALUE,
+                        0,
+                        false,
+                        "future");
+        Set<Capability> both = Set.of(Capability.FLASH_ATTENTION, Capability.V09_MODELS);
+        WorkerTraits released = new WorkerTraits(both, Set.of("step35"), false, 0);
+        WorkerTraits upgraded = new WorkerTraits(both, Set.of("step35", "future"), false, 0);
         // A released worker has the same llama.cpp, but does not know the architecture.
         List<PlanWorker> workers =
                 Stream.of("a", "b", "c", "released")
                         .map(id ->
                                 new PlanWorker(id, 8000 * MB, 4000 * MB, LlamaRelease.V0_9)
-                                        .withTraits(id.equals("released") ? CURRENT : upgraded))
+                                        .withTraits(id.equals("released") ? released : upgraded))
                         .toList();
 
         Plan alone =
@@ -230,9 +256,7 @@ class DonorPlacementTest {
             for (long speed : List.of(500 * MB, 4000 * MB, 40_000 * MB)) {
                 PlanWorker a = worker("a", 8L << 30, CURRENT);
                 PlanWorker b =
-                        new PlanWorker("b", 8L << 30, speed, LlamaRelease.V0_5)
-                                .withMultiStage()
-                                .withTraits(CURRENT);
+                        new PlanWorker("b", 8L << 30, speed, LlamaRelease.V0_5).withTraits(CURRENT);
                 for (Placement placement :
                         List.of(
                                 settle(Placement.EMPTY, a, b),
@@ -314,7 +338,8 @@ class DonorPlacementTest {
         Placement before = settle(Placement.EMPTY, current);
         long olderBytes = needed(KvMode.LEGACY) - 1;
 
-        Placement after = settle(before, current, worker("old", olderBytes, WorkerTraits.NONE));
+        Placement after =
+                settle(before, current, worker("old", olderBytes, PlannerTest.MULTI_STAGE));
 
         assertThat(after.of("a")).isEqualTo(before.of("a"));
         assertThat(after.of("old"))

@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.placement;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.liveness.GpuMemory;
+import coop.sahkar.coordinator.liveness.WorkerTraits;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.proto.LlamaRelease;
@@ -48,7 +49,18 @@ class GpuAndDraftMemoryTest {
         TreeMap<String, List<AssignedShard>> placed = new TreeMap<>();
         placed.put("a", assigned);
         PlanWorker away =
-                new PlanWorker("a", 1, SPEED, LlamaRelease.B4916, assigned, List.of(), false);
+                new PlanWorker(
+                        "a",
+                        1,
+                        SPEED,
+                        LlamaRelease.B4916,
+                        assigned,
+                        List.of(),
+                        false,
+                        List.of(),
+                        0,
+                        GpuMemory.NONE,
+                        WorkerTraits.NONE);
         PlanWorker other = PlannerTest.worker("b", 100 * SPEED, SPEED);
         Plan plan =
                 Planner.plan(

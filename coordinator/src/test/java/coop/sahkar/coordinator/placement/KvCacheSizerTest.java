@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import coop.sahkar.coordinator.liveness.WorkerTraits;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Placement;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.ShardBuffers;
@@ -48,15 +49,16 @@ class KvCacheSizerTest {
                 true,
                 1,
                 sessionPositions,
-                0);
+                0,
+                false,
+                "llama");
     }
 
     private static List<PlanWorker> workers(long megabytes, String... ids) {
         return Stream.of(ids)
                 .map(id ->
                         new PlanWorker(id, megabytes * MB, 4000 * MB, LlamaRelease.B4916)
-                                .withMultiStage()
-                                .withTraits(new WorkerTraits(true, false, true, true)))
+                                .withTraits(WorkerTraits.of(Capability.values())))
                 .toList();
     }
 

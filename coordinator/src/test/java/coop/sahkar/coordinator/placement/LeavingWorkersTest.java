@@ -111,9 +111,10 @@ class LeavingWorkersTest {
         parts.put("c", List.of(shard(4)));
         List<PlanWorker> workers =
                 List.of(
-                        serving("a", 0).withMultiStage(),
-                        worker("b", 2 * memoryForTwoLayers(), shard(2), shard(4)).withMultiStage());
-        PlanWorker leaver = serving("c", 4).withMultiStage();
+                        serving("a", 0).withTraits(PlannerTest.MULTI_STAGE),
+                        worker("b", 2 * memoryForTwoLayers(), shard(2), shard(4))
+                                .withTraits(PlannerTest.MULTI_STAGE));
+        PlanWorker leaver = serving("c", 4).withTraits(PlannerTest.MULTI_STAGE);
         Placement end = servedThroughout(new Placement(1, 0, parts), workers, leaver);
         assertThat(end.assignments()).containsOnlyKeys("a", "b");
     }
@@ -127,9 +128,14 @@ class LeavingWorkersTest {
         parts.put("d", List.of(shard(0)));
         List<PlanWorker> others =
                 List.of(
-                        worker("b", 4 * memoryForTwoLayers(), shard(2), shard(4)).withMultiStage(),
+                        worker("b", 4 * memoryForTwoLayers(), shard(2), shard(4))
+                                .withTraits(PlannerTest.MULTI_STAGE),
                         worker("d", 4 * memoryForTwoLayers(), shard(0)));
-        Plan plan = plan(new Placement(1, 0, parts), others, serving("a", 0).withMultiStage());
+        Plan plan =
+                plan(
+                        new Placement(1, 0, parts),
+                        others,
+                        serving("a", 0).withTraits(PlannerTest.MULTI_STAGE));
         assertThat(spans(plan)).contains("a [0, 2)", "b [2, 4)", "b [4, 6)");
     }
 

@@ -75,7 +75,9 @@ class PlannerConvergenceTest {
         List<PlanWorker> workers = new ArrayList<>();
         for (int w = 0; w < 2 + random.nextInt(4); w++) {
             long memory = SHARD + random.nextInt(5) * SHARD / 2;
-            workers.add(worker("w" + w, memory, 1 + random.nextInt(100_000_000)).withMultiStage());
+            workers.add(
+                    worker("w" + w, memory, 1 + random.nextInt(100_000_000))
+                            .withTraits(PlannerTest.MULTI_STAGE));
         }
         Placement whole = converge("seed " + seed, Placement.EMPTY, models, workers);
         List<PlanWorker> fewer = workers.subList(1, workers.size());

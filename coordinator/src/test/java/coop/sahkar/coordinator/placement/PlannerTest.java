@@ -8,6 +8,7 @@ import coop.sahkar.coordinator.liveness.WorkerTraits;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Footprints;
 import coop.sahkar.coordinator.state.Placement;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.Span;
@@ -20,6 +21,7 @@ import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
 class PlannerTest {
+    static final WorkerTraits MULTI_STAGE = WorkerTraits.of(Capability.SEVERAL_STAGES);
     private static final long MB = 1_000_000;
     private static final int KV = 1024;
 
@@ -205,7 +207,6 @@ class PlannerTest {
                         List.of(),
                         List.of(),
                         true,
-                        false,
                         List.of(),
                         disk,
                         GpuMemory.NONE,
@@ -291,7 +292,11 @@ class PlannerTest {
                         served.release(),
                         served.serving(),
                         served.serving(),
-                        true);
+                        true,
+                        List.of(),
+                        0,
+                        GpuMemory.NONE,
+                        WorkerTraits.NONE);
         Plan after = plan(one, List.of(SIX), List.of(retried, worker("b", 100 * MB, MB)));
         assertThat(spans(after)).contains("a [0, 6)");
     }
@@ -312,7 +317,11 @@ class PlannerTest {
                             worker.release(),
                             worker.serving(),
                             List.of(),
-                            reported));
+                            reported,
+                            List.of(),
+                            0,
+                            GpuMemory.NONE,
+                            WorkerTraits.NONE));
         }
         assertThat(spans(plan(between, models, silent))).contains("a [0, 3)", "b [3, 6)");
         assertThat(spans(plan(between, models, serving(between, equalWorkers("a", "b", "c")))))
@@ -375,7 +384,11 @@ class PlannerTest {
                             w.release(),
                             w.serving(),
                             failed,
-                            true));
+                            true,
+                            List.of(),
+                            0,
+                            GpuMemory.NONE,
+                            WorkerTraits.NONE));
         }
         return workers;
     }

@@ -53,7 +53,8 @@ class ResidencyTest {
                 1,
                 4096,
                 0,
-                true);
+                true,
+                "llama");
     }
 
     /** Plans once; the models that are not in {@code order} are pinned. */
@@ -62,7 +63,7 @@ class ResidencyTest {
                 workers.stream()
                         .map(id ->
                                 new PlanWorker(id, 900 * MB, 4000 * MB, LlamaRelease.B4916)
-                                        .withMultiStage()
+                                        .withTraits(PlannerTest.MULTI_STAGE)
                                         .serving(current.of(id))
                                         .withOnDisk(List.copyOf(disks.getOrDefault(id, Set.of()))))
                         .toList();

@@ -46,7 +46,9 @@ class SecondReplicasTest {
                 true,
                 1,
                 sessionPositions,
-                0);
+                0,
+                false,
+                "llama");
     }
 
     @Test
@@ -90,7 +92,8 @@ class SecondReplicasTest {
         List<PlanWorker> three = workers(880, "a", "b", "c");
         assertThat(settled(three).assignments().values())
                 .allSatisfy(shards -> assertThat(shards).hasSize(1));
-        Plan plan = settled(three.stream().map(PlanWorker::withMultiStage).toList());
+        Plan plan =
+                settled(three.stream().map(w -> w.withTraits(PlannerTest.MULTI_STAGE)).toList());
         assertThat(holders(plan)).hasSize(3).allSatisfy((_, ids) -> assertThat(ids).hasSize(2));
         assertThat(plan.assignments().values()).allSatisfy(shards -> assertThat(shards).hasSize(2));
     }

@@ -117,7 +117,11 @@ class BurstRoutingTest {
                 table.presence(workers.keySet(), 10_000, 1_000, seed);
         RouteCriteria criteria =
                 RouteCriteria.of(POSITIONS, prefer, RouteQuery.AFFINITY_BONUS_MICROS, seed);
-        return Router.route(6, StageOffers.of(state, model, presence), criteria, LinkCosts.NONE)
+        return Router.route(
+                        6,
+                        StageOffers.of(state, model, presence, Phase.SERVING),
+                        criteria,
+                        LinkCosts.NONE)
                 .orElseThrow()
                 .stages()
                 .stream()

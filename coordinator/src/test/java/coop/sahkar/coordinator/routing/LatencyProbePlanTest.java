@@ -67,7 +67,10 @@ class LatencyProbePlanTest {
                                 1,
                                 Map.of(),
                                 WorkerPresence.Reach.RELAYED,
-                                "relay://c:1/tail"));
+                                "relay://c:1/tail",
+                                false,
+                                List.of(),
+                                0));
         assertThat(peers("head", 0)).isEmpty();
         assertThat(new LatencyProbePlan(PUBLISHED, presence, latencies, 1).peers("head", true, 0))
                 .containsExactly("tail");

@@ -18,6 +18,7 @@ import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.governance.Policy;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
@@ -67,7 +68,7 @@ class PoolRouteRepairerTest {
         leases.setTraits(
                 id,
                 addWorker(id, span, kvCells, reserved),
-                new WorkerTraits(true, false, true, true));
+                WorkerTraits.of(Capability.GROWING_RESERVATIONS));
     }
 
     private long addWorker(String id, Span span, int kvCells, int reserved) {
@@ -165,7 +166,10 @@ class PoolRouteRepairerTest {
 
     @Test
     void aSessionWithExtendedSamplingAvoidsOutdatedWorkers() {
-        leases.setExtendedSampling("old", addWorker("old", new Span(3, 6)), false);
+        WorkerTraits capable = WorkerTraits.of(Capability.EXTENDED_SAMPLING);
+        leases.setTraits("a", addWorker("a", new Span(0, 3)), capable);
+        leases.setTraits("b", tailAttachment, capable);
+        addWorker("old", new Span(3, 6));
         assertThat(repair(Set.of("b"), RepairQuery.HeadPolicy.KEEP))
                 .isInstanceOf(RouteResult.Found.class);
 
@@ -175,10 +179,11 @@ class PoolRouteRepairerTest {
                         RouteResult.NoRoute.class,
                         none ->
                                 assertThat(none.problem().message())
-                                        .endsWith("need an upgrade: old."));
+                                        .endsWith(
+                                                "Worker old: it is too old for extended samplers; upgrade it."));
 
-        addWorker("new", new Span(3, 6));
-        leases.setExtendedSampling("b", tailAttachment, false); // restarted with an older release
+        leases.setTraits("new", addWorker("new", new Span(3, 6)), capable);
+        addWorker("b", new Span(3, 6)); // restarted with an older release
         assertThat(repair(Set.of(), RepairQuery.HeadPolicy.KEEP))
                 .isInstanceOfSatisfying(
                         RouteResult.Found.class,
@@ -191,10 +196,7 @@ class PoolRouteRepairerTest {
 
     private void addImageWorker(String id, Span span, ShardStatus.Projector projector) {
         long attachment = addWorker(id, span);
-        leases.setTraits(
-                id,
-                attachment,
-                new WorkerTraits(true, false, false, true, true, projector.loaded(), true, 0));
+        leases.setTraits(id, attachment, WorkerTraits.of(Capability.IMAGE_ROWS));
         ShardStatus shard =
                 new ShardStatus(
                         model.id(),

@@ -7,7 +7,6 @@ import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.ShardStatus.Phase;
 import coop.sahkar.coordinator.liveness.ShardStatus.TokenTimings;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
-import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.Placement;
@@ -29,9 +28,7 @@ class ReadinessTest {
     private void serves(String id, Span... spans) {
         List<ShardStatus> shards = Arrays.stream(spans).map(this::shard).toList();
         workers.put(id, Fixtures.worker(id, 1L << 30, 1_000_000_000));
-        presence.put(
-                id,
-                new WorkerPresence(id, State.CONNECTED, 1, shards, 1, Map.of(), Reach.DIRECT, ""));
+        presence.put(id, new WorkerPresence(id, State.CONNECTED, 1, shards, 1, Map.of()));
     }
 
     private ShardStatus shard(Span span) {

@@ -35,7 +35,17 @@ class RecoveryCheckTest {
                 new ShardStatus(
                         MODEL, span, phase, 0, 0, "", 0, 0, 0, 0, 0, 0, TokenTimings.UNKNOWN);
         return new WorkerPresence(
-                id, state, lastReportMillis, List.of(shard), 1, Map.of(), reach, "");
+                id,
+                state,
+                lastReportMillis,
+                List.of(shard),
+                1,
+                Map.of(),
+                reach,
+                "",
+                false,
+                List.of(),
+                0);
     }
 
     private void setFirstWorker(

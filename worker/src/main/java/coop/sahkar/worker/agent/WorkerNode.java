@@ -1,6 +1,8 @@
 package coop.sahkar.worker.agent;
 
 import com.google.protobuf.ByteString;
+import coop.sahkar.proto.Capabilities;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.Wire;
@@ -15,6 +17,7 @@ import coop.sahkar.proto.v1.PoolNotice;
 import coop.sahkar.proto.v1.RendezvousCall;
 import coop.sahkar.proto.v1.Revocations;
 import coop.sahkar.proto.v1.Welcome;
+import coop.sahkar.proto.v1.WorkerHello;
 import coop.sahkar.proto.v1.WorkerLeaving;
 import coop.sahkar.proto.v1.WorkerReport;
 import coop.sahkar.worker.agent.config.Backoff;
@@ -47,6 +50,7 @@ import coop.sahkar.worker.agent.host.SpeedProbe;
 import coop.sahkar.worker.agent.host.WorkerCache;
 import coop.sahkar.worker.agent.reconcile.DesiredState;
 import coop.sahkar.worker.agent.reconcile.ShardStatus;
+import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.headservice.HeadService;
 import coop.sahkar.worker.llama.LlamaEncoder;
 import coop.sahkar.worker.llama.LlamaLibrary;
@@ -74,9 +78,12 @@ import java.net.URI;
 import java.net.UnknownHostException;
 import java.security.SecureRandom;
 import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.EnumSet;
 import java.util.List;
 import java.util.Optional;
 import java.util.OptionalInt;
+import java.util.Set;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
@@ -260,20 +267,37 @@ public final class WorkerNode implements AutoCloseable {
 
     private ControlLinks newControlLinks(LlamaLibrary library, RandomGenerator random) {
         return new ControlLinks(
-                self.hello(library.hasFlashAttention()).toBuilder()
-                        .setName(options.machineName())
-                        .setTailKey(ring.directory().tailKey().publicKey())
-                        .setEncoders(LlamaEncoder.isSupportedBy(library))
-                        .setV09Models(library.isAtLeast(LlamaRelease.V0_9))
-                        .setImageRows(library.hasFlashAttention())
-                        .setImageEncoder(LlamaProjector.unavailableReason(library).isEmpty())
-                        .build(),
+                hello(library),
                 this::report,
                 new ControlHandler(),
                 ReconnectPolicy.DEFAULT,
                 random,
                 transport,
                 time);
+    }
+
+    private WorkerHello hello(LlamaLibrary library) {
+        Set<Capability> capabilities = EnumSet.allOf(Capability.class);
+        capabilities.removeIf(capability -> !supports(library, capability));
+        WorkerHello.Builder hello = self.hello(library.hasFlashAttention()).toBuilder();
+        Arrays.stream(Architecture.values())
+                .filter(architecture -> library.isAtLeast(architecture.oldestRelease()))
+                .forEach(architecture -> hello.addArchitectures(architecture.id()));
+        return Capabilities.announce(hello, capabilities)
+                .setName(options.machineName())
+                .setTailKey(ring.directory().tailKey().publicKey())
+                .build();
+    }
+
+    /** A worker has every capability of its release, unless its llama.cpp lacks what that needs. */
+    private static boolean supports(LlamaLibrary library, Capability capability) {
+        return switch (capability) {
+            case FLASH_ATTENTION, IMAGE_ROWS -> library.hasFlashAttention();
+            case ENCODERS -> LlamaEncoder.isSupportedBy(library);
+            case V09_MODELS -> library.isAtLeast(LlamaRelease.V0_9);
+            case IMAGE_ENCODER -> LlamaProjector.unavailableReason(library).isEmpty();
+            default -> true;
+        };
     }
 
     private void enableDirectLinks(int port, List<AutoCloseable> resources)

@@ -1,6 +1,8 @@
 package coop.sahkar.worker.headservice;
 
 import coop.sahkar.proto.CallSyntax;
+import coop.sahkar.proto.Capabilities;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.ExtendedSampling;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.LogitBias;
@@ -22,6 +24,7 @@ import coop.sahkar.worker.stage.Vocabulary;
 import java.nio.charset.StandardCharsets;
 import java.time.LocalDateTime;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.stream.IntStream;
 
@@ -69,7 +72,7 @@ public record PreparedRequest(
             throws RejectedRequestException {
         GenerateRequest request = run.getRequest();
         Vocabulary vocabulary = model.vocabulary();
-        checkExtendedSampling(request.getSampling(), ticket);
+        checkCapabilities(request, ticket);
         SamplingMessage requested =
                 withTextBias(vocabulary, sampling(request, model.chatTemplate()));
         Sampling sampling = SamplingAdapter.fromWire(withEndTokens(vocabulary, requested));
@@ -144,18 +147,20 @@ public record PreparedRequest(
                         .build();
     }
 
-    private static void checkExtendedSampling(SamplingMessage requested, Ticket ticket)
+    private static void checkCapabilities(GenerateRequest request, Ticket ticket)
             throws RejectedRequestException {
-        Optional<Problem> outOfRange = ExtendedSampling.check(requested);
+        Optional<Problem> outOfRange = ExtendedSampling.check(request.getSampling());
         if (outOfRange.isPresent()) {
             throw new RejectedRequestException(outOfRange.get());
         }
-        List<String> used = ExtendedSampling.used(requested);
-        if (!used.isEmpty() && !ticket.extendedSampling()) {
-            throw rejected(
-                    used.getFirst(),
-                    "The coordinator that routed this request is too old for %s; upgrade it."
-                            .formatted(String.join(", ", used)));
+        for (Map.Entry<Capability, List<String>> needed :
+                Capabilities.neededBy(request).entrySet()) {
+            if (!ticket.required().contains(needed.getKey())) {
+                throw rejected(
+                        needed.getValue().getFirst(),
+                        "The coordinator that routed this request is too old for %s; upgrade it."
+                                .formatted(String.join(", ", needed.getValue())));
+            }
         }
     }
 

@@ -50,7 +50,7 @@ final class FakePool implements AutoCloseable {
     private static final String KEY_ID = "k1";
 
     final Map<String, WorkerMessage> lastMessages = new ConcurrentHashMap<>();
-    private final Map<String, WorkerHello> hellos = new ConcurrentHashMap<>();
+    final Map<String, WorkerHello> hellos = new ConcurrentHashMap<>();
     private final Map<String, StreamObserver<CoordinatorMessage>> streams =
             new ConcurrentHashMap<>();
     private final KeyPair keys;

@@ -14,6 +14,7 @@ import coop.sahkar.proto.v1.HeadGrpc;
 import coop.sahkar.proto.v1.RunRequest;
 import coop.sahkar.proto.v1.SamplingMessage;
 import coop.sahkar.proto.v1.SignedTicket;
+import coop.sahkar.proto.v1.WorkerHello;
 import coop.sahkar.testing.ManualTime;
 import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.agent.config.Machine;
@@ -257,6 +258,17 @@ class WorkerNodeTest {
         node.close();
         assertThat(Objects.requireNonNull(pool.lastMessages.get("w1")).hasLeaving()).isTrue();
         node("w1");
+    }
+
+    @Test
+    void announcesItsCapabilitiesAndArchitectures() throws Exception {
+        node("w1");
+        WorkerHello hello = Objects.requireNonNull(pool.hellos.get("w1"));
+        assertThat(hello.getCapabilitiesList()).contains("several_stages", "extended_sampling");
+        assertThat(hello.getExtendedSampling()).isTrue();
+        assertThat(hello.getArchitecturesList()).contains("llama");
+        assertThat(hello.getArchitecturesList().contains("kimi-k3"))
+                .isEqualTo(hello.getV09Models());
     }
 
     @Test

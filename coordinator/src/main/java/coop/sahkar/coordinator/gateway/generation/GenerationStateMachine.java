@@ -8,8 +8,8 @@ import coop.sahkar.coordinator.routing.RepairQuery;
 import coop.sahkar.coordinator.routing.RouteOutlook;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
+import coop.sahkar.proto.Capabilities;
 import coop.sahkar.proto.ComputeFaults;
-import coop.sahkar.proto.ExtendedSampling;
 import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.MarkedText;
@@ -492,17 +492,17 @@ public final class GenerationStateMachine {
     private RouteQuery routeQuery(Set<String> avoid) {
         RouteQuery query =
                 new RouteQuery(
-                        request.getModel(),
-                        positions,
-                        avoid,
-                        List.of(),
-                        null,
-                        0,
-                        "",
-                        ExtendedSampling.used(request.getSampling()),
-                        request.getServedByList(),
-                        KvTerms.FIXED,
-                        hasImages);
+                                request.getModel(),
+                                positions,
+                                avoid,
+                                List.of(),
+                                null,
+                                0,
+                                "",
+                                Capabilities.neededBy(request),
+                                request.getServedByList(),
+                                KvTerms.FIXED)
+                        .withImages(hasImages);
         int tokens = plan.sessionTokens(RequestRules.estimatePromptTokens(request));
         Ticket last = plan.ticket();
         return last == null

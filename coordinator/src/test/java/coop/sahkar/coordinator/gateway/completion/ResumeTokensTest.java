@@ -2,9 +2,12 @@ package coop.sahkar.coordinator.gateway.completion;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.gateway.ScriptedPool;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.generation.ResumePoints;
+import coop.sahkar.proto.Capability;
+import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
@@ -20,7 +23,9 @@ import java.security.KeyPairGenerator;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Base64;
+import java.util.EnumSet;
 import java.util.List;
+import java.util.Set;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -61,6 +66,42 @@ class ResumeTokensTest {
         assertThat(found.resume().getCommittedCount()).isZero();
         assertThat(pool.verifyTicket(found.resume().getPoint().getTicket()))
                 .isEqualTo(ticket("caller", 3));
+    }
+
+    /** A new capability fails here until the token keeps it, or it is listed as never required. */
+    @Test
+    void theResumedTicketKeepsEveryRequirement() {
+        Set<Capability> required =
+                EnumSet.complementOf(
+                        EnumSet.of(
+                                Capability.SEVERAL_STAGES,
+                                Capability.FLASH_ATTENTION,
+                                Capability.GROWING_RESERVATIONS,
+                                Capability.ENCODERS,
+                                Capability.V09_MODELS,
+                                Capability.IMAGE_ENCODER));
+        Ticket plain = ticket("caller", 3);
+        Ticket ticket =
+                new Ticket(
+                        plain.session(),
+                        1,
+                        plain.modelId(),
+                        3,
+                        plain.stages(),
+                        "caller",
+                        512,
+                        Long.MAX_VALUE,
+                        1,
+                        required,
+                        ByteString.EMPTY,
+                        List.of("asha"),
+                        new KvTerms(10, 1, 2));
+        String token = resumeTokens.encode(REQUEST, IDS, point(ticket));
+
+        var found = resumeTokens.decode(REQUEST, token, ResumeTokens.encode(POSITION));
+
+        assertThat(found).isNotNull();
+        assertThat(pool.verifyTicket(found.resume().getPoint().getTicket())).isEqualTo(ticket);
     }
 
     @Test

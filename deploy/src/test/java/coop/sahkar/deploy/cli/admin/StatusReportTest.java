@@ -38,6 +38,19 @@ class StatusReportTest {
                 .contains("12.0 GiB");
     }
 
+    @Test
+    void aMissingCapabilityIsListedWithItsRemedy() {
+        WorkerStatus old =
+                worker("old", head()).toBuilder()
+                        .addMissingCapabilities("future")
+                        .addMissingCapabilities("extended_sampling")
+                        .build();
+        PoolStatus status =
+                PoolStatus.newBuilder().addWorkers(old).addWorkers(worker("new", head())).build();
+        assertThat(StatusReport.details(status).lines().filter(line -> line.contains("lacks")))
+                .containsExactly("old lacks support for extended samplers; upgrade it");
+    }
+
     private static ShardReport.Builder head() {
         return ShardReport.newBuilder()
                 .setModelId("large@34")

@@ -1,6 +1,7 @@
 package coop.sahkar.worker.agent.control;
 
 import com.google.protobuf.InvalidProtocolBufferException;
+import coop.sahkar.proto.Capabilities;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SpokenStatus;
@@ -120,15 +121,12 @@ public final class RepairClient implements RouteProvider, AutoCloseable {
         return Problem.of(Problem.Kind.NOT_LEADER, "No coordinator is reachable.");
     }
 
-    /**
-     * An older coordinator drops these flags, and may route over workers that lack the features.
-     */
+    /** An older coordinator drops capabilities, and may route over workers that lack them. */
     private static boolean dropsRequirement(SignedTicket current, SignedTicket next) {
         try {
             Ticket before = Ticket.parseFrom(current.getTicket());
             Ticket after = Ticket.parseFrom(next.getTicket());
-            return (before.getExtendedSampling() && !after.getExtendedSampling())
-                    || (before.getImages() && !after.getImages());
+            return !Capabilities.requiredBy(after).containsAll(Capabilities.requiredBy(before));
         } catch (InvalidProtocolBufferException _) {
             return false;
         }
@@ -137,7 +135,7 @@ public final class RepairClient implements RouteProvider, AutoCloseable {
     private static Problem outdatedCoordinator() {
         return Problem.of(
                 Problem.Kind.NOT_LEADER,
-                "A coordinator is too old for the samplers or images of this request; upgrade it.");
+                "A coordinator is too old for the features that this request uses; upgrade it.");
     }
 
     /** Handles one coordinator's reply. */

@@ -6,6 +6,8 @@ import coop.sahkar.coordinator.gateway.admin.StatusFields;
 import coop.sahkar.deploy.terminal.HumanFormat;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.proto.ByteSizes;
+import coop.sahkar.proto.Capabilities;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.LinkKinds;
 import coop.sahkar.proto.NetworkErrors;
 import coop.sahkar.proto.Span;
@@ -86,10 +88,16 @@ public final class StatusReport {
                 new Table(
                         "WORKER", "AT", "MEMORY", "THREADS", "SEEN", "REACHED", "MODEL", "LAYERS",
                         "STATE");
+        List<String> lacking = new ArrayList<>();
         for (WorkerStatus worker : status.getWorkersList()) {
             rows(worker).forEach(row -> addRow(table, row));
+            String id = worker.getHello().getWorkerId();
+            for (Capability c : Capabilities.named(worker.getMissingCapabilitiesList())) {
+                lacking.add(
+                        "%s lacks support for %s; %s".formatted(id, c.description(), c.remedy()));
+            }
         }
-        return table + owners(status) + lines(workerProblems(status));
+        return table + owners(status) + lines(lacking) + lines(workerProblems(status));
     }
 
     /** Lists the workers of each owner, and marks owners that no certificate proves. */

@@ -21,6 +21,7 @@ import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.AdoptPlacement;
 import coop.sahkar.coordinator.state.command.Command.RegisterWorker;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.PoolClock;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
@@ -216,11 +217,12 @@ final class VirtualCoordinator {
         path.admittedStream = stream;
         path.lastAssignment = null;
         path.draining = false;
-        path.lease = leases.attached(worker.id(), path.worker.isCurrentRelease, world.nowMillis());
-        leases.setTraits(
-                worker.id(),
-                path.lease,
-                new WorkerTraits(false, false, path.worker.isCurrentRelease, false));
+        WorkerTraits traits =
+                path.worker.isCurrentRelease
+                        ? WorkerTraits.of(
+                                Capability.SEVERAL_STAGES, Capability.GROWING_RESERVATIONS)
+                        : WorkerTraits.NONE;
+        path.lease = leases.attached(worker.id(), traits, world.nowMillis());
         attached.put(worker.id(), path);
         path.sendDown(() -> path.worker.control().onWelcome(path, stream));
         assign(path);

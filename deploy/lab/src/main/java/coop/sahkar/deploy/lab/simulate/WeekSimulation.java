@@ -33,6 +33,7 @@ import coop.sahkar.coordinator.state.command.Command.SetPolicy;
 import coop.sahkar.coordinator.state.command.LoggedCommand;
 import coop.sahkar.coordinator.state.rules.Transition;
 import coop.sahkar.governance.Policy;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.PoolClock;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
@@ -230,9 +231,10 @@ public final class WeekSimulation implements PlanOutcome {
             donor.stop();
             return;
         }
-        donor.stream = donor.stream == 0 ? leases.attached(donor.id, true, now) : donor.stream;
+        donor.stream = donor.stream == 0 ? leases.attached(donor.id, now) : donor.stream;
         boolean stopsSoon = !donor.hours.isOpen(time.plusSeconds(WorkerTraits.NOTICE_SECONDS));
-        leases.setTraits(donor.id, donor.stream, new WorkerTraits(true, stopsSoon, true, true));
+        WorkerTraits traits = WorkerTraits.of(Capability.values()).withSchedule(stopsSoon, 0);
+        leases.setTraits(donor.id, donor.stream, traits);
         donor.advance(state, shard -> sessions(donor, shard));
         report(donor);
     }

@@ -1,11 +1,13 @@
 package coop.sahkar.deploy.lab.speed;
 
+import coop.sahkar.coordinator.liveness.WorkerTraits;
 import coop.sahkar.coordinator.placement.PlanInput;
 import coop.sahkar.coordinator.placement.PlanModel;
 import coop.sahkar.coordinator.placement.PlanWorker;
 import coop.sahkar.coordinator.placement.Planner;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.deploy.terminal.Table;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.SessionId;
@@ -166,7 +168,8 @@ public final class MechanismBench {
             long memory = (long) (modelBytes * random.nextDouble(0.3, 1.3));
             long speed = random.nextLong(5 * GIGA, 50 * GIGA);
             workers.add(
-                    new PlanWorker("w" + i, memory, speed, LlamaRelease.B4916).withMultiStage());
+                    new PlanWorker("w" + i, memory, speed, LlamaRelease.B4916)
+                            .withTraits(WorkerTraits.of(Capability.SEVERAL_STAGES)));
         }
         return new PlanInput(workers, List.of(model), Placement.EMPTY, KV_POSITIONS, KV_POSITIONS);
     }

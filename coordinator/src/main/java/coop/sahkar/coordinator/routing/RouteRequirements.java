@@ -1,0 +1,207 @@
+package coop.sahkar.coordinator.routing;
+
+import coop.sahkar.coordinator.liveness.ShardStatus;
+import coop.sahkar.coordinator.liveness.WorkerPresence;
+import coop.sahkar.coordinator.state.ModelRecord;
+import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.proto.Capability;
+import coop.sahkar.proto.KvTerms;
+import coop.sahkar.proto.MarkedText;
+import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.RouteStage;
+import coop.sahkar.proto.Span;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.SortedMap;
+import java.util.SortedSet;
+import java.util.function.Function;
+import java.util.stream.Stream;
+
+/**
+ * What a session requires of its stages, for selection and repair alike. A worker that has not
+ * reported yet can only be a stage that the session already has, and is trusted. Pure.
+ *
+ * @param holders the model's workers
+ * @param required the capabilities that every worker of the route must have
+ * @param servedBy the names of the accounts whose workers may be used; empty for any
+ */
+record RouteRequirements(
+        PoolState state,
+        ModelRecord model,
+        SortedMap<String, WorkerPresence> holders,
+        Set<Capability> required,
+        List<String> servedBy,
+        KvTerms kv) {
+    private static final int MAX_NAMED_WORKERS = 3;
+    static final int RETRY_MILLIS = 1000;
+
+    /** Returns the shards in this phase that {@code served_by} allows, capable or not. */
+    List<StageOffer> candidates(ShardStatus.Phase phase) {
+        AllowedWorkers allowed = new AllowedWorkers(state, servedBy);
+        return StageOffers.of(state, model, holders, phase).stream()
+                .filter(offer -> allowed.contains(offer.workerId()))
+                .toList();
+    }
+
+    /** Returns the candidates that have every required capability. */
+    List<StageOffer> capable(List<StageOffer> candidates) {
+        return candidates.stream().filter(o -> problem(o.workerId(), o.span()).isEmpty()).toList();
+    }
+
+    /** True if a stage of the current route may stay. */
+    boolean allows(String workerId, Span span) {
+        return new AllowedWorkers(state, servedBy).contains(workerId)
+                && problem(workerId, span).isEmpty();
+    }
+
+    SortedSet<String> multiStageWorkers() {
+        return StageOffers.multiStageWorkers(state, holders);
+    }
+
+    /** True if the offers form a route that has this many positions free. */
+    boolean hasRoute(List<StageOffer> offers, int positions) {
+        RouteCriteria terms =
+                RouteCriteria.capacityOnly(positions).withMultiStage(multiStageWorkers());
+        int blocks = model.manifest().blockCount();
+        return Router.route(blocks, offers, terms, LinkCosts.NONE).isPresent();
+    }
+
+    /** Returns the layers that neither the kept stages nor the offers cover. */
+    List<Span> missing(List<RouteStage> kept, List<StageOffer> offers) {
+        Stream<Span> spans =
+                Stream.concat(
+                        kept.stream().map(RouteStage::span), offers.stream().map(StageOffer::span));
+        return Coverage.missing(model.manifest().blockCount(), spans.toList());
+    }
+
+    /**
+     * Finds a route. With growing reservations on all its workers, it needs room only for the
+     * session's present length. If there are older workers, a route that can reserve the maximum
+     * length goes first, so that they still get their share of requests.
+     *
+     * @param search finds a route whose new stages have {@code maxPositions} free
+     */
+    <R> Optional<R> route(
+            List<StageOffer> offers,
+            int maxPositions,
+            Function<List<StageOffer>, Optional<R>> search) {
+        if (!kv.grows()) {
+            return search.apply(offers);
+        }
+        int unreserved = maxPositions - kv.reservation(kv.expectedTokens(), maxPositions);
+        List<StageOffer> growing =
+                offers.stream().filter(this::grows).map(o -> o.plusReserved(unreserved)).toList();
+        Optional<R> fullyReserved =
+                growing.size() == offers.size() ? Optional.empty() : search.apply(offers);
+        return fullyReserved.or(() -> search.apply(growing));
+    }
+
+    /** Returns the terms to sign into the ticket for a route. */
+    KvTerms kvTermsFor(List<StageOffer> route) {
+        return route.stream().allMatch(this::grows) ? kv : kv.withExpectedTokens(0);
+    }
+
+    private boolean grows(StageOffer offer) {
+        WorkerPresence worker = holders.get(offer.workerId());
+        return worker == null || worker.traits().has(Capability.GROWING_RESERVATIONS);
+    }
+
+    /**
+     * Explains which required capability leaves the candidates without a route; empty if none does.
+     *
+     * @param parameters the request's parameters that need each capability
+     */
+    Optional<Problem> unsupported(
+            List<StageOffer> candidates, Map<Capability, List<String>> parameters) {
+        if (required.isEmpty() || !hasRoute(candidates, 0)) {
+            return Optional.empty();
+        }
+        List<StageOffer> left = candidates;
+        for (Capability needed : required.stream().sorted().toList()) {
+            MarkedText advice = advice(left);
+            left =
+                    left.stream()
+                            .filter(o -> problem(needed, o.workerId(), o.span()).isEmpty())
+                            .toList();
+            if (!hasRoute(left, 0)) {
+                return Optional.of(
+                        refusal(needed, parameters.getOrDefault(needed, List.of()), advice));
+            }
+        }
+        return Optional.empty();
+    }
+
+    private Problem refusal(Capability lacking, List<String> parameters, MarkedText advice) {
+        if (lacking == Capability.IMAGE_ROWS) {
+            String text = "The workers of %s serve only text now.%s";
+            MarkedText message = MarkedText.format(text, model.manifest().name(), advice);
+            return new Problem(Problem.Kind.MODEL_INCOMPLETE, message, "", RETRY_MILLIS);
+        }
+        String text = "No route supports this use of %s.%s Until then, leave that out.";
+        MarkedText message = MarkedText.format(text, String.join(", ", parameters), advice);
+        return new Problem(Problem.Kind.INVALID_REQUEST, message, parameters.getFirst(), 0);
+    }
+
+    /** Names some of the candidates that are not capable, each with its remedy. */
+    MarkedText advice(List<StageOffer> candidates) {
+        List<MarkedText> lines = new ArrayList<>();
+        for (StageOffer offer : candidates) {
+            MarkedText worker = MarkedText.worker(offer.workerId());
+            problem(offer.workerId(), offer.span())
+                    .ifPresent(why -> lines.add(MarkedText.format(" Worker %s: %s.", worker, why)));
+        }
+        return MarkedText.join("", lines.stream().distinct().limit(MAX_NAMED_WORKERS).toList());
+    }
+
+    private Optional<MarkedText> problem(String workerId, Span span) {
+        return required.stream()
+                .sorted()
+                .flatMap(c -> problem(c, workerId, span).stream())
+                .findFirst();
+    }
+
+    private Optional<MarkedText> problem(Capability needed, String workerId, Span span) {
+        WorkerPresence worker = holders.get(workerId);
+        if (worker != null && !worker.traits().has(needed)) {
+            String text = "it is too old for %s; %s";
+            return Optional.of(MarkedText.format(text, needed.description(), needed.remedy()));
+        }
+        if (worker == null || needed != Capability.IMAGE_ROWS || !span.isHead()) {
+            return Optional.empty();
+        }
+        ShardStatus.Projector projector =
+                worker.shards().stream()
+                        .filter(shard ->
+                                shard.modelId().equals(model.id()) && shard.span().equals(span))
+                        .map(ShardStatus::projector)
+                        .findFirst()
+                        .orElse(ShardStatus.Projector.NONE);
+        if (projector.loaded()) {
+            return Optional.empty();
+        }
+        String forVisitors = "it cannot load the projector; its donor can see why";
+        return Optional.of(
+                projector.problem().isEmpty()
+                        ? MarkedText.of("it has not loaded the projector; restart it")
+                        : MarkedText.from(workerId, projector.problem(), forVisitors));
+    }
+
+    /**
+     * Explains that the workers of {@code served_by} form no route; {@code missing} is empty if
+     * their shards merely do not line up.
+     */
+    Problem notServedBy(List<Span> missing) {
+        return new Problem(
+                Problem.Kind.MODEL_INCOMPLETE,
+                "The workers that served_by allows (%s) do not serve %s of %s now. Start more workers that joined with those accounts, or allow more accounts."
+                        .formatted(
+                                String.join(", ", servedBy),
+                                missing.isEmpty() ? "a complete route" : Coverage.describe(missing),
+                                model.manifest().name()),
+                "served_by",
+                RETRY_MILLIS);
+    }
+}

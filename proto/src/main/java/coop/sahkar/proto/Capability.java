@@ -1,0 +1,46 @@
+package coop.sahkar.proto;
+
+import java.util.Locale;
+
+/**
+ * A feature that only some workers have, depending on their release and their llama.cpp. The names
+ * are part of the wire protocol; see {@link Capabilities}.
+ */
+@Internal
+public enum Capability {
+    SEVERAL_STAGES("several stages of one route", "upgrade it"),
+    EXTENDED_SAMPLING("extended samplers", "upgrade it"),
+    /** Its memory formula assumes flash attention, and it can use an 8-bit KV cache. */
+    FLASH_ATTENTION("flash attention", "upgrade it, and let it use the bundled llama.cpp"),
+    /** It reserves KV cells by a session's current length, not by its maximum. */
+    GROWING_RESERVATIONS("growing KV reservations", "upgrade it"),
+    ENCODERS("encoder models", FLASH_ATTENTION.remedy),
+    /** Placement uses the worker's list of architectures instead; older coordinators need this. */
+    V09_MODELS("the architectures of llama.cpp v0.9", FLASH_ATTENTION.remedy),
+    /** Its stages compute the rows of images. */
+    IMAGE_ROWS("images", "upgrade it, and run 'sahkar llama' there"),
+    /** Its heads can load a projector. */
+    IMAGE_ENCODER("image encoding", IMAGE_ROWS.remedy);
+
+    private final String description;
+    private final String remedy;
+
+    Capability(String description, String remedy) {
+        this.description = description;
+        this.remedy = remedy;
+    }
+
+    /** The feature, as a noun phrase for messages. */
+    public String description() {
+        return description;
+    }
+
+    /** What to do about a worker that lacks it. */
+    public String remedy() {
+        return remedy;
+    }
+
+    public String wireName() {
+        return name().toLowerCase(Locale.ROOT);
+    }
+}
