@@ -14,9 +14,10 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.junit.jupiter.api.Test;
 
-/** Checks the architectures in docs/models.md against those that a pool serves. */
+/** Checks the architectures in the documentation against those that a pool serves. */
 class ArchitectureTableTest {
     private static final Path PAGE = Path.of("..", "docs", "models.md");
+    private static final Path COVERAGE = Path.of("..", "docs", "internals", "architectures.md");
 
     private static final Pattern ROW =
             Pattern.compile("\\| (.+) \\| (\\d+) layers? \\| (any|v0.[59] or newer) \\|.*");
@@ -56,7 +57,7 @@ class ArchitectureTableTest {
 
     @Test
     void listsEachArchitectureWithIrregularSplitPoints() throws Exception {
-        assertThat(architecturesOfModelsIn("Architectures with irregular split points"))
+        assertThat(architecturesOfModelsIn(PAGE, "Architectures with irregular split points"))
                 .containsExactlyInAnyOrderElementsOf(
                         Arrays.stream(Architecture.values())
                                 .filter(Architecture::hasIrregularSplitPoints)
@@ -82,22 +83,23 @@ class ArchitectureTableTest {
 
     @Test
     void modelsListedAsTestedCanBeServed() throws Exception {
-        assertThat(architecturesOfModelsIn("Test coverage"))
+        assertThat(architecturesOfModelsIn(COVERAGE, "Test coverage"))
                 .isNotEmpty()
                 .allMatch(id -> Architecture.ofId(id).isPresent(), "is served");
     }
 
     @Test
     void modelsListedAsRefusedAreRefused() throws Exception {
-        assertThat(architecturesOfModelsIn("Refused models"))
+        assertThat(architecturesOfModelsIn(PAGE, "Refused models"))
                 .isNotEmpty()
                 .allMatch(id -> Architecture.ofId(id).isEmpty(), "is refused");
     }
 
     /** Reads the first column of a section's table, where each model must name its architecture. */
-    private static List<String> architecturesOfModelsIn(String heading) throws IOException {
+    private static List<String> architecturesOfModelsIn(Path page, String heading)
+            throws IOException {
         List<String> models =
-                Files.readAllLines(PAGE).stream()
+                Files.readAllLines(page).stream()
                         .dropWhile(line -> !line.equals("## " + heading))
                         .dropWhile(line -> !line.startsWith("|---"))
                         .skip(1)
