@@ -36,6 +36,10 @@ class DocumentationTest {
     private static final Pattern ROUTE =
             Pattern.compile("(?:(?<=GET |POST |DELETE |:7311)|^)/[a-z][\\w/{}-]*(?![\\w.])");
     private static final Pattern TYPE = Pattern.compile("^([A-Z]\\w*[a-z]\\w*)(?![\\w: /-])");
+    private static final Pattern TEST_CLASS =
+            Pattern.compile("\\b[A-Z]\\w*[a-z]\\w*(?:Test|IT)\\b");
+
+    private static final int MAX_WORDS_PER_PAGE = 2500;
 
     /** Options of other programs that the documentation mentions. */
     private static final Set<String> FOREIGN_OPTIONS =
@@ -92,6 +96,33 @@ class DocumentationTest {
         Page target = known.get(file.normalize());
         return Files.exists(Page.ROOT.resolve(file))
                 && (parts.length == 1 || (target != null && target.anchors().contains(parts[1])));
+    }
+
+    @Test
+    void handWrittenUserPagesAreShort() {
+        assertThat(pages)
+                .filteredOn(page -> page.isForUsers() && !page.text().contains(GENERATED))
+                .filteredOn(page -> !page.file().endsWith("docs/api.md"))
+                .extracting(page -> Map.entry(page.file(), page.wordCount()))
+                .isNotEmpty()
+                .filteredOn(words -> words.getValue() > MAX_WORDS_PER_PAGE)
+                .as("pages over %s words; split them by topic", MAX_WORDS_PER_PAGE)
+                .isEmpty();
+    }
+
+    /** The threat model is exempt, because it cites the test of each defence. */
+    @Test
+    void userPagesNameNoTestClasses() {
+        List<String> named = new ArrayList<>();
+        for (Page page : pages) {
+            if (page.isForUsers() && !page.file().endsWith("docs/security.md")) {
+                TEST_CLASS
+                        .matcher(page.visibleText())
+                        .results()
+                        .forEach(test -> named.add(page.file() + ": " + test.group()));
+            }
+        }
+        assertThat(named).as("test classes; name them in docs/internals instead").isEmpty();
     }
 
     @Test

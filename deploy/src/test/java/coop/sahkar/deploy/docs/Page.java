@@ -26,6 +26,8 @@ public record Page(Path file, String text) {
     private static final Pattern CODE = Pattern.compile("`([^`]+)`");
     private static final Pattern LINK = Pattern.compile("]\\(([^)\\s]+)\\)|src=\"([^\"]+)\"");
     private static final Pattern HEADING = Pattern.compile("(?m)^#+ (.+)$");
+    private static final Pattern HIDDEN = Pattern.compile("(?s)<!--.*?-->|(?<=])\\([^)\\s]+\\)");
+    private static final Pattern WORD = Pattern.compile("[\\p{L}\\p{N}]\\S*");
 
     /** Reads all pages. */
     public static List<Page> all() throws IOException {
@@ -57,6 +59,21 @@ public record Page(Path file, String text) {
                                 found.group(2),
                                 found.group(3)))
                 .toList();
+    }
+
+    /** True for the READMEs and the manual; false for the pages for contributors. */
+    boolean isForUsers() {
+        return !file.startsWith("docs/internals") && !file.endsWith("CONTRIBUTING.md");
+    }
+
+    /** Returns the text without comments and link targets. */
+    String visibleText() {
+        return HIDDEN.matcher(text).replaceAll("");
+    }
+
+    /** Counts the visible words, including those in tables and examples. */
+    long wordCount() {
+        return WORD.matcher(visibleText()).results().count();
     }
 
     private String prose() {
