@@ -78,7 +78,8 @@ public abstract class StubGatewayPool implements GatewayPool {
 
     @Override
     public String createAccountToken(Actor owner, Role role, int minutes) {
-        throw new IllegalArgumentException("This pool issues no join tokens.");
+        throw new IllegalArgumentException(
+                "This pool has no certificates: a machine joins it without a token.");
     }
 
     @Override
