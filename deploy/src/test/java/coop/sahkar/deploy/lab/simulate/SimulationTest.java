@@ -307,8 +307,10 @@ class SimulationTest {
                     MessageInterceptor.PASS_THROUGH);
             return false;
         } catch (SimulationFailure e) {
-            System.err.println("caught by seed " + seed);
-            assertThat(e).hasMessageContaining("has a gap, there is memory for it");
+            // A gap that opens shortly before the faults stop is reported by the final check.
+            assertThat(e.getMessage())
+                    .containsAnyOf("has a gap, there is memory for it", "and it still has a gap");
+            assertInvariantsHold(Scenario.withoutPublishers(seed));
             return true;
         }
     }
