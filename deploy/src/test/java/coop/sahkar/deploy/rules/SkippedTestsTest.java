@@ -54,6 +54,7 @@ class SkippedTestsTest {
                     1 | [INFO] [java] SKIPPED: 1 of OutsideChecksIT: no pool
                     1 | [INFO] [java] SKIPPED: 4 of BrowserPagesIT: the browser pages need Chromium
                     1 | [INFO] [java] SKIPPED: 2 of RealModelIT: needs a real model
+                    1 | [WARNING] Errors: 0, Skipped: 1, Time elapsed: 1 s -- in a.GpuIT
                     1 | SKIPPED: the clients from npm: Node.js is older than 20
                     """)
     @EnabledOnOs(OS.LINUX)
