@@ -63,12 +63,15 @@ public final class Liveness {
 
     /** Returns the registered workers that are absent and were heard within this time. */
     public List<Absence> absences(long maxMillis) {
-        PoolState state = pool.state();
-        long now = clockMillis.getAsLong();
-        return leases.absences(state.policy().leaseMillis(), now).stream()
-                .filter(absence -> state.workers().containsKey(absence.workerId()))
-                .filter(absence -> now - absence.lastHeardMillis() < maxMillis)
+        return leases.absences(pool.state().policy().leaseMillis(), clockMillis()).stream()
+                .filter(absence -> isRecent(absence, maxMillis))
                 .toList();
+    }
+
+    /** True if the worker is still registered, and was heard within this time. */
+    public boolean isRecent(Absence absence, long maxMillis) {
+        return pool.state().workers().containsKey(absence.workerId())
+                && clockMillis() - absence.lastHeardMillis() < maxMillis;
     }
 
     /** Returns the ids of the models of which a registered worker fell silent within this time. */

@@ -157,4 +157,9 @@ public record ShardStatus(
     public boolean serving() {
         return phase == Phase.SERVING;
     }
+
+    /** The positions that sessions reserve, and those of cached prefixes. */
+    public long occupiedPositions() {
+        return (long) kvReserved + prefixCache.cells();
+    }
 }

@@ -139,6 +139,6 @@ final class BusyShards {
      * Reserved cells count, because a turn that has just ended is cached only in the next report.
      */
     static boolean holdsLongChat(ShardStatus shard) {
-        return (long) shard.kvReserved() + shard.prefixCache().cells() >= LONG_CHAT_POSITIONS;
+        return shard.occupiedPositions() >= LONG_CHAT_POSITIONS;
     }
 }

@@ -175,7 +175,7 @@ final class LoadOrderBuilder {
                     history.servedSpans.add(shard.span());
                     history.busy |= worker.sessions(shard) > 0;
                     if (!cacheOnDisk && BusyShards.holdsLongChat(shard)) {
-                        long positions = (long) shard.kvReserved() + shard.prefixCache().cells();
+                        long positions = shard.occupiedPositions();
                         history.losablePositions = Math.max(history.losablePositions, positions);
                     }
                 }

@@ -51,9 +51,9 @@ final class AbsentWorkers {
         return observations.values().stream()
                 .map(Observation::absence)
                 .filter(absence -> absence.modelIds().contains(modelId))
-                .filter(absence -> now - absence.lastHeardMillis() < Liveness.MAX_OUTAGE_MILLIS)
+                .filter(absence -> liveness.isRecent(absence, Liveness.MAX_OUTAGE_MILLIS))
                 .filter(absence -> absence.silent() || tokens >= LONG_REQUEST_TOKENS)
                 .map(Absence::workerId)
-                .anyMatch(id -> state.workers().containsKey(id) && allowed.contains(id));
+                .anyMatch(allowed::contains);
     }
 }

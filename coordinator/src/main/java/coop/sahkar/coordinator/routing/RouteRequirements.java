@@ -135,9 +135,14 @@ record RouteRequirements(
     }
 
     private Problem refusal(Capability lacking, List<String> parameters, MarkedText advice) {
-        if (lacking == Capability.IMAGE_ROWS) {
-            String text = "The workers of %s serve only text now.%s";
-            MarkedText message = MarkedText.format(text, model.manifest().name(), advice);
+        if (lacking == Capability.IMAGE_ROWS || parameters.isEmpty()) {
+            String lack =
+                    lacking == Capability.IMAGE_ROWS
+                            ? "serve only text"
+                            : "do not support " + lacking.description();
+            MarkedText message =
+                    MarkedText.format(
+                            "The workers of %s %s now.%s", model.manifest().name(), lack, advice);
             return new Problem(Problem.Kind.MODEL_INCOMPLETE, message, "", RETRY_MILLIS);
         }
         String text = "No route supports this use of %s.%s Until then, leave that out.";

@@ -54,11 +54,12 @@ final class FlowControl {
         return new Credit(session.id(), session.epoch(), position, windowBytes());
     }
 
-    /** Updates the send windows of the sessions that have prefill rows waiting. */
+    /** Updates the windows of waiting prefills. Costs one scan while all sessions only decode. */
     void refreshWindows() {
-        long windowBytes = windowBytes();
+        long windowBytes = 0;
         for (StageSession session : table.all()) {
             if (session.waitingRows() > 0 && !session.isDecoding()) {
+                windowBytes = windowBytes == 0 ? windowBytes() : windowBytes;
                 refresh(session, windowBytes);
             }
         }
